@@ -128,6 +128,10 @@ fn a_page_room_that_knows_too_much_is_refused() {
     assert_eq!(view, "of the engine, the page may name only `shardlab::session`");
     let aside = only(house::page, "widgets/ring.rs", "use crate::layout::ring;");
     assert_eq!(aside, "widgets and layout are strangers");
+    let own = only(house::page, "lab/legend.rs", "use crate::tenant::ring::flights;");
+    assert_eq!(own, "lab may not know the tenant ring");
+    let own = only(house::page, "player/mod.rs", "use shardlab::session::tenant::paper;");
+    assert_eq!(own, "player may not know the tenant paper");
     let up = only(house::page, "views/ring.rs", "use crate::pages::lab;");
     assert_eq!(up, "views (floor 3) may not know pages (floor 6)");
 }

@@ -30,7 +30,7 @@ fn a_committed_entry_tells_how_it_came_to_be() {
     let mut session = whole(CRASH);
     session.seek(Time(1_900_000));
     let all = replicas(&session);
-    let leader = all.iter().find(|fact| fact.role == "leader").expect("somebody leads");
+    let leader = all.iter().find(|fact| fact.leads()).expect("somebody leads");
     let cell = leader.cells.iter().find(|cell| cell.text == "put x 1").expect("the entry");
     let story = session.story(|past| story::entry(past, 0, cell.index, cell.term));
     let place = |words: &str| story.iter().position(|step| step.text.starts_with(words));

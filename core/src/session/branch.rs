@@ -1,6 +1,8 @@
 //! What-ifs: a text kept beside this one, and where the two runs part.
 
 use super::{Difference, Session};
+use crate::sim::Event;
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,21 +34,61 @@ impl Session {
         self.edit(&text);
         self.revision += 1;
     }
+}
 
-    /// Where this run and a what-if part: the first event that differs, as far as both are known.
+/// The search for the first event in which a what-if differs from a run. It goes in slices, as the what-if has to be
+/// worked out that far.
+#[derive(Debug)]
+pub struct Comparison {
+    other: Session,
+    /// So many events are the same in both.
+    same: u32,
+}
+
+/// What a comparison has found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Compared {
+    /// So many events are the same, and there are more.
+    SoFar(u32),
+    /// Both runs are the same to their end.
+    Same,
+    /// They diverge.
+    Differs(Box<Difference>),
+}
+
+impl Comparison {
+    /// Begins to compare a text with that of a session. An edit of the session needs a new comparison.
     #[must_use]
-    pub fn difference(&self, branch: u32) -> Option<Difference> {
-        let (_, text) = self.branches.get(branch as usize)?;
-        let mut other = self.beside(text);
-        other.timeline.extend_to(&other.script, self.front(), u64::MAX);
-        let mut here = self.timeline.trace().since(0);
-        let mut there = other.timeline.trace().since(0);
-        loop {
-            let (one, two) = (here.next(), there.next());
-            let seq = one.or(two)?.seq;
-            if one.map(crate::sim::Event::digest) != two.map(crate::sim::Event::digest) {
-                return Some(Difference { seq, here: self.event(seq), there: other.event(seq) });
+    pub fn new(session: &Session, text: &str) -> Self {
+        Self { other: session.beside(text), same: 0 }
+    }
+
+    /// Compares about so many more events, as far as the session knows its run.
+    pub fn step(&mut self, session: &Session, most: u32) -> Compared {
+        if session.text == self.other.text {
+            return Compared::Same;
+        }
+        if self.other.preparing().is_some() || self.other.event_count() <= self.same {
+            self.other.compute(most);
+        }
+        let other = &self.other;
+        if session.preparing().or(other.preparing()).is_some() {
+            return Compared::SoFar(0);
+        }
+        let mut here = session.timeline.trace().since(self.same).map(Event::digest);
+        let mut there = other.timeline.trace().since(self.same).map(Event::digest);
+        for seq in self.same..self.same.saturating_add(most) {
+            match (here.next(), there.next()) {
+                (None, _) if !session.is_complete() => break,
+                (_, None) if !other.is_complete() => break,
+                (None, None) => return Compared::Same,
+                (one, two) if one == two => self.same += 1,
+                _ => {
+                    let (here, there) = (session.event(seq), other.event(seq));
+                    return Compared::Differs(Box::new(Difference { seq, here, there }));
+                }
             }
         }
+        Compared::SoFar(self.same)
     }
 }

@@ -6,7 +6,7 @@ use crate::base::{NodeId, NodeTable, Span, Spread};
 use crate::client::tell;
 use crate::machine::WriteError;
 use crate::sim::{Cut, Event, Fault, Kind, Loss, NO_CAUSE, Rule, Side, Sides};
-use crate::tenant::Process;
+use crate::tenant::{Note, Process, ScriptNote};
 use crate::text::direction::isolated;
 use alloc::format;
 use alloc::string::String;
@@ -57,6 +57,7 @@ fn what(event: &Event<Process>) -> What {
         Kind::Landed { .. } => What::Landed,
         Kind::Requested { .. } => What::Requested,
         Kind::Replied { .. } => What::Replied,
+        Kind::Noted(Note::Script(ScriptNote::Explained { .. })) => What::Explained,
         Kind::Noted(_) => What::Noted,
         Kind::Fault(_) => What::Fault,
     }

@@ -2,6 +2,7 @@
 
 use super::{EventFact, Lane, Lanes, MarkFact, Session, What, describe};
 use crate::base::{NodeId, Span, Time};
+use crate::tenant::Forgery;
 use crate::tenant::{Past, Step};
 use crate::text::direction::isolated;
 use alloc::vec::Vec;
@@ -96,14 +97,22 @@ impl Session {
         let mut lanes = self.timeline.lanes();
         // What nothing put to the test was decided at no moment.
         for verdict in self.verdicts().into_iter().filter(|verdict| !verdict.is_untested()) {
-            if let (Some(holds), Some(at)) = (verdict.holds, verdict.at) {
+            if let (Some(_), Some(at)) = (verdict.holds, verdict.at) {
+                let outcome = verdict.outcome();
                 let seq = verdict.evidence.first().copied();
                 lanes
                     .verdicts
-                    .push((MarkFact { at, seq, text: verdict.text, mends: false }, holds));
+                    .push((MarkFact { at, seq, text: verdict.text, mends: false }, outcome));
             }
         }
         lanes
+    }
+
+    /// Whether `edit` can change that in the message which an event has sent.
+    #[must_use]
+    pub fn can_forge(&self, sent: u32, forgery: &Forgery) -> bool {
+        let flight = self.view.world.flights().find(|(flight, _)| flight.sent == sent);
+        flight.is_some_and(|(_, message)| message.forged(forgery).is_some())
     }
 
     /// The last caption, note or fault up to the moment, to be read aloud.

@@ -46,8 +46,8 @@ pub struct ClusterFact {
     pub replicas: u32,
     /// The number of the map in force.
     pub epoch: u32,
-    /// What the cluster is doing: `steady`, `joining n5`, `repairing n2` …
-    pub doing: String,
+    /// What the cluster is doing: `joining n5`, `repairing n2` …; nothing while it is steady.
+    pub doing: Option<String>,
     /// Different keys that the cluster has acknowledged.
     pub keys: u64,
     /// Keys that no running node can serve now.
@@ -110,6 +110,8 @@ pub struct NodeFact {
     pub busy: u32,
     /// What is wrong with its machine now, in two words each: `disk full`, `slow 10×`, `disk lies`.
     pub ails: Vec<String>,
+    /// Whether its links have another speed than those of the others.
+    pub slowed: bool,
     /// What its machine is about, in two or three words each: `2 hints`.
     pub signs: Vec<String>,
     /// What it has to say about itself: a label and a value each.
@@ -197,6 +199,8 @@ pub enum What {
     Replied,
     /// A machine let something be seen.
     Noted,
+    /// The plan of a query was printed, in several lines.
+    Explained,
     /// The world was changed from outside.
     Fault,
 }
@@ -252,8 +256,8 @@ pub struct Lanes {
     pub operations: Vec<OperationBar>,
     /// How long such a stretch is.
     pub stretch: Span,
-    /// Verdicts at the moment that decided them: true if it held.
-    pub verdicts: Vec<(MarkFact, bool)>,
+    /// Verdicts at the moment that decided them.
+    pub verdicts: Vec<(MarkFact, Outcome)>,
 }
 
 /// A term in which a replica led.
@@ -303,6 +307,23 @@ pub struct Verdict {
     pub evidence: Vec<u32>,
     /// On what it rests.
     pub ground: Ground,
+    /// Whether the text expects that the claim is false.
+    pub negated: bool,
+}
+
+/// A verdict in one word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The expectation holds.
+    Held,
+    /// The text expects a violation, and there was one.
+    Caught,
+    /// The expectation does not hold.
+    Failed,
+    /// Nothing put it to the test.
+    Untested,
+    /// The run has not decided it.
+    Undecided,
 }
 
 /// On what a verdict rests. Two failures on different grounds are different failures.

@@ -244,7 +244,7 @@ impl Judge {
                 }
                 Verdict {
                     text: expectation.text.clone(),
-                    span: expectation.span,
+                    span: expectation.span, negated: expectation.negated,
                     holds,
                     reason: match (watch.mood(), decision) {
                         _ if idle.is_some() => format!(

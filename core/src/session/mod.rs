@@ -59,6 +59,7 @@ pub use crate::unique::{
     Kind as IdKind, Part as IdPart, Reading as IdReading, Unreadable as IdUnreadable,
     civil::text as moment_of, decode as decode_id,
 };
+pub use branch::{Compared, Comparison};
 pub use column::{GroupFact, QueryFact, TableFact};
 pub use edit::with_seed;
 pub use fact::*;
@@ -120,6 +121,21 @@ impl Session {
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
+    }
+
+    /// Whether the text says captions.
+    #[must_use]
+    pub fn has_captions(&self) -> bool {
+        self.scenario().statements.iter().any(|it| matches!(it.what, scenario::Command::Say(_)))
+    }
+
+    /// The first party or node of which the text expects a number.
+    #[must_use]
+    pub fn first_expected(&self) -> Option<&str> {
+        self.scenario().expectations.iter().find_map(|it| match &it.claim {
+            scenario::Claim::Measure { metric, .. } => metric.of.as_deref(),
+            scenario::Claim::Law(..) => None,
+        })
     }
 
     /// The text in its canonical form.

@@ -45,8 +45,9 @@ impl Session {
     }
 
     /// Another text with the same files and the same keys at hand.
-    pub(super) fn beside(&self, text: &str) -> Self {
-        Self::begin(text, self.script.files.clone(), &self.script.key_cache, false)
+    #[must_use]
+    pub fn beside(&self, text: &str) -> Self {
+        Self::begin(text, self.script.files.clone(), &self.script.key_cache, self.stepwise)
     }
 
     fn begin(text: &str, files: Arc<Files>, key_cache: &KeyCache, stepwise: bool) -> Self {
@@ -93,16 +94,13 @@ impl Session {
     /// if time stands where it should.
     #[must_use]
     pub fn working(&self) -> Option<Progress> {
-        self.wanted?;
+        let wanted = self.wanted?;
         // Where the run is known already, it is the present moment that has a way to go.
         let ahead = self.timeline.front().preparing().or_else(|| self.view.preparing());
-        let (done, all) = ahead.unwrap_or((0, 1));
-        Some(Progress {
-            done: done as u64,
-            all: all.max(1) as u64,
-            surveys: self.surveyed(),
-            placing: false,
-        })
+        let (done, all) = ahead.map_or((self.front().min(wanted).0, wanted.0), |(done, all)| {
+            (done as u64, all as u64)
+        });
+        Some(Progress { done, all: all.max(1), surveys: self.surveyed(), placing: false })
     }
 
     /// Gives up what takes long: stays at the present moment, or takes the last edit back if nothing

@@ -51,14 +51,14 @@ fn cluster(run: &Run, at: usize, spec: &ClusterSpec, map: Option<&MapFact>) -> C
     let ledger = &run.measures.clusters()[at].common.ledger;
     let points = map.map_or(&[][..], |map| &map.points);
     let doing =
-        map.map(|map| map.doing.clone().unwrap_or_else(|| away(run, map.members.keys().copied())));
+        map.and_then(|map| map.doing.clone().or_else(|| away(run, map.members.keys().copied())));
     ClusterFact {
         name: spec.name.clone(),
         strategy: String::from(spec.kind.word(&spec.head)),
         vnodes,
         replicas: spec.head.replicas,
         epoch: map.map_or(0, |map| map.epoch),
-        doing: doing.unwrap_or_default(),
+        doing,
         keys: ledger.keys(),
         unavailable: ledger.unavailable(),
         lost: ledger.lost(),
@@ -73,17 +73,16 @@ fn cluster(run: &Run, at: usize, spec: &ClusterSpec, map: Option<&MapFact>) -> C
 }
 
 /// Which of these nodes do not run.
-fn away(run: &Run, nodes: impl Iterator<Item = NodeId>) -> String {
+fn away(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option<String> {
     let mut down = nodes.filter(|node| run.world.power(*node) != Power::Up);
     let name = |node| run.nodes.get(node).map_or("", |entry| &*entry.short);
-    match (down.next(), down.count()) {
-        (None, _) => String::from("steady"),
-        (Some(node), 0) if run.world.power(node) == Power::Paused => {
+    Some(match (down.next()?, down.count()) {
+        (node, 0) if run.world.power(node) == Power::Paused => {
             format!("{} is paused", name(node))
         }
-        (Some(node), 0) => format!("{} is down", name(node)),
-        (Some(_), more) => format!("{} nodes are down", more + 1),
-    }
+        (node, 0) => format!("{} is down", name(node)),
+        (_, more) => format!("{} nodes are down", more + 1),
+    })
 }
 
 fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
@@ -116,6 +115,7 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
                 queue: run.world.load(id).map(|load| load.queue),
                 busy: run.world.load(id).map_or(0, |load| share_of(load.worked, run.now())),
                 ails: ails(run, id),
+                slowed: run.world.network().slowness(id) != 100,
                 signs: run.world.machine(id).map_or_else(Vec::new, Process::signs),
                 state: state(run, id),
             }

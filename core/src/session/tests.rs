@@ -122,15 +122,53 @@ fn every_event_has_a_chain_of_causes_that_goes_back_in_time() {
     assert!(longest > 5);
 }
 
+/// Compares in small slices until the answer is there.
+fn compared(session: &Session, text: &str) -> Compared {
+    let mut comparison = Comparison::new(session, text);
+    let mut slices = (0..100_000).map(|_| comparison.step(session, 50));
+    slices.find(|it| !matches!(it, Compared::SoFar(_))).expect("it comes to an end")
+}
+
+#[test]
+fn a_comparison_waits_for_a_run_that_is_not_known_yet() {
+    let (mut session, other) = (Session::open(TEXT), alloc::format!("{TEXT}\n"));
+    session.compute(100);
+    let mut comparison = Comparison::new(&session, &other);
+    let last = (0..50).fold(Compared::Same, |_, _| comparison.step(&session, 50));
+    assert_eq!(last, Compared::SoFar(session.event_count()));
+    assert_eq!(compared(&whole(TEXT), &other), Compared::Same);
+}
+
+#[test]
+fn a_far_moment_is_reached_in_slices_with_progress_and_cancel() {
+    let far = Time(5_000_000);
+    let mut session = Session::open_in_steps(measure::MILLION);
+    while session.preparing().is_some() {
+        session.compute(1_000);
+    }
+    session.seek(far);
+    let progress = session.working().expect("it is on its way");
+    assert!(0 < progress.done && progress.done < progress.all, "{progress:?}");
+    let mut cancelled = session.clone();
+    assert!(cancelled.cancel() && !cancelled.is_underway() && cancelled.now() < far);
+    // A run that plays meanwhile does not forget where it was sent.
+    while session.is_underway() {
+        session.advance(Span(1));
+    }
+    let mut at_once = Session::open(measure::MILLION);
+    at_once.seek(far);
+    assert_eq!(session.snapshot(), at_once.snapshot());
+}
+
 #[test]
 fn a_what_if_is_kept_and_its_first_difference_found() {
     let mut session = whole(TEXT);
     session.seek(Time(1_500_000));
     session.fork();
-    assert_eq!(session.difference(0), None);
+    assert_eq!(compared(&session, TEXT), Compared::Same);
     session.act("crash n1");
     while !session.compute(1_000) {}
-    let difference = session.difference(0).expect("the runs differ");
+    let Compared::Differs(difference) = compared(&session, TEXT) else { panic!("the runs differ") };
     assert_eq!(
         difference.here.map(|fact| (fact.kind, fact.at)),
         Some(("crashed", Time(1_500_000)))

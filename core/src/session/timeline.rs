@@ -26,6 +26,15 @@ pub struct Timeline {
     starting: Option<Start>,
 }
 
+/// How much may be done in one call.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget {
+    /// Work on paper.
+    pub work: u64,
+    /// New events.
+    pub events: u32,
+}
+
 /// Marks for the lanes, each with the number of its event.
 #[derive(Clone, Debug, Default)]
 struct Marks {
@@ -116,12 +125,12 @@ impl Timeline {
         self.front.ended.is_some()
     }
 
-    /// Learns what happens up to and including a moment; false if that is more work on paper than so
-    /// much.
-    pub fn extend_to(&mut self, script: &Script, moment: Time, most: u64) -> bool {
-        let goal = self.front.work().saturating_add(most);
+    /// Learns what happens up to and including a moment; false if that is more than `most`.
+    pub fn extend_to(&mut self, script: &Script, moment: Time, most: Budget) -> bool {
+        let goal = self.front.work().saturating_add(most.work);
+        let last = self.front.world.seq().saturating_add(most.events);
         while self.front.due(script).is_some_and(|due| due <= moment) {
-            if self.front.work() >= goal {
+            if self.front.work() >= goal || self.front.world.seq() >= last {
                 return false;
             }
             if !self.extend_by_one(script) {

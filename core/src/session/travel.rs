@@ -1,12 +1,13 @@
 //! Moving through time: forwards, to any moment, one event, one message, back.
 
+use super::timeline::Budget;
 use super::{Session, Truncation};
 use crate::base::{Span, Time};
 use crate::sim::Kind;
 use alloc::vec::Vec;
 
-/// On the way to a moment, so much work on paper is done at once where work is done in steps.
-const WORK_AT_ONCE: u64 = 4_000_000;
+/// On the way to a moment, so much is done at once where work is done in steps.
+const AT_ONCE: Budget = Budget { work: 4_000_000, events: 20_000 };
 
 impl Session {
     /// The moment that is looked at.
@@ -45,10 +46,10 @@ impl Session {
         self.revision
     }
 
-    /// Lets time pass.
+    /// Lets time pass. A later moment that was asked for stays the goal.
     pub fn advance(&mut self, span: Span) {
         if self.filling.is_none() && !self.is_starting() {
-            self.walk_to(self.now() + span);
+            self.walk_to((self.now() + span).max(self.wanted.unwrap_or_default()));
         }
     }
 
@@ -76,7 +77,7 @@ impl Session {
         if checkpoint.world.seq() > before {
             self.view = checkpoint.clone();
         }
-        let goal = self.view.work().saturating_add(most);
+        let goal = self.view.work().saturating_add(most.work);
         // What the front has not worked out yet would be worked out twice.
         let mut arrived = known;
         let mut unheard = Vec::new();
@@ -96,8 +97,8 @@ impl Session {
         }
     }
 
-    fn work_at_once(&self) -> u64 {
-        if self.stepwise { WORK_AT_ONCE } else { u64::MAX }
+    fn work_at_once(&self) -> Budget {
+        if self.stepwise { AT_ONCE } else { Budget { work: u64::MAX, events: u32::MAX } }
     }
 
     /// Goes to just behind the next thing that happens.
@@ -115,7 +116,7 @@ impl Session {
             return;
         }
         let most = self.work_at_once();
-        let goal = self.view.work().saturating_add(most);
+        let goal = self.view.work().saturating_add(most.work);
         let mut heard = Vec::new();
         while let Some(due) = self.view.due(&self.script) {
             // What takes too long is reached by and by, with all that happens at its moment.

@@ -1,6 +1,6 @@
 //! What became of the expectations, and of what the clients saw.
 
-use super::fact::Ground;
+use super::fact::{Ground, Outcome};
 use super::history::Judged;
 use super::number::Source;
 use super::run::Run;
@@ -12,6 +12,18 @@ use alloc::vec::Vec;
 const LOOKS_AT_ONCE: u64 = 200_000;
 
 impl Verdict {
+    /// What it comes to.
+    #[must_use]
+    pub fn outcome(&self) -> Outcome {
+        match self.holds {
+            _ if self.is_untested() => Outcome::Untested,
+            _ if self.is_undecided() => Outcome::Undecided,
+            Some(true) if self.negated => Outcome::Caught,
+            Some(true) => Outcome::Held,
+            Some(false) | None => Outcome::Failed,
+        }
+    }
+
     /// True if nothing happened that could have told: it is neither held nor broken, and does not count as
     /// held.
     #[must_use]

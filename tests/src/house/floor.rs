@@ -107,6 +107,9 @@ pub fn page(path: &str, source: &str) -> Vec<Breach> {
         imports(source, &module(path), &["shardlab", "shardlab_view", "web_sys", "wasm_bindgen"]);
     let mut found = Vec::new();
     for import in &named {
+        if COMPOSERS.contains(&room) {
+            found.extend(names_a_tenant(room, import));
+        }
         match import.path[0].as_str() {
             "crate" => {
                 found.extend(breach(room, import, &PAGE, &[]));
@@ -130,6 +133,16 @@ pub fn page(path: &str, source: &str) -> Vec<Breach> {
     }
     found.dedup();
     found
+}
+
+/// The rooms of the page that compose what tenants bring.
+const COMPOSERS: [&str; 4] = ["player", "views", "lab", "pages"];
+
+/// They ask the list of tenants (`tenant::of`, and names with a capital), never one tenant.
+fn names_a_tenant(room: &str, import: &Import) -> Option<Breach> {
+    let name = import.path.iter().skip_while(|step| *step != "tenant").nth(1)?;
+    let is_folder = name.starts_with(char::is_lowercase) && !matches!(&**name, "of" | "self");
+    is_folder.then(|| Breach::new(import.line, format!("{room} may not know the tenant {name}")))
 }
 
 fn breach(

@@ -58,9 +58,12 @@ pub fn story(fact: HistoryFact) -> Story {
         state: bar.state,
         culprit: bar.culprit,
         proves: bar.proves,
+        reads: bar.reads,
     };
     Story {
         verdict: fact.verdict,
+        holds: fact.holds,
+        withheld: fact.withheld,
         reason: fact.reason,
         operations: fact.operations,
         keys: fact.keys,

@@ -3,8 +3,9 @@
 use shardlab_view::prelude::*;
 
 use super::stage::Stage;
+use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::Session;
+use crate::player::fact::{Compared, Comparison, Session};
 use crate::views::event::EventList;
 use crate::widgets::button::Button;
 
@@ -57,11 +58,7 @@ fn Branch(player: Player, branch: Beside, beside: RwSignal<Option<Beside>>) -> V
     let shown = Signal::memo(move || {
         beside.with(|beside| beside.as_ref().is_some_and(|one| one.index == index))
     });
-    let difference = Signal::memo(move || {
-        player.slow.track();
-        player.text.track();
-        shown.get().then(|| player.read(|session| session.difference(index))).flatten()
-    });
+    let text = StoredValue::new(branch.text.clone());
     let compare = move |()| {
         beside.set(if shown.get_untracked() { None } else { Some(branch.clone()) });
     };
@@ -74,24 +71,54 @@ fn Branch(player: Player, branch: Beside, beside: RwSignal<Option<Beside>>) -> V
                 <Button label="Open" class="small" role_name="branch-open" on_press=move |()| { beside.set(None); player.switch(index); } />
                 <Button label=label class="small" role_name="branch-compare" on_press=compare />
             </header>
-            <Show when=move || shown.get()>
-                <div class="branch-difference" data-role="difference">
-                    {move || match difference.get() {
-                        None => view! { <p>"Nothing differs so far."</p> },
-                        Some(one) => {
-                            view! {
-                                <p>{format!("First divergence: event {}.", one.seq)}</p>
-                                <h4>"Here"</h4>
-                                <EventList player=player events=Signal::from(one.here.into_iter().collect::<Vec<_>>()) />
-                                <h4>"In the fork"</h4>
-                                <EventList player=player events=Signal::from(one.there.into_iter().collect::<Vec<_>>()) />
-                            }
-
-                        }
-                    }}
-                </div>
-            </Show>
+            <Show when=move || shown.get()><Divergence player=player text=text.get_value() /></Show>
         </li>
+    }
+}
+
+/// Events that are compared in one frame.
+const SLICE: u32 = 2_000;
+
+/// A comparison that is under way.
+type Search = StoredValue<Option<Comparison>, LocalStorage>;
+
+/// Compares a slice a frame, until the answer is there or the search is gone.
+fn compare_on(player: Player, search: Search, found: RwSignal<Compared>) {
+    request_animation_frame(move || {
+        let Some(Some(mut comparison)) = search.try_update_value(Option::take) else { return };
+        let compared = player.read(|session| comparison.step(session, SLICE));
+        if matches!(compared, Compared::SoFar(_)) {
+            search.set_value(Some(comparison));
+            compare_on(player, search, found);
+        }
+        found.set(compared);
+    });
+}
+
+/// Where the run and the text of a branch diverge.
+#[component]
+fn Divergence(player: Player, text: String) -> View {
+    let found = RwSignal::new(Compared::SoFar(0));
+    effect(move || {
+        player.text.track();
+        let comparison = player.read(|session| Comparison::new(session, &text));
+        // The search belongs to this run of the effect: the next edit ends it.
+        compare_on(player, StoredValue::new_local(Some(comparison)), found);
+    });
+    view! {
+        <div class="branch-difference" data-role="difference">
+            {move || match found.get() {
+                Compared::SoFar(same) => view! { <p>{format!("Comparing: {} events are the same so far.", unit::grouped(same.into()))}</p> },
+                Compared::Same => view! { <p>"Nothing differs."</p> },
+                Compared::Differs(one) => view! {
+                    <p>{format!("First divergence: event {}.", one.seq)}</p>
+                    <h4>"Here"</h4>
+                    <EventList player=player events=Signal::from(Vec::from_iter(one.here)) />
+                    <h4>"In the fork"</h4>
+                    <EventList player=player events=Signal::from(Vec::from_iter(one.there)) />
+                },
+            }}
+        </div>
     }
 }
 
@@ -103,7 +130,7 @@ pub fn BesideStage(
     /// The branch.
     branch: Beside,
 ) -> View {
-    let other = Player::open(&branch.text);
+    let other = player.beside(&branch.text);
     effect(move || other.follow(player.clock.get()));
     let label = format!("The fork {}", branch.name);
     view! {

@@ -5,7 +5,7 @@ use shardlab_view::prelude::*;
 use crate::player::Player;
 use crate::player::fact::Form;
 use crate::tenant;
-use crate::tenant::ring::flights::shape;
+use crate::views::form::shape;
 
 /// A line that explains the forms of messages.
 #[component]

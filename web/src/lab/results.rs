@@ -11,14 +11,13 @@ use crate::layout::answer::{self, Answered};
 use crate::layout::beside::{By, Cell, Figure, Mark};
 use crate::layout::chart::{Line, Measure, Plot};
 use crate::layout::point::short;
-use crate::layout::sorted;
 use crate::layout::survey::order;
 use crate::layout::unit;
-use crate::player::fact::{LatencyFact, MetricFact, Session, Span, TroubleFact};
+use crate::player::fact::{LatencyFact, MetricFact, Outcome, Session, Span, TroubleFact};
 use crate::player::{Player, link_of};
-use crate::tenant;
+use crate::tenant::{self, TENANTS};
 use crate::views::chart::Chart;
-use crate::views::verdicts::{self, Verdicts};
+use crate::views::verdicts::Verdicts;
 use crate::widgets::button::Button;
 use crate::widgets::term::Term;
 use crate::worker::{Family, Member};
@@ -82,8 +81,8 @@ type Laid = RwSignal<Option<(Vec<LatencyFact>, String)>>;
 
 /// Runs a kept branch for the charts.
 #[component]
-fn Overlay(text: String, laid: Laid) -> View {
-    let other = Player::open(&text);
+fn Overlay(player: Player, text: String, laid: Laid) -> View {
+    let other = player.beside(&text);
     let read = reader(other);
     effect(move || {
         read.track();
@@ -111,7 +110,7 @@ fn Kept(player: Player, laid: Laid) -> View {
     };
     view! {
         <div class="button-row" hidden=move || list.with(Vec::is_empty)>{move || list.get().into_iter().map(button).collect_view()}</div>
-        {move || chosen.get().map(|text| view! { <Overlay text=text laid=laid /> })}
+        {move || chosen.get().map(|text| view! { <Overlay player=player text=text laid=laid /> })}
     }
 }
 
@@ -165,12 +164,12 @@ pub fn Results(
     });
     let caught = player.watch_slowly(|session| {
         let mut verdicts = session.verdicts().into_iter();
-        let found = verdicts.find(|verdict| verdicts::state(verdict).0 == "caught")?;
+        let found = verdicts.find(|verdict| verdict.outcome() == Outcome::Caught)?;
         Some(answer::of_caught(&found.text, &found.reason))
     });
     let held = player.watch_slowly(|session| {
         let verdicts = session.verdicts();
-        !verdicts.is_empty() && verdicts.iter().all(|it| verdicts::state(it).0 == "good")
+        !verdicts.is_empty() && verdicts.iter().all(|it| it.outcome() == Outcome::Held)
     });
     let answer = Signal::memo(move || {
         if by.get() == By::Commits {
@@ -232,16 +231,6 @@ pub fn Results(
         facts.with(|facts| facts.iter().any(|fact| count(fact) >= answer::FEW))
     });
     let moved = Signal::memo(move || heads.with(|heads| names.with(|names| moved(heads, names))));
-    let sorted = Signal::memo(move || {
-        player.surveys.with(|all| {
-            let placed = all.iter().map(|(_, fact)| sorted::Placement {
-                name: if fact.name.is_empty() { fact.strategy } else { &fact.name }.to_owned(),
-                keys: fact.nodes.iter().map(|node| node.keys).collect(),
-                bound: fact.bound,
-            });
-            sorted::plot(&placed.collect::<Vec<_>>())
-        })
-    });
     // An answer to the first second of a run is not yet that of the run.
     let so_far = player.watch_slowly(|session| {
         let [known, end] = [session.front().0, session.end().0].map(|at| unit::time(at as f64));
@@ -309,9 +298,7 @@ pub fn Results(
                 <Show when=move || moved.with(Option::is_some)>
                     <Chart player=player plot=Signal::memo(move || moved.get().unwrap_or_default()) />
                 </Show>
-                <Show when=move || sorted.with(Option::is_some)>
-                    <Chart player=player plot=Signal::memo(move || sorted.get().unwrap_or_default()) />
-                </Show>
+                {TENANTS.iter().map(|bench| (bench.charts)(player)).collect_view()}
                 <Show when=move || charted.get()><Chart player=player plot=rate timed=true /></Show>
                 <Show when=move || failed.get()><Chart player=player plot=failures timed=true /></Show>
                 <Load player=player read=read />

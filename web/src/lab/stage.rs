@@ -79,7 +79,7 @@ pub fn Stage(
     }
 }
 
-/// How far it is with the keys that are placed before the run goes.
+/// How far it is with what comes before the moment that was asked for: keys to place, or events.
 #[component]
 fn Preparing(player: Player) -> View {
     let progress = Signal::memo(move || player.preparing.get());
@@ -89,8 +89,8 @@ fn Preparing(player: Player) -> View {
     view! {
         <Show when=move || waits.get()>
             <div class="preparing" role="status" data-role="preparing">
-                <p>"Placing the keys …"</p>
-                <progress aria-label="Keys placed" max="100" prop:value=move || hundredths().to_string()></progress>
+                <p>"Working out the run …"</p>
+                <progress aria-label="Worked out" max="100" prop:value=move || hundredths().to_string()></progress>
                 <button type="button" class="button small" data-role="preparing-cancel" on:click=move |_| player.cancel()>"Cancel"</button>
             </div>
         </Show>

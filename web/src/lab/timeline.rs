@@ -2,6 +2,7 @@
 //! the playhead across all of them.
 
 use crate::layout::curve;
+use crate::views::verdicts;
 use shardlab_view::prelude::*;
 use std::sync::Arc;
 use web_sys::WheelEvent;
@@ -11,7 +12,7 @@ use crate::layout::point::short;
 use crate::layout::survey::order;
 use crate::layout::timeline::{Crowd, Scale, crowds, fitting, ticks};
 use crate::layout::unit;
-use crate::player::fact::{Lanes, MarkFact, OperationBar, SeriesFact, Session};
+use crate::player::fact::{Lanes, MarkFact, OperationBar, Outcome, SeriesFact, Session};
 use crate::player::{Chosen, Player};
 use crate::tenant::{Lane, TENANTS};
 use crate::widgets::measure::size_of;
@@ -354,35 +355,27 @@ const SIGN: f64 = 10.0;
 /// A sign for verdicts that were decided alike and at about the same time.
 struct Decided {
     x: f64,
-    held: bool,
-    /// What held is that something went wrong.
-    caught: bool,
+    outcome: Outcome,
     at: u64,
     seq: Option<u32>,
     words: String,
 }
 
 /// The signs of verdicts on a scale. One that would lie over another gives way to the left.
-fn decided(verdicts: &[(MarkFact, bool)], scale: Scale) -> Vec<Decided> {
+fn decided(verdicts: &[(MarkFact, Outcome)], scale: Scale) -> Vec<Decided> {
     let mut signs: Vec<Decided> = Vec::new();
     // They come as the text has them.
     let mut verdicts: Vec<_> = verdicts.iter().filter(|(mark, _)| scale.holds(mark.at.0)).collect();
     order(&mut verdicts, |one, other| one.0.at < other.0.at);
-    for (mark, held) in verdicts {
-        let (at, held) = (mark.at.0, *held);
+    for (mark, outcome) in verdicts {
+        let (at, outcome) = (mark.at.0, *outcome);
         let x = scale.x(at).min(scale.width - SIGN);
-        let caught = held && mark.text.starts_with("not ");
-        let holds = match held {
-            true if caught => "caught, as expected",
-            true => "holds",
-            false => "does not hold",
-        };
+        let (.., holds) = verdicts::state(outcome);
         let words = format!("{}: {} {holds}", unit::time(at as f64), mark.text);
-        let same =
-            |it: &&mut Decided| (it.held, it.caught) == (held, caught) && (x - it.x).abs() < SIGN;
+        let same = |it: &&mut Decided| it.outcome == outcome && (x - it.x).abs() < SIGN;
         match signs.iter_mut().find(same) {
             Some(it) => it.words += &format!("\n{words}"),
-            None => signs.push(Decided { x, held, caught, at, seq: mark.seq, words }),
+            None => signs.push(Decided { x, outcome, at, seq: mark.seq, words }),
         }
     }
     let mut next = scale.width;
@@ -398,11 +391,8 @@ fn decided(verdicts: &[(MarkFact, bool)], scale: Scale) -> Vec<Decided> {
 fn VerdictMarks(player: Player, scale: Signal<Scale>, lanes: Signal<Arc<Lanes>>) -> View {
     let quiet = Signal::memo(move || player.keeps_quiet());
     let one = move |it: Decided| {
-        let (class, sign) = match it.held {
-            true if it.caught => ("mark caught", "✗"),
-            true => ("mark good", "✓"),
-            false => ("mark fault", "✗"),
-        };
+        let (class, sign, _) = verdicts::state(it.outcome);
+        let class = format!("mark {class}");
         let Decided { at, seq, words, .. } = it;
         let go = move |_| {
             player.pause();
@@ -443,13 +433,13 @@ mod tests {
             mends: false,
         };
         let all = [
-            (mark(100, "d"), true),
-            (mark(10, "a"), true),
-            (mark(90, "b"), true),
-            (mark(98, "c"), false),
+            (mark(100, "d"), Outcome::Held),
+            (mark(10, "a"), Outcome::Held),
+            (mark(90, "b"), Outcome::Held),
+            (mark(98, "c"), Outcome::Failed),
         ];
         let signs = decided(&all, Scale::new(0, 100, 300.0));
-        let seen: Vec<_> = signs.iter().map(|it| (it.x, it.held)).collect();
+        let seen: Vec<_> = signs.iter().map(|it| (it.x, it.outcome == Outcome::Held)).collect();
         assert_eq!(seen, [(30.0, true), (270.0, true), (280.0, false), (290.0, true)]);
         let signs = decided(&all, Scale::new(0, 100, 100.0));
         assert_eq!(signs.len(), 3);

@@ -30,6 +30,8 @@ pub struct Bar {
     pub culprit: bool,
     /// It is one of those that prove the violation.
     pub proves: bool,
+    /// It only reads.
+    pub reads: bool,
 }
 
 /// A history, or the part of it that is looked at, with what the judge says.
@@ -37,6 +39,10 @@ pub struct Bar {
 pub struct Story {
     /// `linearizable`, `not linearizable`, `unknown` or `not judged`.
     pub verdict: String,
+    /// Whether it is linearizable, if that is known.
+    pub holds: Option<bool>,
+    /// Whether it is only drawn, and not judged.
+    pub withheld: bool,
     /// A sentence about it.
     pub reason: String,
     /// How many operations there are in all.

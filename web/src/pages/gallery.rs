@@ -10,7 +10,7 @@ use web_sys::Event;
 use super::hero::Hero;
 use super::scenarios::{self, Header, Level, Path, Sought};
 use crate::lab::stage::Stage;
-use crate::player::fact::{Session, Verdict};
+use crate::player::fact::{Outcome, Session, Verdict};
 use crate::player::{Player, pace};
 use crate::url;
 use crate::views::history::INTAKE;
@@ -232,13 +232,13 @@ fn Card(header: &'static Header, sought: RwSignal<Sought>) -> View {
             let verdicts = player.read(Session::verdicts);
             let sum = verdicts::summary(&verdicts, player.read(Session::truncated).is_some());
             // What went wrong, as the card's title promises, says more than what held meanwhile.
-            let caught = |one: &&Verdict| verdicts::state(one).0 == "caught";
+            let caught = |one: &&Verdict| one.outcome() == Outcome::Caught;
             let said = |one: &&Verdict| !one.measured.is_empty();
             let first =
                 verdicts.iter().filter(said).find(caught).or_else(|| verdicts.iter().find(said));
             let first = first.cloned();
             first.map(|one| {
-                let (class, sign, _) = verdicts::state(&one);
+                let (class, sign, _) = verdicts::state(one.outcome());
                 (class, sign, one.measured, one.text, sum)
             })
         })

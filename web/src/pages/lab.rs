@@ -16,9 +16,8 @@ use crate::lab::stage::Stage;
 use crate::lab::timeline::Timeline;
 use crate::lab::transport::{Transport, Until};
 use crate::layout::unit;
-use crate::player::fact::{MarkFact, Session};
+use crate::player::fact::{MarkFact, Outcome, Session};
 use crate::player::{Player, StageMode, pace};
-use crate::tenant::ids::reader::Ids;
 use crate::tenant::{self, Bench, Panel, TENANTS};
 use crate::url::{self, Address};
 use crate::views::book::Book;
@@ -166,16 +165,17 @@ pub fn Lab(
             tenant::of(session).filter(|bench| !bench.courses.is_empty() || bench.places);
         here.by_ref().next().is_none() || tenant::of(session).any(|bench| bench.places)
     });
-    let stage_word = player.watch_text(|session| {
-        let mut words = tenant::of(session).map(|bench| bench.word);
-        let first = words.next().unwrap_or("Ring");
-        if words.any(|word| word == "Ring") { "Ring" } else { first }
-    });
+    let stage_word = player
+        .watch_text(|session| tenant::of(session).find_map(|bench| bench.word).unwrap_or("Nodes"));
     let logged = player.watch_text(|session| tenant::of(session).any(|bench| bench.runs_on));
     let machines = player.watch_text(|session| {
         let mut stores = session.scenario().stores();
         stores.any(|spec| spec.kind.has_machines())
     });
+    let captioned = player.watch_text(Session::has_captions);
+    let folded = move |panel: &'static Panel| {
+        view! { <Fold name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Fold> }
+    };
     // A panel stays while the tenant that brings it does.
     let panels = move |of: fn(&Bench) -> &'static [Panel]| {
         let here = player.watch_text(move |session| {
@@ -185,15 +185,7 @@ pub fn Lab(
         let panel = move |name: &'static str| {
             TENANTS.into_iter().flat_map(of).find(|panel| panel.name == name)
         };
-        let view = move |name: &'static str| {
-            panel(name).map(|panel| {
-            let show = panel.view;
-            view! {
-                <Fold name=panel.name title=panel.title open=panel.open>{show(player, notice)}</Fold>
-            }
-        })
-        };
-        view! { <For each=move || here.get() key=|name| *name let:name>{view(name)}</For> }
+        view! { <For each=move || here.get() key=|name| *name let:name>{panel(name).map(folded)}</For> }
     };
     view! {
         <div
@@ -201,7 +193,7 @@ pub fn Lab(
             class:embed=embed
             class:logged=move || logged.get()
             class:papered=move || !machines.get()
-            class:captioned=move || player.text.with(|text| text.contains("say "))
+            class:captioned=move || captioned.get()
             class:no-script=move || !script_open.get()
             class:no-inspector=move || !inspector_open.get()
             data-tab=move || tab.get()
@@ -297,7 +289,7 @@ pub fn Lab(
                             <Show when=move || keyed.get()>
                                 <Fold name="where" title="Where does my key go?" open=false><WhereIs player=player /></Fold>
                                 <Fold name="keys" title="Your keys" open=false><Keys player=player notice=notice /></Fold>
-                                <Fold name="ids" title="What is this id?" open=false><Ids player=player /></Fold>
+                                {TENANTS.iter().flat_map(|bench| bench.tools).map(folded).collect_view()}
                             </Show>
                         </div>
                         <div id="panel-results" class="side-part">
@@ -336,7 +328,7 @@ pub fn Lab(
 /// What comes after this run for who follows a path of the gallery.
 #[component]
 fn Next(player: Player) -> View {
-    let next = Signal::memo(move || player.text.with(|text| scenarios::next(text)));
+    let next = player.watch_text(|session| scenarios::next(&session.title()));
     view! {
         {move || next.get().map(|next| view! {
             <p class="next-step">"Next on this path: "<a data-role="next-step" href=url::gallery(next.name)>{next.title}</a></p>
@@ -381,14 +373,15 @@ pub fn address_of(player: Player, embed: bool) -> Address {
     }
 }
 
-/// The number that the timeline draws at first: one that an expectation speaks of, if it has a
-/// course, else the first that has one.
+/// The number that the timeline draws at first: one that an expectation speaks of, if it has a course; else the first
+/// of the cluster that is expected something of first; else the first that has one.
 fn first_course(session: &Session) -> String {
     let names = courses(session);
-    let claims: String =
-        session.verdicts().into_iter().map(|verdict| verdict.text + "\n").collect();
-    let spoken = names.iter().find(|name| claims.contains(name.as_str()));
-    spoken.or_else(|| names.first()).cloned().unwrap_or_default()
+    let wanted = session.scenario().expected_numbers();
+    let of = session.first_expected().map(|name| format!("({name})")).unwrap_or_default();
+    let spoken = wanted.iter().flat_map(|word| [format!("{word}{of}"), word.clone()]);
+    let first = names.iter().find(|name| name.ends_with(&of)).or(names.first());
+    spoken.chain(first.cloned()).find(|name| names.contains(name)).unwrap_or_default()
 }
 
 /// The newest thing worth saying, in a sentence: a verdict, a caption, a fault or a note.
@@ -417,16 +410,16 @@ fn narration(player: Player) -> Signal<String> {
 }
 
 /// What was decided last, in a sentence: an expectation with its words, several at once as a count.
-fn decided(verdicts: &[(MarkFact, bool)], now: u64) -> Option<(u64, String)> {
+fn decided(verdicts: &[(MarkFact, Outcome)], now: u64) -> Option<(u64, String)> {
     let past = || verdicts.iter().filter(move |(mark, _)| mark.at.0 <= now);
     let at = past().map(|(mark, _)| mark.at.0).max()?;
     let here: Vec<_> = past().filter(|(mark, _)| mark.at.0 == at).collect();
-    let held = here.iter().filter(|(_, held)| *held).count();
+    let held = here.iter().filter(|(_, it)| matches!(it, Outcome::Held | Outcome::Caught)).count();
     Some((
         at,
         match here.as_slice() {
-            [(mark, true)] => format!("as expected, {}", mark.text),
-            [(mark, false)] => format!("{} was expected, and does not hold", mark.text),
+            [(mark, Outcome::Held | Outcome::Caught)] => format!("as expected, {}", mark.text),
+            [(mark, Outcome::Failed)] => format!("{} was expected, and does not hold", mark.text),
             many => format!("{held} of {} expectations hold", many.len()),
         },
     ))

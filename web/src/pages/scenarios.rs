@@ -115,21 +115,15 @@ pub const PATHS: [Path; 3] = [
     },
 ];
 
-/// What comes after a text on its path.
+/// What comes after the text of that title on its path. A scenario that was edited is still on it.
 #[must_use]
-pub fn next(text: &str) -> Option<&'static Header> {
-    let title = title(text)?;
+pub fn next(title: &str) -> Option<&'static Header> {
     let here = HEADERS.iter().find(|header| header.title == title)?.name;
     let steps = PATHS.iter().find_map(|path| {
         let at = path.steps.iter().position(|step| *step == here)?;
         path.steps.get(at + 1)
     });
     steps.and_then(|name| header(name))
-}
-
-/// The title of a text. Whoever changes a scenario is still on its path.
-fn title(text: &str) -> Option<&str> {
-    text.lines().find_map(|line| line.strip_prefix("title")).map(str::trim)
 }
 
 /// The text of a scenario by its name; empty if there is none. It is a function of its own, so that the texts come with
@@ -310,19 +304,20 @@ mod tests {
 
     #[test]
     fn a_path_leads_from_each_scenario_to_the_next() {
+        let title = |name| header(name).expect("a scenario").title;
         let mut seen: Vec<&str> = Vec::new();
         for path in &PATHS {
             for pair in path.steps.windows(2) {
-                assert_eq!(next(named(pair[0])).map(|header| header.name), Some(pair[1]));
+                assert_eq!(next(title(pair[0])).map(|header| header.name), Some(pair[1]));
             }
-            assert_eq!(path.steps.last().and_then(|last| next(named(last))), None);
+            assert_eq!(path.steps.last().and_then(|last| next(title(last))), None);
             seen.extend(path.steps);
         }
         let count = seen.len();
         seen.sort_unstable();
         seen.dedup();
         assert_eq!(seen.len(), count, "a scenario stands on two paths");
-        assert_eq!(next("title Something else"), None);
+        assert_eq!(next("Something else"), None);
     }
 
     #[test]

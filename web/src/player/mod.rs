@@ -9,9 +9,8 @@ pub mod run;
 pub mod stage_mode;
 
 use shardlab::session::Session;
-use shardlab::session::tenant::paper::{self, screen::SurveyFact};
-use shardlab::session::tenant::replicated;
 use shardlab_view::prelude::*;
+use std::any::Any;
 use std::sync::Arc;
 
 pub use chosen::Chosen;
@@ -19,7 +18,6 @@ pub use shardlab::session as fact;
 pub use stage_mode::StageMode;
 
 use fact::{Edit, Lanes, Progress, Snapshot};
-use replicated::fact::ReplicaFact;
 
 /// The facts of more nodes than this are read, not watched: they follow the beat.
 const CROWD: usize = 150;
@@ -56,10 +54,6 @@ pub struct Player {
     pub scene: Signal<Arc<Snapshot>>,
     /// The marks of the timeline as far as the run is known, shared by all views.
     pub lanes: Signal<Arc<Lanes>>,
-    /// The keys on paper at the present moment, with their places in the text.
-    pub surveys: Signal<Arc<Vec<(usize, SurveyFact)>>>,
-    /// The replicas of the present moment, shared by all views.
-    pub replicas: Signal<Arc<Vec<ReplicaFact>>>,
     /// How far it is with the keys that are placed before the run goes.
     pub preparing: RwSignal<Option<Progress>>,
     /// The key that is looked for, if one is.
@@ -67,13 +61,30 @@ pub struct Player {
     /// Whether the verdicts may be seen: a story does not begin with how it ends.
     pub revealed: RwSignal<bool>,
     pub(crate) motion: StoredValue<run::Motion>,
+    shared: StoredValue<Shared, LocalStorage>,
+}
+
+/// The facts that the views of tenants share, one signal of each type.
+struct Shared {
+    /// They live as long as the player, not as long as the view that asked first.
+    owner: Owner,
+    facts: Vec<Box<dyn Any>>,
 }
 
 impl Player {
     /// Opens a text. Whatever is wrong with it, there is a run.
     #[must_use]
     pub fn open(text: &str) -> Self {
-        let opened = Session::open_in_steps(text);
+        Self::of(Session::open_in_steps(text))
+    }
+
+    /// Opens another text with the files of this one.
+    #[must_use]
+    pub fn beside(self, text: &str) -> Self {
+        Self::of(self.read(|session| session.beside(text)))
+    }
+
+    fn of(opened: Session) -> Self {
         let (now, revision_now, text) =
             (opened.now().0, opened.revision(), opened.text().to_owned());
         let preparing = opened.preparing();
@@ -96,35 +107,9 @@ impl Player {
             slow.track();
             Arc::new(session.with_value(Session::lanes))
         });
-        // To lay out a hundred thousand keys takes a moment, so it is done when they differ.
         let text = RwSignal::new(text);
-        let stamp = Signal::memo(move || {
-            revision.track();
-            session.with_value(|session| {
-                let stamps = session
-                    .of::<paper::Process>()
-                    .into_iter()
-                    .map(|at| paper::screen::stamp(session.site(at)));
-                stamps.collect::<Vec<_>>()
-            })
-        });
-        let surveys = Signal::memo(move || {
-            text.track();
-            stamp.with(|_| ());
-            Arc::new(session.with_value(|session| {
-                let places = session.of::<paper::Process>().into_iter();
-                places
-                    .filter_map(|at| Some((at, paper::screen::survey_of(session.site(at))?)))
-                    .collect::<Vec<_>>()
-            }))
-        });
-        let replicas = Signal::memo(move || {
-            revision.track();
-            Arc::new(session.with_value(|session| replicated::fact::all(session.sites())))
-        });
         Self {
-            surveys,
-            replicas,
+            shared: StoredValue::new_local(Shared { owner: Owner::new(), facts: Vec::new() }),
             preparing: RwSignal::new(preparing),
             key: RwSignal::new(String::new()),
             revealed: RwSignal::new(false),
@@ -145,6 +130,16 @@ impl Player {
             scene,
             motion: StoredValue::new(run::Motion::default()),
         }
+    }
+
+    /// The one fact of its type that all views share; `make` is called for the first view that asks.
+    pub fn shared<T: 'static>(self, make: fn(Self) -> Signal<T>) -> Signal<T> {
+        let find = |shared: &Shared| shared.facts.iter().find_map(|it| it.downcast_ref().copied());
+        self.shared.with_value(find).unwrap_or_else(|| {
+            let fact = self.shared.with_value(|shared| shared.owner.clone()).with(|| make(self));
+            self.shared.update_value(|shared| shared.facts.push(Box::new(fact)));
+            fact
+        })
     }
 
     /// Reads a fact once.

@@ -249,16 +249,20 @@ impl Player {
     /// Goes to the moment at which another run stands, the cheaper way.
     pub fn follow(self, micros: u64) {
         let now = self.clock.get_untracked();
-        if micros == now {
+        let underway = self.read(Session::is_underway);
+        if micros == now && !underway {
             return;
         }
         self.change(|session| {
-            if micros > now {
+            if micros > now && !underway {
                 session.advance(Span(micros - now));
             } else {
                 session.seek(Time(micros));
             }
         });
+        if self.read(Session::is_underway) {
+            self.nudge();
+        }
     }
 
     /// One event further.

@@ -15,8 +15,9 @@ pub mod transactions;
 use crate::layout::beside::By;
 use crate::layout::point::Frame;
 use crate::layout::timeline::Scale;
-use crate::player::Player;
-use crate::player::fact::{Form, Session};
+use crate::player::fact::{Form, NodeFact, Session};
+use crate::player::{Chosen, Player};
+use crate::views::action::Action;
 use crate::widgets::notice::Notice;
 use shardlab_view::prelude::*;
 
@@ -42,8 +43,8 @@ pub struct Bench {
     pub stage: fn(Ground) -> Layers,
     /// The height that it needs under the drawings of a stage of that width.
     pub foot: fn(f64) -> f64,
-    /// The word on the switch for a stage that shows it.
-    pub word: &'static str,
+    /// The word on the switch for a stage that shows it, if there is a better one than "Nodes".
+    pub word: Option<&'static str>,
     /// A line with which one may begin.
     pub first: &'static str,
     /// Which form of a message carries what.
@@ -54,6 +55,14 @@ pub struct Bench {
     pub panels: &'static [Panel],
     /// Its panels before the verdicts.
     pub results: &'static [Panel],
+    /// Its panels that help with keys in any run, also without a party of its own.
+    pub tools: &'static [Panel],
+    /// The inspector of a chosen thing, if that is one of its own kind.
+    pub inspect: fn(Player, &Chosen) -> Option<View>,
+    /// What it adds to the inspector of a node, if the node is one of its own.
+    pub node: fn(Player, &NodeFact) -> Option<NodeDetails>,
+    /// Its charts among the results.
+    pub charts: fn(Player) -> View,
     /// Lays one of its parties out as a sheet, if it has no place in the drawing.
     pub sheet: Option<fn(Player, usize, bool) -> View>,
     /// A lane of the timeline for each of its parties.
@@ -74,12 +83,16 @@ impl Bench {
         parties: |_| Vec::new(),
         stage: |_| Layers::default(),
         foot: |_| 0.0,
-        word: "Nodes",
+        word: None,
         first: "",
         legend: &[],
         courses: &[],
         panels: &[],
         results: &[],
+        tools: &[],
+        inspect: |_, _| None,
+        node: |_, _| None,
+        charts: |_| View::Empty,
         sheet: None,
         lane: None,
         until: &[],
@@ -93,6 +106,15 @@ impl Bench {
     pub fn is_in(&self, session: &Session) -> bool {
         !(self.parties)(session).is_empty()
     }
+}
+
+/// What only its tenant knows of a node.
+#[derive(Clone, PartialEq)]
+pub struct NodeDetails {
+    /// Its state: the class that colours it, and its word.
+    pub state: (&'static str, &'static str),
+    /// What can be done to it beside what can be done to any node.
+    pub actions: Vec<Action>,
 }
 
 /// A lane of the timeline.

@@ -3,7 +3,6 @@
 use shardlab_view::prelude::*;
 
 use crate::player::Player;
-use crate::player::fact::tenant::replicated::fact::{Belongs, ReplicaFact};
 use crate::player::fact::{NodeFact, Power, Role, Standing};
 use crate::widgets::button::Button;
 
@@ -53,9 +52,10 @@ pub fn of_node(node: &NodeFact) -> Vec<Action> {
 }
 
 /// What can be done to the links of a node.
-fn of_links(node: &NodeFact) -> [Action; 2] {
+#[must_use]
+pub fn of_links(node: &NodeFact) -> [Action; 2] {
     let name = &node.name;
-    let (label, times) = match node.ails.iter().any(|ail| ail.starts_with("links slow")) {
+    let (label, times) = match node.slowed {
         true => ("Full speed", "none"),
         false => ("Slow down", "10x"),
     };
@@ -63,35 +63,6 @@ fn of_links(node: &NodeFact) -> [Action; 2] {
         action("Cut off", "cut", format!("cut {name}")),
         action(label, "slow", format!("slow {name} {times}")),
     ]
-}
-
-/// What can be done to a replica beside what can be done to any node.
-#[must_use]
-pub fn of_replica(node: &NodeFact, all: &[ReplicaFact]) -> Vec<Action> {
-    let name = &node.name;
-    let Some(fact) = all.iter().find(|fact| fact.id == node.id) else { return Vec::new() };
-    let mut list = Vec::new();
-    if node.power == Power::Up {
-        let led = all.iter().any(|one| one.cluster == fact.cluster && one.role == "leader");
-        if fact.role != "leader" && fact.standing == Belongs::Voter {
-            list.push(action("Stand for election", "next", format!("campaign {name}")));
-            if led {
-                let to = match name.split_once('.') {
-                    Some((of, short)) => format!("{of}: transfer leader to {short}"),
-                    None => format!("transfer leader to {name}"),
-                };
-                list.push(action("Let it lead", "redo", to));
-            }
-        }
-        list.push(action("Snapshot", "export", format!("snapshot {name}")));
-    }
-    if fact.standing != Belongs::Outside {
-        list.push(action("Remove", "leave", format!("leave {name}")));
-    }
-    list.extend(of_links(node));
-    list.push(action("Clock +50 ms", "plus", format!("skew {name} 50ms")));
-    list.push(action("Fast clock", "plus", format!("drift {name} 20%")));
-    list
 }
 
 /// A row of actions.

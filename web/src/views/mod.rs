@@ -10,6 +10,7 @@ pub mod caption;
 pub mod chart;
 pub mod event;
 pub mod files;
+pub mod form;
 pub mod history;
 pub mod nemesis;
 pub mod row;

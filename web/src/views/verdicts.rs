@@ -3,20 +3,20 @@
 use shardlab_view::prelude::*;
 
 use crate::layout::unit;
-use crate::player::fact::Verdict;
+use crate::player::fact::{Outcome, Verdict};
 use crate::player::{Chosen, Player};
 use crate::widgets::button::Button;
 
 /// The state of a verdict: a class, a sign and a word.
 #[must_use]
-pub fn state(verdict: &Verdict) -> (&'static str, &'static str, &'static str) {
-    match verdict.holds {
-        _ if verdict.is_untested() => ("waiting", "–", "not put to the test"),
-        _ if verdict.is_undecided() => ("waiting", "…", "not decided"),
+pub fn state(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
+    match outcome {
+        Outcome::Untested => ("waiting", "–", "not put to the test"),
+        Outcome::Undecided => ("waiting", "…", "not decided"),
         // What was to go wrong has: that is no success of the store.
-        Some(true) if verdict.text.starts_with("not ") => ("caught", "✗", "caught, as expected"),
-        Some(true) => ("good", "✓", "holds"),
-        Some(false) | None => ("fault", "✗", "does not hold"),
+        Outcome::Caught => ("caught", "✗", "caught, as expected"),
+        Outcome::Held => ("good", "✓", "holds"),
+        Outcome::Failed => ("fault", "✗", "does not hold"),
     }
 }
 
@@ -118,9 +118,9 @@ const BESIDE_MAX: usize = 14;
 /// One verdict.
 #[component]
 fn VerdictRow(player: Player, verdict: Verdict, untried: Option<String>) -> View {
-    let (class, sign, words) = state(&verdict);
+    let (class, sign, words) = state(verdict.outcome());
     let held = verdict.holds == Some(true);
-    let said = if class == "caught" { "verdict-caught" } else { "hidden-words" };
+    let said = if verdict.outcome() == Outcome::Caught { "verdict-caught" } else { "hidden-words" };
     let proof = verdict.evidence.first().copied();
     let at = verdict.at.map(|at| at.0);
     let go = move |_| {

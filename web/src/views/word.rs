@@ -19,6 +19,12 @@ pub fn doing(node: &NodeFact) -> &'static str {
     }
 }
 
+/// Whether a node runs and serves its keys.
+#[must_use]
+pub fn serves(node: &NodeFact) -> bool {
+    node.power == Power::Up && node.standing == Standing::Serving
+}
+
 /// The meaning of what it is doing: `good`, `waiting`, `fault`, `moved` or `rest`.
 #[must_use]
 pub fn meaning(node: &NodeFact) -> &'static str {

@@ -29,14 +29,17 @@ impl Query {
 }
 
 /// Reads queries such as `tenant 70%, tenant + order 20%, created range 10%`. A range gives no exact value, so under a
-/// hash it names no node. Without a share, each comes equally often.
+/// hash it names no node. Without a share, each comes equally often. What percentages leave of 100 are
+/// queries that give no column.
 ///
 /// # Errors
 /// A sentence about what is not understood.
 pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
     let mut queries = Vec::new();
+    let mut percentages = true;
     for part in text.split([',', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
         let (mut words, mut share) = (part, 1.0);
+        percentages &= part.ends_with('%');
         // A number behind a column is its share, with or without the sign.
         let bare = part.rsplit_once(char::is_whitespace).is_some_and(|(_, last)| {
             last.parse::<f64>().is_ok() && !names.iter().any(|name| name.eq_ignore_ascii_case(part))
@@ -71,7 +74,12 @@ pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
         }
         queries.push(Query { given, share });
     }
-    let all: f64 = queries.iter().map(|query| query.share).sum();
+    let mut all: f64 = queries.iter().map(|query| query.share).sum();
+    // Three times 33 % mean all.
+    if percentages && !queries.is_empty() && all < 99.0 {
+        queries.push(Query { given: Vec::new(), share: 100.0 - all });
+        all = 100.0;
+    }
     for query in &mut queries {
         query.share /= all;
     }
@@ -114,6 +122,13 @@ mod tests {
             queries("tenant 75%, created 25%", &names())
         );
         assert_eq!(queries(" , ", &names()), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn what_percentages_leave_asks_every_node() {
+        let read = |text| queries(text, &names());
+        assert_eq!(read("tenant 80%"), read("tenant 80%, created range 20%"));
+        assert_eq!(read("tenant 33%, order id 33%, created 33%").map(|all| all.len()), Ok(3));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::base::order;
 use crate::check::model::{self, Entry, Held};
-use crate::check::{History, Judgement, Operation, Output, Symbol, Verdict, Violation};
+use crate::check::{History, Input, Judgement, Operation, Output, Symbol, Verdict, Violation};
 use crate::text::direction::isolated;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -13,6 +13,10 @@ use alloc::vec::Vec;
 pub struct HistoryFact {
     /// `linearizable`, `not linearizable`, `unknown` or `not judged`.
     pub verdict: String,
+    /// Whether it is linearizable, if that is known.
+    pub holds: Option<bool>,
+    /// Whether it is only drawn, and not judged.
+    pub withheld: bool,
     /// A sentence about it.
     pub reason: String,
     /// How many operations there are in all.
@@ -58,6 +62,8 @@ pub struct BarFact {
     pub culprit: bool,
     /// It is one of those that prove the violation.
     pub proves: bool,
+    /// It only reads.
+    pub reads: bool,
 }
 
 /// Why a history is linearizable.
@@ -92,6 +98,7 @@ pub fn of(
     let named = |at: usize| history.keys(&judgement.parts()[at].keys);
     let mut fact = HistoryFact {
         verdict: judgement.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
+        holds: holds(judgement.verdict()),
         reason,
         operations: history.operations.len() as u32,
         keys: judgement.parts().iter().map(|part| part.keys.len() as u32).sum(),
@@ -128,6 +135,7 @@ pub fn of(
             number: place.map(|place| place as u32 + 1),
             state: place.map_or_else(String::new, |place| isolated(states[place].clone())),
             culprit: violation.is_some_and(|it| it.culprit == *at),
+            reads: history.each(operation).all(|access| access.input == Input::Get),
             proves: violation.is_some_and(|it| it.smallest.contains(at)),
         });
     }

@@ -154,6 +154,7 @@ pub fn verdict(
     let mut verdict = Verdict {
         text: expectation.text.clone(),
         span: expectation.span,
+        negated: expectation.negated,
         reason: String::from("It is judged when the run has ended."),
         ..Verdict::default()
     };

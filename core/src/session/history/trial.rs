@@ -78,7 +78,7 @@ impl Trial {
                     u64::from(moment)
                 });
             fact.verdict = String::from("not judged");
-            return fact;
+            return HistoryFact { holds: None, withheld: true, ..fact };
         }
         let reason = match (self.judgement.verdict(), self.judgement.violation()) {
             (_, Some(violation)) => {

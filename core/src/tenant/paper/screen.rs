@@ -3,7 +3,7 @@
 
 use super::measure::evenness;
 use super::survey::Survey;
-use super::tell::finding_text;
+use super::tell::change_text;
 use crate::base::NodeId;
 use crate::base::hash::{Family, Fold};
 use crate::base::number::{Number, Reading};
@@ -198,7 +198,7 @@ pub fn survey_of(site: Site<'_, Survey>) -> Option<SurveyFact> {
         moved: finding.moved,
         moved_all: finding.moved_all,
         expected_all: finding.expected_all,
-        change: finding_text(finding),
+        change: change_text(finding),
         pairs: finding
             .pairs
             .iter()

@@ -32,16 +32,18 @@ pub fn request(request: &Request) -> String {
 /// What a survey found, in words.
 #[must_use]
 pub fn finding_text(finding: &Finding) -> String {
-    let share = |part: u64| {
-        let millionths = (part * 1_000_000 / u64::from(finding.keys.max(1))) as i64;
-        Number { millionths, unit: Reading::Share }.shown()
-    };
-    let moved = format!(
-        "{} of {} keys move ({})",
-        finding.moved,
-        finding.keys,
-        share(u64::from(finding.moved))
-    );
+    let change = change_text(finding);
+    if matches!(finding.revision, Revision::Start) {
+        return change;
+    }
+    let millionths = i64::from(finding.moved) * 1_000_000 / i64::from(finding.keys.max(1));
+    format!("{change} ({})", Number { millionths, unit: Reading::Share }.shown())
+}
+
+/// The last change, and how many keys it moved.
+#[must_use]
+pub fn change_text(finding: &Finding) -> String {
+    let moved = format!("{} of {} keys move", finding.moved, finding.keys);
     match &finding.revision {
         Revision::Start => {
             format!("{} on {}", many(finding.keys, "key"), many(finding.nodes.len(), "node"))

@@ -15,6 +15,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+pub use crate::raft::Role as RaftRole;
+
 /// Why a wish is still open, if it is.
 #[must_use]
 pub fn waits(site: Site<'_, Process>, wish: &Wish) -> Option<String> {
@@ -61,8 +63,8 @@ pub struct ReplicaFact {
     pub name: String,
     /// The place of its cluster.
     pub cluster: u32,
-    /// Its role: `follower`, `pre-candidate`, `candidate`, `leader`; empty while it is down.
-    pub role: &'static str,
+    /// Its role; none while it is down.
+    pub role: Option<RaftRole>,
     /// Its term.
     pub term: u32,
     /// Whom it voted for in it.
@@ -108,12 +110,18 @@ pub struct ReplicaFact {
 }
 
 impl ReplicaFact {
+    /// Whether it takes itself for the leader.
+    #[must_use]
+    pub fn leads(&self) -> bool {
+        self.role == Some(RaftRole::Leader)
+    }
+
     fn empty(id: NodeId, name: &str, cluster: u32) -> Self {
         Self {
             id,
             name: String::from(name),
             cluster,
-            role: "",
+            role: None,
             term: 0,
             vote: None,
             leader: None,
@@ -153,6 +161,17 @@ pub enum Belongs {
 /// More cells than this are not listed.
 pub const CELLS_MAX: usize = 64;
 
+/// The kinds of entries in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryKind {
+    /// An operation of a client.
+    Command,
+    /// A change of the members.
+    Members,
+    /// The first entry of a new leader.
+    NoOp,
+}
+
 /// One entry of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CellFact {
@@ -162,8 +181,8 @@ pub struct CellFact {
     pub term: u32,
     /// What it says: `put x 1`.
     pub text: String,
-    /// `command`, `members` or `nothing`.
-    pub kind: &'static str,
+    /// What kind of entry it is.
+    pub kind: EntryKind,
     /// A number that tells two entries apart.
     pub digest: u64,
 }
@@ -246,7 +265,7 @@ fn up(site: Site<'_, Process>, id: NodeId, replica: &Replica, empty: ReplicaFact
     let log = raft.log();
     let first = log.last().index.0.saturating_sub(CELLS_MAX as u64);
     ReplicaFact {
-        role: raft.role().word(),
+        role: Some(raft.role()),
         term: raft.term().0,
         vote: raft.vote(),
         leader: raft.leader(),
@@ -318,14 +337,14 @@ fn down(site: Site<'_, Process>, id: NodeId, empty: ReplicaFact) -> ReplicaFact 
 
 fn cell(index: u64, term: u32, what: &What<Kv>, digest: u64) -> CellFact {
     let (kind, text) = match what {
-        What::Nothing => ("nothing", String::from("a new leader's first entry")),
+        What::Nothing => (EntryKind::NoOp, String::from("a new leader's first entry")),
         What::Members(members) => match members.voters.len() {
-            1 => ("members", String::from("1 voter")),
-            count => ("members", format!("{count} voters")),
+            1 => (EntryKind::Members, String::from("1 voter")),
+            count => (EntryKind::Members, format!("{count} voters")),
         },
         What::Command(command) => {
             let acts: Vec<String> = command.acts.iter().map(act_text).collect();
-            ("command", acts.join(" and "))
+            (EntryKind::Command, acts.join(" and "))
         }
     };
     CellFact { index, term, text: isolated(text), kind, digest }

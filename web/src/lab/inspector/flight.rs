@@ -4,10 +4,10 @@ use shardlab_view::prelude::*;
 
 use crate::layout::unit;
 use crate::player::Player;
+use crate::player::fact::tenant::Forgery;
 use crate::views::action::{Actions, action};
 use crate::views::event::Why;
 use crate::views::row::Rows;
-use shardlab::session::{NodeFact, Role};
 
 /// One message in flight.
 #[component]
@@ -27,15 +27,10 @@ pub fn FlightPanel(
                 .map(|node| node.name.clone())
                 .unwrap_or_default()
         };
-        // Only a replicated store is shown what somebody could forge.
-        let replica = |node: &NodeFact| {
-            node.role == Role::Replica && (node.id == flight.from || node.id == flight.to)
-        };
-        let replicated = scene.nodes.iter().any(replica);
-        Some((name(flight.from), name(flight.to), flight, replicated))
+        Some((name(flight.from), name(flight.to), flight))
     });
     let rows = Signal::memo(move || {
-        fact.get().map_or_else(Vec::new, |(from, to, flight, _)| {
+        fact.get().map_or_else(Vec::new, |(from, to, flight)| {
             vec![
                 ("From".to_owned(), from),
                 ("To".to_owned(), to),
@@ -46,17 +41,18 @@ pub fn FlightPanel(
         })
     });
     let actions = Signal::memo(move || {
-        fact.get().map_or_else(Vec::new, |(from, to, flight, replicated)| {
+        fact.get().map_or_else(Vec::new, |(from, to, flight)| {
             let way = format!("{from} -> {to} {}", flight.number);
             let mut actions = vec![
                 action("Drop", "cross", format!("drop {way}")),
                 action("Delay", "slow", format!("delay {way} by 10ms")),
                 action("Duplicate", "plus", format!("duplicate {way}")),
             ];
-            if replicated && flight.text.contains("term") {
+            let can = |forgery| player.read(|session| session.can_forge(seq, &forgery));
+            if can(Forgery::Term(99)) {
                 actions.push(action("Forge a later term", "wipe", format!("edit {way} term 99")));
             }
-            if replicated && matches!(flight.kind, "append" | "write" | "answer") {
+            if can(Forgery::Value("forged".into())) {
                 actions.push(action("Forge the value", "wipe", format!("edit {way} value forged")));
             }
             actions

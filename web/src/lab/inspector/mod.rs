@@ -6,9 +6,9 @@ pub mod node;
 
 use shardlab_view::prelude::*;
 
+use crate::player::fact::What;
 use crate::player::{Chosen, Player};
-use crate::tenant::paper::panel::{HoldingPanel, is_on_paper};
-use crate::tenant::replicated::entry::EntryPanel;
+use crate::tenant::TENANTS;
 use crate::views::event::{EventList, Why};
 use crate::widgets::button::Button;
 
@@ -32,20 +32,26 @@ pub fn Inspector(
             >
                 <div class="inspected" class:two=move || player.chosen.with(Vec::len) == 2>
                     <For each=move || player.chosen.get() key=Chosen::write let:thing>
-                        {match thing {
-                            Chosen::Node(name) if is_on_paper(player, &name) => view! { <HoldingPanel player=player name=name /> },
-                            Chosen::Node(name) => view! { <node::NodePanel player=player name=name /> },
-                            Chosen::Entry(name, index) => view! { <EntryPanel player=player name=name index=index /> },
-                            Chosen::Link(from, to) => view! { <link::LinkPanel player=player from=from to=to /> },
-                            Chosen::Flight(seq) => view! { <flight::FlightPanel player=player seq=seq /> },
-                            Chosen::Event(seq) => view! { <EventPanel player=player seq=seq /> },
-                        }}
+                        {panel(player, thing)}
                     </For>
                 </div>
                 <Button label="Deselect" class="plain small" key="Esc" on_press=move |()| player.let_go() />
             </Show>
         </div>
     }
+}
+
+/// The panel of a thing: its tenant's own, or the one that all have.
+fn panel(player: Player, thing: Chosen) -> View {
+    let own = TENANTS.iter().find_map(|bench| (bench.inspect)(player, &thing));
+    own.unwrap_or_else(|| match thing {
+        Chosen::Node(name) | Chosen::Entry(name, _) => {
+            view! { <node::NodePanel player=player name=name /> }
+        }
+        Chosen::Link(from, to) => view! { <link::LinkPanel player=player from=from to=to /> },
+        Chosen::Flight(seq) => view! { <flight::FlightPanel player=player seq=seq /> },
+        Chosen::Event(seq) => view! { <EventPanel player=player seq=seq /> },
+    })
 }
 
 /// An event, and why it happened.
@@ -56,7 +62,7 @@ fn EventPanel(player: Player, seq: u32) -> View {
     view! {
         <article class="panel-part" data-role="event-panel">
             <h3>{format!("Event {seq}")}</h3>
-            {event.as_ref().filter(|event| event.kind == "explained").map(|event| view! {
+            {event.as_ref().filter(|event| event.what == What::Explained).map(|event| view! {
                 <pre class="explain" data-role="explain" tabindex="0">{event.text.clone()}</pre>
             })}
             {(!stale.is_empty()).then(|| view! {

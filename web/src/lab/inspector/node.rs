@@ -1,12 +1,12 @@
-//! A node under the glass: its state, what it state_rows, what it last said and heard, its actions.
+//! A node under the glass: its state, what it believes, what it last said and heard, its actions.
 
 use shardlab_view::prelude::*;
 
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::{EventFact, Lane, NodeFact, Role, Time};
-use crate::tenant::replicated::face::{face, meaning};
-use crate::views::action::{Actions, action, of_node, of_replica};
+use crate::tenant::TENANTS;
+use crate::views::action::{Actions, action, of_node};
 use crate::views::event::{EventList, Why};
 use crate::views::row::Rows;
 use crate::views::word;
@@ -32,12 +32,13 @@ pub fn NodePanel(
     let state_rows = Signal::memo(move || {
         fact.with(|fact| fact.as_ref().map(|node| node.state.clone()).unwrap_or_default())
     });
+    let details = Signal::memo(move || {
+        fact.with(|fact| TENANTS.iter().find_map(|bench| (bench.node)(player, fact.as_ref()?)))
+    });
     let actions = Signal::memo(move || {
         let Some(node) = fact.get() else { return Vec::new() };
         let mut list = of_node(&node);
-        if node.role == Role::Replica {
-            list.extend(player.replicas.with(|all| of_replica(&node, all)));
-        }
+        list.extend(details.get().into_iter().flat_map(|details| details.actions));
         let owns = matches!(node.role, Role::Storage | Role::Replica);
         if owns && player.scene.with(|scene| !scene.cuts.is_empty()) {
             list.push(action("Heal", "restart", "heal".to_owned()));
@@ -45,14 +46,7 @@ pub fn NodePanel(
         list
     });
     let state = Signal::memo(move || {
-        let told = player.replicas.with(|all| {
-            fact.with(|fact| {
-                let node = fact.as_ref()?;
-                let replica = all.iter().find(|one| one.id == node.id)?;
-                let state = face(node, replica, None).state;
-                Some((meaning(state), state))
-            })
-        });
+        let told = details.with(|details| details.as_ref().map(|details| details.state));
         told.or_else(|| {
             fact.with(|fact| fact.as_ref().map(|node| (word::meaning(node), word::doing(node))))
         })

@@ -7,13 +7,19 @@ use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Session;
 use crate::player::fact::tenant::ids::{self, fact::IdsFact};
-use crate::tenant::Bench;
+use crate::tenant::{Bench, Panel};
 use shardlab_view::prelude::*;
 
 /// What makers of ids bring to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<ids::Process>,
     sheet: Some(makers),
+    tools: &[Panel {
+        name: "ids",
+        title: "What is this id?",
+        open: false,
+        view: |player, _| view! { <reader::Ids player=player /> },
+    }],
     first: "ids a: snowflake, 3 nodes, 1000/s each, 10000 ids",
     ..Bench::PLAIN
 };

@@ -4,6 +4,7 @@ use shardlab_view::prelude::*;
 use web_sys::{Event, MouseEvent, PointerEvent};
 
 use super::Desk;
+use super::surveys;
 use crate::layout::survey::Lens;
 use crate::player::fact::Edit;
 use crate::widgets::button::Button;
@@ -14,7 +15,7 @@ const VNODES: [u32; 11] = [1, 2, 5, 10, 20, 50, 100, 150, 200, 500, 1000];
 /// The name that the next node gets: one above the highest number.
 fn next(desk: Desk) -> String {
     let number = |name: &str| name.trim_start_matches(|c: char| !c.is_ascii_digit()).parse().ok();
-    let highest = desk.player.surveys.with(|all| {
+    let highest = surveys(desk.player).with(|all| {
         let names = all.iter().flat_map(|one| &one.1.nodes);
         names.filter_map(|node| number(&node.name)).max().unwrap_or(0_u32)
     });
@@ -31,7 +32,7 @@ pub fn Bench(
     let hand = desk.hand;
     let name = Signal::memo(move || next(desk));
     let rings = Signal::memo(move || {
-        player.surveys.with(|all| all.iter().any(|one| !one.1.points.is_empty()))
+        surveys(player).with(|all| all.iter().any(|one| !one.1.points.is_empty()))
     });
     let vnodes = player.watch_text(|session| session.option("place", "vnodes"));
     let join = move || format!("join {}", name.get_untracked());

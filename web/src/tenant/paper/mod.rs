@@ -16,11 +16,12 @@ use web_sys::{KeyboardEvent, MouseEvent, PointerEvent};
 
 use crate::layout::point::{Frame, short};
 use crate::layout::survey::Lens;
-use crate::layout::unit;
+use crate::layout::{sorted, unit};
 use crate::player::fact::Session;
 use crate::player::fact::tenant::paper::{self, screen::SurveyFact};
 use crate::player::{Chosen, Player};
 use crate::tenant::{Bench, Ground, Layers, Panel};
+use crate::views::chart::Chart;
 use hand::Hand;
 use plan::Plan;
 
@@ -29,7 +30,6 @@ pub const BENCH: Bench = Bench {
     parties: Session::of::<paper::Process>,
     stage,
     foot: |width| if width < 560.0 { FOOT * 2.0 } else { FOOT },
-    word: "Nodes",
     results: &[
         Panel {
             name: "compare",
@@ -44,10 +44,52 @@ pub const BENCH: Bench = Bench {
             view: |player, _| view! { <moves::Moves player=player /> },
         },
     ],
+    inspect: |player, chosen| match chosen {
+        Chosen::Node(name) if panel::is_on_paper(player, name) => {
+            Some(view! { <panel::HoldingPanel player=player name=name.clone() /> })
+        }
+        _ => None,
+    },
+    charts: sorted_load,
     places: true,
     first: "place a: jump, 10 nodes",
     ..Bench::PLAIN
 };
+
+/// The keys on paper at the present moment, with their places in the text.
+fn surveys(player: Player) -> Signal<Vec<(usize, SurveyFact)>> {
+    player.shared(|player| {
+        let parties = |session: &Session| session.of::<paper::Process>().into_iter();
+        // To lay out a hundred thousand keys takes a moment, so it is done when they differ.
+        let stamps = player.watch(move |session| {
+            parties(session).map(|at| paper::screen::stamp(session.site(at))).collect::<Vec<_>>()
+        });
+        player.watch_text(move |session| {
+            stamps.with(|_| ());
+            let survey = |at| Some((at, paper::screen::survey_of(session.site(at))?));
+            parties(session).filter_map(survey).collect()
+        })
+    })
+}
+
+/// The chart of the nodes' loads, the fullest first.
+fn sorted_load(player: Player) -> View {
+    let sorted = Signal::memo(move || {
+        surveys(player).with(|all| {
+            let placed = all.iter().map(|(_, fact)| sorted::Placement {
+                name: if fact.name.is_empty() { fact.strategy } else { &fact.name }.to_owned(),
+                keys: fact.nodes.iter().map(|node| node.keys).collect(),
+                bound: fact.bound,
+            });
+            sorted::plot(&placed.collect::<Vec<_>>())
+        })
+    });
+    view! {
+        <Show when=move || sorted.with(Option::is_some)>
+            <Chart player=player plot=Signal::memo(move || sorted.get().unwrap_or_default()) />
+        </Show>
+    }
+}
 
 /// The height of the bench under surveys; on a narrow stage it takes two lines.
 const FOOT: f64 = 44.0;
@@ -103,7 +145,7 @@ impl Desk {
 
     /// Whether a survey has more nodes than have room for marks of their own beside those of the others.
     fn is_crowded(self, fact: &SurveyFact) -> bool {
-        let surveys = self.player.surveys.with_untracked(|all| all.len()).max(1);
+        let surveys = surveys(self.player).with_untracked(Vec::len).max(1);
         fact.nodes.len() > MARKS_MAX.min(ALL_MARKS_MAX / surveys)
     }
 
@@ -115,7 +157,7 @@ impl Desk {
         read: impl FnOnce(&SurveyFact, &Plan) -> T,
     ) -> Option<T> {
         let (frame, lens) = (frame.get(), self.lens.get());
-        self.player.surveys.with(|all| {
+        surveys(self.player).with(|all| {
             let fact = &all.iter().find(|one| one.0 == cluster)?.1;
             Some(read(fact, &Plan::of(fact, frame, self.small, lens)))
         })
@@ -230,13 +272,8 @@ fn figures(fact: &SurveyFact, plan: &Plan) -> View {
         format!("{load} · {asked} nodes/query"),
         load,
     ];
-    // The share stands above already.
-    let change = fact.change.split(" (").next().unwrap_or_default();
-    let last = [
-        format!("variation {} · {change}", fact.spread.shown()),
-        change.to_owned(),
-        change.trim_end_matches(" moved").to_owned(),
-    ];
+    let change = &fact.change;
+    let last = [format!("variation {} · {change}", fact.spread.shown()), change.to_owned()];
     view! {
         <rect class="survey-bed" x=short(left) y=short(y - 62.0) width=short(bar) height="5"></rect>
         <rect class="survey-moved" x=short(left) y=short(y - 62.0) width=short(bar * moved / most) height="5"></rect>

@@ -2,6 +2,7 @@
 
 use shardlab_view::prelude::*;
 
+use super::surveys;
 use crate::layout::matrix::Matrix;
 use crate::layout::unit;
 use crate::player::Player;
@@ -17,7 +18,7 @@ pub fn Moves(
     player: Player,
 ) -> View {
     let all = Signal::memo(move || {
-        player.surveys.with(|all| {
+        surveys(player).with(|all| {
             let moved = all.iter().map(|one| &one.1).filter(|fact| !fact.pairs.is_empty());
             moved.map(|fact| (title(fact), matrix(fact))).collect::<Vec<_>>()
         })

@@ -4,6 +4,7 @@ use shardlab_view::prelude::*;
 use web_sys::Event;
 
 use super::full_name;
+use super::surveys;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::tenant::paper::screen::HoldingFact;
@@ -12,7 +13,7 @@ use crate::views::row::Rows;
 
 /// The node of that name: its survey's name, the node, what was moved from and to it.
 fn find(player: Player, full: &str) -> Option<(String, HoldingFact, u64, u64)> {
-    player.surveys.with(|all| {
+    surveys(player).with(|all| {
         all.iter().find_map(|(_, fact)| {
             let node = fact.nodes.iter().find(|node| full_name(fact, &node.name) == full)?;
             let sum = |at: fn(&(String, String, u32)) -> &String| {
@@ -28,7 +29,7 @@ fn find(player: Player, full: &str) -> Option<(String, HoldingFact, u64, u64)> {
 #[must_use]
 pub fn is_on_paper(player: Player, full: &str) -> bool {
     let survey = full.split_once('.').map_or("", |(survey, _)| survey);
-    player.surveys.with_untracked(|all| all.iter().any(|(_, fact)| fact.name == survey))
+    surveys(player).with_untracked(|all| all.iter().any(|(_, fact)| fact.name == survey))
 }
 
 /// One node.
@@ -41,7 +42,7 @@ pub fn HoldingPanel(
 ) -> View {
     let wanted = name.clone();
     let fact = Signal::memo(move || find(player, &wanted));
-    let several = Signal::memo(move || player.surveys.with(|all| all.len() > 1));
+    let several = Signal::memo(move || surveys(player).with(|all| all.len() > 1));
     let rows = Signal::memo(move || {
         let Some((_, node, came, went)) = fact.get() else { return Vec::new() };
         let mut rows = vec![

@@ -21,7 +21,7 @@ pub const BENCH: Bench = Bench {
             view! { <Lines player=player cluster=cluster plan=plan /> }
         })
     },
-    word: "Ring",
+    word: Some("Ring"),
     legend: &LEGEND,
     courses: &ring::COURSES,
     until: &["coordinated", "crash", "siblings", "hint", "repair", "collected"],

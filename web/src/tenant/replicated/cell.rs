@@ -1,6 +1,6 @@
 //! A cell of a log: what it shows of its entry, and what it says about it.
 
-use crate::player::fact::tenant::replicated::fact::{CellFact, ReplicaFact};
+use crate::player::fact::tenant::replicated::fact::{CellFact, EntryKind, ReplicaFact};
 
 /// One entry as a row shows it.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,10 +71,10 @@ fn tell(fact: &ReplicaFact, leader: Option<&ReplicaFact>, cell: &CellFact) -> Ce
     add(applied, " applied", ", applied");
     add(!committed, "", ", not known to be committed");
     add(differs, " differs", ", not as the leader has it");
-    add(cell.kind == "members", " members", "");
+    add(cell.kind == EntryKind::Members, " members", "");
     let text = match cell.kind {
-        "nothing" => String::from("–"),
-        _ => cell.text.clone(),
+        EntryKind::NoOp => String::from("–"),
+        EntryKind::Command | EntryKind::Members => cell.text.clone(),
     };
     Cell { index: cell.index, term: cell.term, class, text, words }
 }
@@ -89,7 +89,7 @@ mod tests {
         let mut session = Session::open("raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
         session.seek(crate::player::fact::Time(2_500_000));
         let all = replicated::fact::all(session.sites());
-        let leader = all.iter().find(|fact| fact.role == "leader").expect("somebody leads");
+        let leader = all.iter().find(|fact| fact.leads()).expect("somebody leads");
         let row = row(&all[0], Some(leader), 1);
         assert_eq!(row.cells.len() as u64, all[0].last);
         let last = row.cells.last().expect("an entry");

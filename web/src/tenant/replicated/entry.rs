@@ -2,6 +2,7 @@
 
 use shardlab_view::prelude::*;
 
+use super::replicas;
 use crate::player::Player;
 use crate::player::fact::tenant::replicated::{self, fact::ReplicaFact};
 use crate::views::event::EventList;
@@ -19,7 +20,7 @@ pub fn EntryPanel(
 ) -> View {
     let wanted = name.clone();
     let fact = Signal::memo(move || {
-        player.replicas.with(|all| all.iter().find(|fact| fact.name == wanted).cloned())
+        replicas(player).with(|all| all.iter().find(|fact| fact.name == wanted).cloned())
     });
     let rows = Signal::memo(move || fact.with(|fact| rows(fact.as_ref(), index)));
     let story = Signal::memo(move || {
@@ -35,13 +36,21 @@ pub fn EntryPanel(
             })
         })
     });
+    // Some replica of its group knows this very entry to be committed.
+    let committed = Signal::memo(move || {
+        let entry = |of: &ReplicaFact| {
+            of.cells.iter().find(|cell| cell.index == index).map(|cell| (of.cluster, cell.term))
+        };
+        let own = fact.with(|fact| entry(fact.as_ref()?));
+        replicas(player).with(|all| all.iter().any(|it| it.commit >= index && entry(it) == own))
+    });
     view! {
         <article class="panel-part" data-role="entry-panel">
             <header class="panel-part-head"><h3>{format!("Entry {index} of {name}")}</h3></header>
             <Rows rows=rows />
             <Show when=move || !story.with(Vec::is_empty)>
                 <div class="why" data-role="entry-why">
-                    <h3>{move || if story.with(|story| story.iter().any(|event| event.kind == "committed")) { "Why is it committed?" } else { "What became of it?" }}</h3>
+                    <h3>{move || if committed.get() { "Why is it committed?" } else { "What became of it?" }}</h3>
                     <div class="chain"><EventList player=player events=story /></div>
                 </div>
             </Show>

@@ -1,16 +1,92 @@
 //! The face of a replica: what its mark on the stage says.
 
 use crate::layout::unit;
-use crate::player::fact::tenant::replicated::fact::{Belongs, ReplicaFact};
+use crate::player::fact::tenant::replicated::fact::{Belongs, RaftRole, ReplicaFact};
 use crate::player::fact::{NodeFact, Power};
+
+/// What a replica is at a moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// It is off.
+    Crashed,
+    /// It stands still.
+    Paused,
+    /// It leads.
+    Leader,
+    /// It has lost its disk, and is not let in again yet.
+    ShutOut,
+    /// It gets the log, and does not vote.
+    Learner,
+    /// It is no member.
+    Outside,
+    /// It follows a leader, or waits for one.
+    Follower,
+    /// It asks whether it would win an election.
+    PreCandidate,
+    /// It stands for election.
+    Candidate,
+}
+
+impl State {
+    pub(super) fn of(node: &NodeFact, fact: &ReplicaFact) -> Self {
+        match (node.power, fact.standing, fact.role) {
+            (Power::Down, ..) | (.., None) => Self::Crashed,
+            (Power::Paused, ..) => Self::Paused,
+            (.., Some(RaftRole::Leader)) => Self::Leader,
+            _ if fact.shut_out => Self::ShutOut,
+            (_, Belongs::Learner, _) => Self::Learner,
+            (_, Belongs::Outside, _) => Self::Outside,
+            (.., Some(RaftRole::Follower)) => Self::Follower,
+            (.., Some(RaftRole::PreCandidate)) => Self::PreCandidate,
+            (.., Some(RaftRole::Candidate)) => Self::Candidate,
+        }
+    }
+
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Crashed => "crashed",
+            Self::Paused => "paused",
+            Self::Leader => "leader",
+            Self::ShutOut => "shut-out",
+            Self::Learner => "learner",
+            Self::Outside => "outside",
+            Self::Follower => "follower",
+            Self::PreCandidate => "pre-candidate",
+            Self::Candidate => "candidate",
+        }
+    }
+
+    /// Its meaning, as the stage colors it.
+    pub(super) fn meaning(self) -> &'static str {
+        match self {
+            Self::Crashed | Self::ShutOut => "fault",
+            Self::Paused | Self::Candidate | Self::PreCandidate => "waiting",
+            Self::Leader => "good",
+            Self::Learner => "moved",
+            Self::Outside | Self::Follower => "rest",
+        }
+    }
+
+    /// Its sign in the badge.
+    pub(super) fn sign(self) -> &'static str {
+        match self {
+            Self::Crashed => "×",
+            Self::ShutOut => "∅",
+            Self::Paused => "‖",
+            Self::Candidate => "!",
+            Self::PreCandidate => "?",
+            Self::Leader | Self::Learner | Self::Outside | Self::Follower => "",
+        }
+    }
+}
 
 /// What a mark shows of a replica.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Face {
     /// Its name.
     pub name: String,
-    /// What it is now: `leader`, `follower`, `learner`, `crashed`, `shut-out` …
-    pub state: &'static str,
+    /// What it is now.
+    pub state: State,
     /// Its term.
     pub term: u32,
     /// Whom it voted for in this term, if that is another.
@@ -32,7 +108,7 @@ pub struct Face {
 /// The face of a replica, and of its group in the eyes of the one whose word on the members counts.
 #[must_use]
 pub fn face(node: &NodeFact, fact: &ReplicaFact, authority: Option<&ReplicaFact>) -> Face {
-    let state = state(node, fact);
+    let state = State::of(node, fact);
     let out = authority.is_some_and(|one| {
         let mut members = one.voters.iter().chain(&one.outgoing).chain(&one.learners);
         !members.any(|member| *member == fact.id)
@@ -44,78 +120,41 @@ pub fn face(node: &NodeFact, fact: &ReplicaFact, authority: Option<&ReplicaFact>
         state,
         term: fact.term,
         vote: fact.vote.filter(|to| *to != fact.id).map(|to| to.0),
-        words: words(state, fact) + if out && state != "outside" { ", removed" } else { "" },
+        words: words(state, fact) + if out && state != State::Outside { ", removed" } else { "" },
         ails: node.ails.join(", "),
         out,
         wait: wait.map(span),
-        lease: fact.lease.filter(|_| state == "leader").map(span),
+        lease: fact.lease.filter(|_| state == State::Leader).map(span),
         ahead: node.clock_error,
     }
 }
 
-fn state(node: &NodeFact, fact: &ReplicaFact) -> &'static str {
-    match (node.power, fact.standing, fact.role) {
-        (Power::Down, ..) => "crashed",
-        (Power::Paused, ..) => "paused",
-        (Power::Up, _, "leader") => "leader",
-        (Power::Up, ..) if fact.shut_out => "shut-out",
-        (Power::Up, Belongs::Learner, _) => "learner",
-        (Power::Up, Belongs::Outside, _) => "outside",
-        (Power::Up, Belongs::Voter, role) => role,
-    }
-}
-
-fn words(state: &'static str, fact: &ReplicaFact) -> String {
+fn words(state: State, fact: &ReplicaFact) -> String {
     if let Some(bytes) = fact.incoming {
         return format!("snapshot: {} here", unit::bytes(bytes as f64));
     }
     match state {
-        "candidate" | "pre-candidate" => {
+        State::Candidate | State::PreCandidate => {
             let yes = fact.votes.iter().filter(|vote| vote.1).count();
             format!("{yes} of {} votes", fact.voters.len())
         }
-        "outside" => "no member".to_owned(),
-        "shut-out" => "disk lost".to_owned(),
-        other => other.to_owned(),
-    }
-}
-
-/// The meaning of a state, as the stage colors it.
-#[must_use]
-pub fn meaning(state: &str) -> &'static str {
-    match state {
-        "crashed" | "shut-out" => "fault",
-        "paused" | "candidate" | "pre-candidate" => "waiting",
-        "leader" => "good",
-        "learner" => "moved",
-        _ => "rest",
-    }
-}
-
-/// The sign of a state in the badge.
-#[must_use]
-pub fn sign(state: &str) -> &'static str {
-    match state {
-        "crashed" => "×",
-        "shut-out" => "∅",
-        "paused" => "‖",
-        "candidate" => "!",
-        "pre-candidate" => "?",
-        _ => "",
+        State::Outside => "no member".to_owned(),
+        State::ShutOut => "disk lost".to_owned(),
+        other => other.word().to_owned(),
     }
 }
 
 /// The outline of a mark around zero, by what it is: who stands for election is a diamond, who only
 /// learns a square, everybody else is round.
 #[must_use]
-pub fn outline(state: &str, radius: f64) -> String {
+pub fn outline(state: State, radius: f64) -> String {
     use crate::layout::point::short;
     match state {
-        "candidate" | "pre-candidate" => {
+        State::Candidate | State::PreCandidate => {
             let r = short(radius * 1.22);
             format!("M0 -{r}L{r} 0L0 {r}L-{r} 0Z")
         }
-        "learner" => {
+        State::Learner => {
             let r = short(radius * 0.9);
             format!("M-{r} -{r}H{r}V{r}H-{r}Z")
         }
@@ -150,7 +189,7 @@ pub fn crown(radius: f64) -> String {
 pub fn sentence(face: &Face, fact: &ReplicaFact, name: impl Fn(u32) -> String) -> String {
     let vote = face.vote.map_or_else(String::new, |to| format!(", voted for {}", name(to)));
     let mut words = match face.state {
-        "candidate" | "pre-candidate" => format!("{}, {}", face.state, face.words),
+        State::Candidate | State::PreCandidate => format!("{}, {}", face.state.word(), face.words),
         _ => face.words.clone(),
     };
     if !face.ails.is_empty() {

@@ -7,6 +7,7 @@ use web_sys::{Event, KeyboardEvent, MouseEvent};
 use super::authority;
 use super::cell::{Row, row};
 use super::node::hue;
+use super::replicas;
 use crate::layout::group::{parts, window};
 use crate::layout::point::{Frame, short};
 use crate::player::fact::Power;
@@ -44,12 +45,11 @@ pub fn Logs(
 ) -> View {
     let mine = move |fact: &&ReplicaFact| fact.cluster as usize == cluster;
     let ids = Signal::memo(move || {
-        player
-            .replicas
+        replicas(player)
             .with(|all| all.iter().filter(mine).map(|fact| fact.id.0).collect::<Vec<_>>())
     });
     let span = Signal::memo(move || {
-        player.replicas.with(|all| {
+        replicas(player).with(|all| {
             let ends = || all.iter().filter(mine);
             // What is in every snapshot is one block; a column of it is enough.
             let least = ends().map(|fact| fact.snapshot).min().unwrap_or(0);
@@ -63,7 +63,7 @@ pub fn Logs(
     let under = RwSignal::new(None::<(u32, u64)>);
     let words = Signal::memo(move || {
         let (id, index) = under.get()?;
-        player.replicas.with(|all| {
+        replicas(player).with(|all| {
             let fact = all.iter().find(|fact| fact.id.0 == id)?;
             let row = row(fact, authority(all, cluster), index);
             let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
@@ -78,7 +78,7 @@ pub fn Logs(
     let choose = move |event: &Event| {
         let Some((id, index)) = place_of(event) else { return };
         event.stop_propagation();
-        let name = player.replicas.with_untracked(|all| {
+        let name = replicas(player).with_untracked(|all| {
             all.iter().find(|fact| fact.id.0 == id).map(|fact| fact.name.clone())
         });
         if let Some(name) = name {
@@ -170,7 +170,7 @@ pub fn Logs(
 
 /// The next free name in a cluster: `n6` after `n5`, with the cluster's own where there are several.
 fn next_name(player: Player, cluster: usize) -> String {
-    player.replicas.with_untracked(|all| {
+    replicas(player).with_untracked(|all| {
         let mine = all.iter().filter(|fact| fact.cluster as usize == cluster);
         let most = mine.clone().filter_map(|fact| {
             short_name(&fact.name).strip_prefix('n').and_then(|number| number.parse::<u32>().ok())
@@ -210,10 +210,10 @@ fn LogRow(
 ) -> View {
     let first = Signal::memo(move || span.get().first);
     let log = Signal::memo(move || {
-        player.replicas.with(|all| {
+        replicas(player).with(|all| {
             let fact = all.iter().find(|fact| fact.id.0 == id)?;
             let leader = all.iter().filter(|one| one.cluster as usize == cluster);
-            let leader = leader.filter(|one| one.role == "leader").max_by_key(|one| one.term);
+            let leader = leader.filter(|one| one.leads()).max_by_key(|one| one.term);
             let mut row = row(fact, leader, first.get());
             row.cells.retain(|cell| cell.index <= span.get().last);
             Some(row)
@@ -232,8 +232,7 @@ fn LogRow(
         log.with(|log| log.as_ref().map(|log| short_name(&log.name).to_owned()).unwrap_or_default())
     };
     let term = Signal::memo(move || {
-        player
-            .replicas
+        replicas(player)
             .with(|all| all.iter().find(|fact| fact.id.0 == id).map_or(0, |fact| fact.term))
     });
     let term = move || format!("t{}", term.get());

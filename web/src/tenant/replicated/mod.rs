@@ -5,6 +5,7 @@ pub mod asking;
 pub mod cell;
 pub mod entry;
 pub mod face;
+mod inspector;
 pub mod logs;
 pub mod node;
 pub mod outline;
@@ -65,10 +66,15 @@ pub const BENCH: Bench = Bench {
         "disk-lost",
         "refused",
     ],
+    inspect: inspector::entry,
+    node: inspector::node,
     runs_on: true,
     first: "raft 5 nodes",
     ..Bench::PLAIN
 };
+
+/// A narrower box has shorter words.
+const NARROW: f64 = 300.0;
 
 /// What messages of replicas carry.
 const LEGEND: [(Form, &str); 6] = [
@@ -79,6 +85,11 @@ const LEGEND: [(Form, &str); 6] = [
     (Form::Yes, "vote"),
     (Form::Pulse, "heartbeat"),
 ];
+
+/// The replicas of the present moment.
+fn replicas(player: Player) -> Signal<Vec<ReplicaFact>> {
+    player.shared(|player| player.watch(|session| replicated::fact::all(session.sites())))
+}
 
 /// Its groups on a stage, with their logs over them.
 fn stage(ground: Ground) -> Layers {
@@ -114,8 +125,9 @@ pub fn GroupView(
 ) -> View {
     let plan = Plan::watch(player, cluster, frame, small);
     let name = player.see(move |scene| scene.clusters.get(cluster).map(|fact| fact.name.clone()));
-    let state = Signal::memo(move || player.replicas.with(|all| state(all, cluster)));
-    let narrow = Signal::memo(move || frame.get().width < 300.0);
+    let state =
+        Signal::memo(move || replicas(player).with(|all| state(all, cluster, frame.get().width)));
+    let narrow = Signal::memo(move || frame.get().width < NARROW);
     let letters = Signal::memo(move || (frame.get().width / 9.6) as u32);
     let title = Signal::memo(move || match name.get().filter(|name| !name.is_empty()) {
         Some(name) if narrow.get() => unit::cut(name, f64::from(letters.get())),
@@ -133,15 +145,7 @@ pub fn GroupView(
                     {move || title.get()}
                 </text>
                 <text class="ring-second" display=move || low.get().then_some("none") x=x y=move || short(place.get().1 - 10.0) text-anchor="middle" data-role="group-state">
-                    {move || {
-                        let state = state.get();
-                        let words = state.split(" · ").next().unwrap_or_default();
-                        match frame.get().width {
-                            width if width < 200.0 => words.split(" term").next().unwrap_or_default().to_owned(),
-                            _ if narrow.get() => words.to_owned(),
-                            _ => state,
-                        }
-                    }}
+                    {move || state.get()}
                 </text>
             </Show>
             <outline::Outlines player=player cluster=cluster plan=plan small=small />
@@ -156,19 +160,23 @@ pub fn GroupView(
     }
 }
 
-/// What the group is doing, in a line.
-fn state(all: &[ReplicaFact], cluster: usize) -> String {
+/// What the group is doing, in a line that fits a box of that width.
+fn state(all: &[ReplicaFact], cluster: usize, width: f64) -> String {
     let mine = || all.iter().filter(move |fact| fact.cluster as usize == cluster);
     let short = |fact: &ReplicaFact| word::short_name(&fact.name).to_owned();
-    let leaders: Vec<&ReplicaFact> = mine().filter(|fact| fact.role == "leader").collect();
+    let leaders: Vec<&ReplicaFact> = mine().filter(|fact| fact.leads()).collect();
     let mut words = match leaders.as_slice() {
         [] => "nobody leads".to_owned(),
+        [one] if width < 200.0 => return format!("{} leads", short(one)),
         [one] => format!("{} leads term {}", short(one), one.term),
         several => {
             let told = |tell: &dyn Fn(&ReplicaFact) -> String| {
                 several.iter().map(|one| tell(one)).collect::<Vec<String>>().join(" and ")
             };
             let (names, terms) = (told(&short), told(&|one| one.term.to_string()));
+            if width < NARROW {
+                return format!("{names} think they lead");
+            }
             format!("{names} think they lead · terms {terms}")
         }
     };
@@ -178,6 +186,9 @@ fn state(all: &[ReplicaFact], cluster: usize) -> String {
     {
         words.push_str(&format!(", hands over to {}", short(to)));
     }
+    if width < NARROW {
+        return words;
+    }
     let committed = mine().map(|fact| fact.commit).max().unwrap_or(0);
     format!("{words} · {committed} committed")
 }
@@ -185,6 +196,6 @@ fn state(all: &[ReplicaFact], cluster: usize) -> String {
 /// The replica whose word on the members counts: the leader of the newest term, else who knows most.
 #[must_use]
 pub fn authority(all: &[ReplicaFact], cluster: usize) -> Option<&ReplicaFact> {
-    let mine = all.iter().filter(|fact| fact.cluster as usize == cluster && !fact.role.is_empty());
-    mine.max_by_key(|fact| (fact.role == "leader", fact.term, fact.last))
+    let mine = all.iter().filter(|fact| fact.cluster as usize == cluster && fact.role.is_some());
+    mine.max_by_key(|fact| (fact.leads(), fact.term, fact.last))
 }

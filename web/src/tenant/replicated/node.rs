@@ -4,7 +4,8 @@ use shardlab_view::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::authority;
-use super::face::{Face, crown, face, meaning, outline, sentence, sign};
+use super::face::{Face, State, crown, face, outline, sentence};
+use super::replicas;
 use crate::layout::group::arc;
 use crate::layout::point::{Point, short};
 use crate::layout::unit;
@@ -33,7 +34,7 @@ pub fn ReplicaMark(
 ) -> View {
     let told: Signal<Option<(Face, String)>> = Signal::memo(move || {
         player.scene.with(|scene| {
-            player.replicas.with(|all| {
+            replicas(player).with(|all| {
                 let node = scene.nodes.iter().find(|node| node.id.0 == id)?;
                 let fact = all.iter().find(|fact| fact.id.0 == id)?;
                 let name = |other: u32| {
@@ -46,8 +47,9 @@ pub fn ReplicaMark(
             })
         })
     });
-    let state =
-        Signal::memo(move || told.with(|told| told.as_ref().map_or("", |told| told.0.state)));
+    let state = Signal::memo(move || {
+        told.with(|told| told.as_ref().map_or(State::Outside, |told| told.0.state))
+    });
     let out = Signal::memo(move || told.with(|told| told.as_ref().is_some_and(|told| told.0.out)));
     let name = Signal::memo(move || {
         told.with(|told| told.as_ref().map(|told| told.0.name.clone()).unwrap_or_default())
@@ -116,10 +118,10 @@ pub fn ReplicaMark(
     };
     view! {
         <g
-            class=move || format!("node replica {} {}{}", state.get(), meaning(state.get()), if chosen.get() { " chosen" } else { "" }) + if out.get() { " out" } else { "" }
+            class=move || format!("node replica {} {}{}", state.get().word(), state.get().meaning(), if chosen.get() { " chosen" } else { "" }) + if out.get() { " out" } else { "" }
             data-node=move || name.get()
             data-role="replica"
-            data-state=move || state.get()
+            data-state=move || state.get().word()
             data-term=move || term.get().to_string()
             role=(!small).then_some("button")
             tabindex=(!small).then_some("0")
@@ -135,11 +137,11 @@ pub fn ReplicaMark(
             <path class="replica-wait" d=wait></path>
             <path class="replica-lease" d=lease></path>
             <path class="replica-vote" d=tip></path>
-            <Show when=move || state.get() == "leader"><path class="replica-crown" d=move || crown(radius())></path></Show>
+            <Show when=move || state.get() == State::Leader><path class="replica-crown" d=move || crown(radius())></path></Show>
             <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", short((radius() * 0.66).clamp(7.0, 14.0)))>
                 {move || name.with(|name| word::short_name(name).to_owned())}
             </text>
-            <Badge radius=Signal::memo(radius) sign=Signal::memo(move || match sign(state.get()) {
+            <Badge radius=Signal::memo(radius) sign=Signal::memo(move || match state.get().sign() {
                 "" if told.with(|told| told.as_ref().is_some_and(|told| !told.0.ails.is_empty())) => "!",
                 sign => sign,
             }) />

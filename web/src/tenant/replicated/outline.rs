@@ -3,6 +3,7 @@
 use shardlab_view::prelude::*;
 
 use super::authority;
+use super::replicas;
 use crate::layout::group::bracket;
 use crate::layout::point::short;
 use crate::player::Player;
@@ -22,7 +23,7 @@ pub fn Outlines(
     small: bool,
 ) -> View {
     let members = Signal::memo(move || {
-        player.replicas.with(|all| {
+        replicas(player).with(|all| {
             let fact = authority(all, cluster)?;
             let joint = !fact.outgoing.is_empty();
             joint.then(|| (fact.voters.clone(), fact.outgoing.clone()))

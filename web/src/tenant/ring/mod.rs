@@ -29,7 +29,7 @@ const LETTER: f64 = 8.0;
 pub const BENCH: Bench = Bench {
     parties: Session::of::<ring::Process>,
     stage,
-    word: "Ring",
+    word: Some("Ring"),
     legend: &LEGEND,
     courses: &COURSES,
     until: &["joined", "crash", "lost", "left", "suspected", "replaced"],
@@ -124,13 +124,13 @@ pub fn RingView(
             let kind = if named { format!("{name} · {strategy}") } else { strategy.clone() };
             // What it does stands behind it, and needs the room.
             let room = (frame.get().width / LETTER) as usize;
-            let room = room.saturating_sub(if doing == "steady" { 0 } else { doing.len() + 2 });
+            let room = room.saturating_sub(doing.map_or(0, |doing| doing.len() + 2));
             let fits = |words: &String| words.len() <= room;
             let short = if name.is_empty() { strategy } else { name };
             [format!("{kind}{points}{copies}"), kind].into_iter().find(fits).unwrap_or(short)
         })
     };
-    let doing = move || title.get().map_or_else(String::new, |title| title.4);
+    let doing = move || title.get().and_then(|title| title.4);
     let second = move || {
         let (keys, moved, unavailable, lost) = figures.get().unwrap_or_default();
         let mut parts = vec![("rest", unit::amount(keys as f64, "keys"))];
@@ -162,8 +162,8 @@ pub fn RingView(
                     text-anchor="middle"
                 >
                     {words}
-                    <tspan class="ring-doing" class:busy=move || doing() != "steady">
-                        {move || if narrow.get() && doing() == "steady" { String::new() } else { format!("  {}", doing()) }}
+                    <tspan class="ring-doing" class:busy=move || doing().is_some()>
+                        {move || doing().or_else(|| (!narrow.get()).then(|| "steady".to_owned())).map(|doing| format!("  {doing}"))}
                     </tspan>
                 </text>
                 <text

@@ -146,9 +146,10 @@ pub fn NodeMark(
                         {move || {
                             let doing = told(word::doing);
                             let signs = told_signs();
-                            if doing == "serving" && !signs.is_empty() {
+                            let serves = fact.with(|fact| fact.as_ref().is_some_and(word::serves));
+                            if serves && !signs.is_empty() {
                                 signs
-                            } else if doing == "serving" {
+                            } else if serves {
                                 fact.with(|fact| fact.as_ref().map(|node| format!("owns {}", unit::percent(f64::from(node.share) / 1e6))).unwrap_or_default())
                             } else {
                                 doing.to_owned()

@@ -19,7 +19,7 @@ pub const BENCH: Bench = Bench {
     sheet: Some(sheet),
     courses: &["query-time", "bytes-moved"],
     until: &["answered", "unanswered"],
-    word: "SQL",
+    word: Some("SQL"),
     runs_on: true,
     first: "sql a: 4 shards",
     ..Bench::PLAIN

@@ -96,7 +96,7 @@ fn mark(look: Look, place: &Place, bar: &Bar) -> View {
         (bar.culprit, " culprit"),
         (bar.proves, " proves"),
         (bar.to.is_none(), " open"),
-        (bar.told.split(" and ").all(|access| access.starts_with("get")), " reads"),
+        (bar.reads, " reads"),
     ] {
         if is {
             class += name;

@@ -122,7 +122,7 @@ pub fn HistoryView(
                     </Show>
                     <span class="quiet" data-role="history-took">{move || {
                         let took = look.case.took.get();
-                        let judged = look.case.story.with(|story| story.as_ref().is_none_or(|story| story.verdict != "not judged"));
+                        let judged = look.case.story.with(|story| story.as_ref().is_none_or(|story| !story.withheld));
                         let done = if judged { "read and judged" } else { "read" };
                         if took.is_empty() { String::new() } else { format!("{done} in a worker in {took}") }
                     }}</span>
@@ -172,10 +172,10 @@ fn wrong((line, said, why): case::Wrong) -> View {
 
 /// The verdict, and what may be looked at.
 fn told(look: Look, story: &Story) -> View {
-    let (class, sign) = match story.verdict.as_str() {
-        "linearizable" => ("state good", "✓"),
-        "not linearizable" => ("state fault", "✗"),
-        _ => ("state waiting", "?"),
+    let (class, sign) = match story.holds {
+        Some(true) => ("state good", "✓"),
+        Some(false) => ("state fault", "✗"),
+        None => ("state waiting", "?"),
     };
     let drawn = story.bars.len() as u32;
     let few = look.smallest.get() && story.smallest > 0 && drawn == story.smallest;
