@@ -101,6 +101,9 @@ pub(super) fn start(engine: Engine, toolbox: &Toolbox) -> Result<(Driver, Value)
             screen = Some(process);
             command.arg(format!("--port={port}"));
             command.env("DISPLAY", display);
+            // WebKitGTK 2.50 on x86-64 now and then overwrites the locals of any large wasm function when a compiler
+            // thread interrupts it: see ARCHITECTURE.md. All its compilers still run, but the page waits for them.
+            command.env("JSC_useConcurrentJIT", "false");
             command.env_remove("WAYLAND_DISPLAY").env("GDK_BACKEND", "x11");
             let options = json!({ "binary": installed.binary, "args": ["--automation"] });
             json!({ "webkitgtk:browserOptions": options })
