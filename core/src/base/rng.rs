@@ -38,6 +38,7 @@ impl Rng {
     }
 
     /// True so many times in a million.
+    #[inline(always)]
     pub fn chance(&mut self, per_million: u32) -> bool {
         per_million > 0 && self.below(1_000_000) < u64::from(per_million)
     }

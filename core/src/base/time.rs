@@ -48,14 +48,15 @@ impl Span {
 
     /// How long so many bytes take at so many a second; 0 is no limit.
     #[must_use]
+    #[inline(always)]
     pub fn moving(bytes: u64, rate: u64) -> Self {
         if rate == 0 {
             return Self::ZERO;
         }
         // A division of the wide kind takes several times as long, and few bytes need it.
-        Self(match bytes.checked_mul(1_000_000) {
-            Some(all) => (all / rate).min(1 << 60),
-            None => (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(1 << 60) as u64,
+        Self(match u32::try_from(bytes) {
+            Ok(few) => u64::from(few) * 1_000_000 / rate,
+            Err(_) => (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(1 << 60) as u64,
         })
     }
 

@@ -1,8 +1,5 @@
 //! The product of two numbers in full.
 
-#[cfg(any(test, target_arch = "wasm32"))]
-use core::hint::black_box;
-
 /// The high and the low half of a product.
 #[must_use]
 #[inline(always)]
@@ -17,18 +14,17 @@ pub fn product(one: u64, two: u64) -> (u64, u64) {
 }
 
 /// The same where no instruction gives the high half: what the compiler calls instead multiplies numbers of
-/// twice the width, and hands the answer over in memory. The compiler knows this way of multiplying, and would put
-/// that call back, if it saw all of it.
+/// twice the width, and hands the answer over in memory. The compiler knows the schoolbook's way, and would put that
+/// call back; here the carry is read from the low half, which also saves a multiplication.
 #[cfg(any(test, target_arch = "wasm32"))]
 #[inline(always)]
 fn by_halves(one: u64, two: u64) -> (u64, u64) {
     const LOW: u64 = u32::MAX as u64;
     let (one_high, one_low) = (one >> 32, one & LOW);
-    let (two_high, two_low) = (two >> 32, black_box(two & LOW));
-    let first = one_low * two_low;
-    let second = one_high * two_low + (first >> 32);
-    let third = one_low * two_high + (second & LOW);
-    (one_high * two_high + (second >> 32) + (third >> 32), one.wrapping_mul(two))
+    let (two_high, two_low) = (two >> 32, two & LOW);
+    let (left, right, low) = (one_high * two_low, one_low * two_high, one.wrapping_mul(two));
+    let carry = ((left & LOW) + (right & LOW) + LOW - (low >> 32)) >> 32;
+    (one_high * two_high + (left >> 32) + (right >> 32) + carry, low)
 }
 
 #[cfg(test)]

@@ -28,28 +28,36 @@ pub const DRIFT_MAX: i32 = 500_000;
 impl Clock {
     /// What the monotonic clock shows at a true moment.
     #[must_use]
+    #[inline(always)]
     pub fn monotonic(&self, now: Time) -> Time {
         Time(now.0.saturating_add_signed(self.drifted(now)))
     }
 
     /// What the wall clock shows at a true moment.
     #[must_use]
+    #[inline(always)]
     pub fn wall(&self, now: Time) -> Time {
         Time(now.0.saturating_add_signed(self.error(now)))
     }
 
     /// How far the wall clock is ahead of true time, in microseconds.
     #[must_use]
+    #[inline(always)]
     pub fn error(&self, now: Time) -> i64 {
         self.drifted(now).saturating_add(self.set)
     }
 
     /// How far the monotonic clock is ahead of true time, in microseconds.
+    #[inline(always)]
     fn drifted(&self, now: Time) -> i64 {
         // Most clocks are right, and a division of this width takes as long as the rest of a small turn.
         if self.drift == 0 {
             return self.offset;
         }
+        self.drifting(now)
+    }
+
+    fn drifting(&self, now: Time) -> i64 {
         let passed = i128::from(now.since(self.since).0);
         let drifted = passed * i128::from(self.drift) / 1_000_000;
         (i128::from(self.offset) + drifted).clamp(i64::MIN.into(), i64::MAX.into()) as i64

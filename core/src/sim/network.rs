@@ -186,7 +186,8 @@ pub struct Network {
     /// Shared by all copies: most runs say it all at the start.
     named: Arc<Vec<Named>>,
     names: Vec<u64>,
-    table: Vec<Vec<u32>>,
+    /// The place of each link, from one. Copies share the rows: a thousand nodes have a million places.
+    table: Vec<Arc<[u32]>>,
     links: Vec<(NodeId, NodeId, Link)>,
     /// None as long as no card has a limit.
     cards: Vec<Card>,
@@ -215,7 +216,7 @@ impl Network {
     /// Makes room for one more node; `name` decides the chance on its links.
     pub fn add(&mut self, name: u64) {
         self.names.push(name);
-        self.table.push(Vec::new());
+        self.table.push(Arc::default());
     }
 
     /// Changes how some links behave from now on; gives the rule's number.
@@ -406,18 +407,21 @@ impl Network {
         Passage::Arrives(due)
     }
 
+    #[inline(always)]
     fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link {
-        let known = self.table[from.index()].get(to.index()).copied().unwrap_or(0);
+        let known = self.table.as_slice()[from.index()].get(to.index()).copied().unwrap_or(0);
         let place = if known > 0 { known as usize - 1 } else { self.make(from, to) };
-        &mut self.links[place].2
+        &mut self.links.as_mut_slice()[place].2
     }
 
     fn make(&mut self, from: NodeId, to: NodeId) -> usize {
         let row = &mut self.table[from.index()];
         if row.len() <= to.index() {
-            row.resize(to.index() + 1, 0);
+            let mut longer = row.to_vec();
+            longer.resize((to.index() + 1).next_multiple_of(16), 0);
+            *row = longer.into();
         }
-        row[to.index()] = self.links.len() as u32 + 1;
+        Arc::make_mut(row)[to.index()] = self.links.len() as u32 + 1;
         let name = mix(self.names[from.index()]).wrapping_add(self.names[to.index()]);
         let link = Link {
             rng: Rng::derive(self.seed, mix(name)),

@@ -1,4 +1,6 @@
 //! What is due, soonest first: a heap of small keys over a slab of things.
+//!
+//! Hot paths index slices: compiled for size, indexing a `Vec` is a call.
 
 use crate::base::{Time, order};
 use alloc::vec::Vec;
@@ -26,7 +28,7 @@ impl<T> Queue<T> {
     pub fn put(&mut self, due: Time, thing: T) {
         let slot = match self.free.pop() {
             Some(slot) => {
-                self.slab[slot as usize] = Some(thing);
+                self.slab.as_mut_slice()[slot as usize] = Some(thing);
                 slot
             }
             None => {
@@ -51,12 +53,11 @@ impl<T> Queue<T> {
         let key = *self.heap.first()?;
         let last = self.heap.pop()?;
         if !self.heap.is_empty() {
-            self.heap[0] = last;
-            self.sink();
+            self.sink(last);
         }
         let slot = key as u32;
         self.free.push(slot);
-        let thing = self.slab[slot as usize].take()?;
+        let thing = self.slab.as_mut_slice()[slot as usize].take()?;
         Some((Time((key >> 64) as u64), thing))
     }
 
@@ -111,28 +112,29 @@ impl<T> Queue<T> {
     }
 
     fn rise(&mut self, mut at: usize) {
-        let key = self.heap[at];
+        let heap = self.heap.as_mut_slice();
+        let key = heap[at];
         while at > 0 {
             let parent = (at - 1) / ARITY;
-            if self.heap[parent] <= key {
+            if heap[parent] <= key {
                 break;
             }
-            self.heap[at] = self.heap[parent];
+            heap[at] = heap[parent];
             at = parent;
         }
-        self.heap[at] = key;
+        heap[at] = key;
     }
 
-    fn sink(&mut self) {
+    fn sink(&mut self, key: u128) {
+        let heap = self.heap.as_mut_slice();
         let mut at = 0;
-        let key = self.heap[0];
-        let len = self.heap.len();
+        let len = heap.len();
         loop {
             let first = at * ARITY + 1;
             if first >= len {
                 break;
             }
-            let (least, next) = match self.heap.get(first..first + ARITY) {
+            let (least, next) = match heap.get(first..first + ARITY) {
                 // Two and two, and then the better ones: a processor chooses so without a guess.
                 Some(&[one, two, three, four]) => {
                     let left = if two < one { (first + 1, two) } else { (first, one) };
@@ -140,17 +142,24 @@ impl<T> Queue<T> {
                     if right.1 < left.1 { right } else { left }
                 }
                 _ => {
-                    let rest = (first..).zip(self.heap[first..].iter().copied());
-                    rest.min_by_key(|(_, key)| *key).unwrap_or((first, key))
+                    let mut best = (first, heap[first]);
+                    let mut other = first + 1;
+                    while other < len {
+                        if heap[other] < best.1 {
+                            best = (other, heap[other]);
+                        }
+                        other += 1;
+                    }
+                    best
                 }
             };
             if key <= next {
                 break;
             }
-            self.heap[at] = next;
+            heap[at] = next;
             at = least;
         }
-        self.heap[at] = key;
+        heap[at] = key;
     }
 }
 

@@ -197,6 +197,7 @@ tagged!(Fault {
 impl<M: Machine> Event<M> {
     /// One number for everything that the event says.
     #[must_use]
+    #[inline(always)]
     pub fn digest(&self) -> u64 {
         digest(self.at, self.node, self.cause, &self.kind)
     }
@@ -204,6 +205,7 @@ impl<M: Machine> Event<M> {
 
 /// The digest of an event that is still in parts: a processor waits long for what it reads back in one piece and has
 /// just written in several.
+#[inline(always)]
 pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind<M>) -> u64 {
     let mut fold = Fold::default();
     fold.write_u64(at.0);

@@ -246,22 +246,23 @@ impl<M: Machine> World<M> {
     pub fn step(&mut self, out: &mut Vec<Event<M>>) -> bool {
         let Some((due, pending)) = self.queue.take() else { return false };
         self.now = self.now.max(due);
-        if self.nodes[pending.node().index()].power == Power::Paused {
-            self.nodes[pending.node().index()].waiting.push(pending);
+        let slot = &mut self.nodes.as_mut_slice()[pending.node().index()];
+        if slot.power == Power::Paused {
+            slot.waiting.push(pending);
             return true;
         }
         match pending {
             Pending::Arrival { from, to, sent, message, .. } => {
                 let why = if self.network.stops(from, to) {
                     Some(Loss::Cut)
-                } else if self.nodes[to.index()].power == Power::Down {
+                } else if slot.power == Power::Down {
                     Some(Loss::Down)
                 } else {
                     None
                 };
                 if let Some(why) = why {
                     self.trace.write(out, self.now, to, sent, Kind::Lost { why });
-                } else if self.nodes[to.index()].desk.is_some() {
+                } else if slot.desk.is_some() {
                     self.line_up(to, from, sent, message);
                 } else {
                     let cause = self.trace.write(out, self.now, to, sent, Kind::Delivered { from });
@@ -269,7 +270,6 @@ impl<M: Machine> World<M> {
                 }
             }
             Pending::Alarm { node, life, timer, number, armed } => {
-                let slot = &mut self.nodes[node.index()];
                 let place = slot.alarms.iter().position(|alarm| *alarm == (timer, number));
                 if let Some(place) = place.filter(|_| slot.life == life) {
                     slot.alarms.swap_remove(place);
@@ -278,12 +278,11 @@ impl<M: Machine> World<M> {
                 }
             }
             Pending::Landing { node, life } => {
-                if self.nodes[node.index()].life == life {
+                if slot.life == life {
                     self.land(node, out);
                 }
             }
-            Pending::Synced { node, life, number } => {
-                let slot = &mut self.nodes[node.index()];
+            Pending::Synced { life, number, .. } => {
                 if slot.life == life {
                     sync(slot, number);
                 }
@@ -302,17 +301,15 @@ impl<M: Machine> World<M> {
             return;
         }
         let cause = self.fault(node, Fault::Started, out);
-        let mut effects = core::mem::take(&mut self.effects);
         let slot = &mut self.nodes[node.index()];
         slot.power = Power::Up;
         slot.landed = 0;
         slot.refused = None;
         let now = slot.clock.monotonic(self.now);
-        let mut turn = Turn::new(node, now, &mut slot.rng, &mut effects);
+        let mut turn = Turn::new(node, now, &mut slot.rng, &mut self.effects);
         turn.wall = slot.clock.wall(self.now);
         slot.machine = Some(M::boot(&slot.config, &slot.durable, &mut turn));
-        self.apply(node, cause, &mut effects, out);
-        self.effects = effects;
+        self.apply(node, cause, out);
     }
 
     /// How a node's disk behaves.
@@ -355,17 +352,15 @@ impl<M: Machine> World<M> {
     }
 
     fn turn(&mut self, node: NodeId, cause: u32, input: Input<M>, out: &mut Vec<Event<M>>) {
-        let mut effects = core::mem::take(&mut self.effects);
-        let slot = &mut self.nodes[node.index()];
+        let slot = &mut self.nodes.as_mut_slice()[node.index()];
         if let Some(machine) = &mut slot.machine {
             let now = slot.clock.monotonic(self.now);
-            let mut turn = Turn::new(node, now, &mut slot.rng, &mut effects);
+            let mut turn = Turn::new(node, now, &mut slot.rng, &mut self.effects);
             turn.wall = slot.clock.wall(self.now);
             turn.landed = slot.landed;
             machine.step(input, &mut turn);
-            self.apply(node, cause, &mut effects, out);
+            self.apply(node, cause, out);
         }
-        self.effects = effects;
     }
 
     /// Sets an alarm; one of the same name is replaced.
@@ -384,8 +379,8 @@ impl<M: Machine> World<M> {
     fn land(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes[node.index()];
         let Some(held) = slot.held.pop_front() else { return };
-        let Held { write, mut rest, cause, bytes, lie, fails } = held;
-        let Some(write) = write else { return self.apply(node, cause, &mut rest, out) };
+        let Held { write, rest, cause, bytes, lie, fails } = held;
+        let Some(write) = write else { return self.release(node, cause, rest, out) };
         if let Some(why) = fails {
             slot.refused = Some(why);
             let fault = Kind::Fault(Fault::WriteFailed(why));
@@ -408,18 +403,27 @@ impl<M: Machine> World<M> {
             }
         }
         let cause = self.trace.write(out, self.now, node, cause, Kind::Landed { bytes });
-        self.apply(node, cause, &mut rest, out);
+        self.release(node, cause, rest, out);
     }
 
-    fn apply(
+    /// Does what was held behind a write.
+    fn release(
         &mut self,
         node: NodeId,
         cause: u32,
-        effects: &mut Vec<Effect<M>>,
+        mut held: Vec<Effect<M>>,
         out: &mut Vec<Event<M>>,
     ) {
-        let mut rest = effects.drain(..);
-        while let Some(effect) = rest.next() {
+        self.effects.append(&mut held);
+        self.apply(node, cause, out);
+    }
+
+    /// Does what a machine has just said, in that order, and leaves the list of effects empty.
+    fn apply(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
+        if self.effects.len() > 1 {
+            self.effects.reverse();
+        }
+        while let Some(effect) = self.effects.pop() {
             match effect {
                 Effect::Send { to, message } => {
                     let now = self.now;
@@ -465,7 +469,7 @@ impl<M: Machine> World<M> {
                     self.nodes[node.index()].alarms.retain(|alarm| alarm.0 != timer);
                 }
                 Effect::Save(write) => {
-                    let rest: Vec<Effect<M>> = rest.collect();
+                    let rest = self.effects.drain(..).rev().collect();
                     let slot = &mut self.nodes[node.index()];
                     let bytes = M::write_bytes(&write);
                     let size = (bytes, M::write_places(&write));
@@ -483,7 +487,7 @@ impl<M: Machine> World<M> {
                 Effect::Fence => {
                     let slot = &mut self.nodes[node.index()];
                     if !slot.held.is_empty() {
-                        let rest: Vec<Effect<M>> = rest.collect();
+                        let rest = self.effects.drain(..).rev().collect();
                         let (due, life) = (slot.disk.answered(), slot.life);
                         let (write, lie, fails) = (None, None, None);
                         slot.held.push_back(Held { write, rest, cause, bytes: 0, lie, fails });
@@ -498,7 +502,7 @@ impl<M: Machine> World<M> {
                     self.trace.write(out, self.now, node, cause, Kind::Noted(note));
                 }
                 Effect::Halt => {
-                    drop(rest);
+                    self.effects.clear();
                     self.halt(node, cause, out);
                     return;
                 }

@@ -18,6 +18,8 @@ pub struct Words<S>(S);
 pub trait Sink {
     /// Takes the next word.
     fn take(&mut self, word: u64);
+    /// Takes many, each with its lowest byte first.
+    fn take_all(&mut self, words: &[[u8; 8]]);
     /// One number for all that were taken.
     fn sum(&self) -> u64;
 }
@@ -26,12 +28,26 @@ pub trait Sink {
 #[derive(Clone, Debug, Default)]
 pub struct Sum(u64);
 
+/// The sum after one more word.
+#[inline(always)]
+fn folded(sum: u64, word: u64) -> u64 {
+    let one = sum ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
+    let (high, low) = product(one, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
+    sum.rotate_left(23) ^ low ^ high
+}
+
 impl Sink for Sum {
     #[inline]
     fn take(&mut self, word: u64) {
-        let one = self.0 ^ word ^ 0x2d35_8dcc_aa6c_78a5;
-        let (high, low) = product(one, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
-        self.0 = self.0.rotate_left(23) ^ low ^ high;
+        self.0 = folded(self.0, word);
+    }
+
+    fn take_all(&mut self, mut words: &[[u8; 8]]) {
+        let mut sum = self.0;
+        while let [word, rest @ ..] = words {
+            (sum, words) = (folded(sum, u64::from_le_bytes(*word)), rest);
+        }
+        self.0 = sum;
     }
 
     fn sum(&self) -> u64 {
@@ -40,9 +56,13 @@ impl Sink for Sum {
 }
 
 /// They are written down, to be folded more than once.
-impl Sink for Vec<u64> {
+impl Sink for Vec<u8> {
     fn take(&mut self, word: u64) {
-        self.push(word);
+        self.take_all(&[word.to_le_bytes()]);
+    }
+
+    fn take_all(&mut self, words: &[[u8; 8]]) {
+        self.extend_from_slice(words.as_flattened());
     }
 
     fn sum(&self) -> u64 {
@@ -66,13 +86,8 @@ impl<S: Sink> Hasher for Words<S> {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        let mut chunks = bytes.chunks_exact(8);
-        for chunk in &mut chunks {
-            let mut word = [0; 8];
-            word.copy_from_slice(chunk);
-            self.0.take(u64::from_le_bytes(word));
-        }
-        let rest = chunks.remainder();
+        let (words, rest) = bytes.as_chunks();
+        self.0.take_all(words);
         if !rest.is_empty() {
             let mut word = [0; 8];
             word[..rest.len()].copy_from_slice(rest);
@@ -115,7 +130,7 @@ impl<S: Sink> Hasher for Words<S> {
 /// A large value that is sent to many: each message that holds it counts with all of it, so what it is to a hasher is
 /// worked out once.
 #[derive(Debug)]
-pub struct Published<T>(Arc<(T, Vec<u64>)>);
+pub struct Published<T>(Arc<(T, Vec<u8>)>);
 
 impl<T: Hash> Published<T> {
     /// A value that does not change any more.
@@ -144,7 +159,7 @@ impl<T> Deref for Published<T> {
 /// Counts as the value does.
 impl<T> Hash for Published<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.1.iter().for_each(|word| state.write_u64(*word));
+        state.write(&self.0.1);
     }
 }
 
