@@ -142,7 +142,7 @@ fn many(label: &str, mut command: Command) -> Result<Report, String> {
     Ok(Report { tally, output: outcome.output, ..Report::default() })
 }
 
-fn join(reports: [Report; 2]) -> Report {
+pub(super) fn join(reports: [Report; 2]) -> Report {
     let [mut first, second] = reports;
     first.tally = first.tally + second.tally;
     first.remarks.extend(second.remarks);

@@ -29,7 +29,7 @@ pub enum Part {
     Native,
     /// Tests of the page's library and of the package, and published vectors, inside headless browsers.
     Wasm,
-    /// The JavaScript package: it builds, and Node runs it.
+    /// The JavaScript package: it builds, Node runs it, its types check, and a bundle of it runs in Chromium.
     Package,
     /// The page for visitors: it builds, weighs little, and comes through bad hosts and links.
     Page,
@@ -51,6 +51,15 @@ struct Report {
 }
 
 impl Report {
+    /// A test for which this machine lacks something.
+    fn skipped(why: &str) -> Self {
+        Self {
+            tally: Tally::skipped(),
+            remarks: vec![format!("skipped: {why}")],
+            ..Self::default()
+        }
+    }
+
     /// A part that could not be carried out at all.
     fn broken(problem: String) -> Self {
         Self { tally: Tally::failed(), output: problem, ..Self::default() }

@@ -88,15 +88,24 @@ impl Toolbox {
     /// The optimizer of wasm files, if the machine can have it.
     #[must_use]
     pub fn wasm_opt(&self) -> Option<PathBuf> {
-        npm::bring(self).ok();
+        npm::bring(self, &npm::OF_PAGE).ok();
         let program = self.find("wasm-opt").or_else(|| npm::program(self, "wasm-opt"))?;
         self.answers(&program.to_string_lossy()).is_some().then_some(program)
     }
 
     /// The text of axe-core, the accessibility checker, if the machine can have it.
     pub fn axe(&self) -> Result<String, String> {
-        npm::bring(self)?;
+        npm::bring(self, &npm::OF_PAGE)?;
         place::read(&npm::axe(self))
+    }
+
+    /// The type checker `tsc` or the bundler `vite`, if the machine can have it.
+    pub fn of_package(&self, name: &str) -> Result<Command, String> {
+        npm::bring(self, &npm::OF_PACKAGE)?;
+        let program = npm::program(self, name).ok_or_else(|| format!("npm brought no {name}"))?;
+        let program = program.to_string_lossy();
+        self.answers(&program).ok_or_else(|| format!("{name} does not run on this machine"))?;
+        Ok(self.command(&program))
     }
 
     /// What a program says about its version; nothing when it does not run.

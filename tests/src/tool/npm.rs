@@ -1,4 +1,4 @@
-//! Two things from npm that make the page smaller and kinder: binaryen and axe-core.
+//! Tools from npm: binaryen and axe-core for the page, a type checker and a bundler for the package.
 
 use std::path::PathBuf;
 
@@ -6,12 +6,14 @@ use super::Toolbox;
 use crate::{place, say};
 
 /// Pinned, so that a size or a finding changes only when this line does.
-const PACKAGES: [(&str, &str); 2] = [("binaryen", "132.0.0"), ("axe-core", "4.14.1")];
+pub(super) const OF_PAGE: [(&str, &str); 2] = [("binaryen", "132.0.0"), ("axe-core", "4.14.1")];
+/// What users of the JavaScript package put it through.
+pub(super) const OF_PACKAGE: [(&str, &str); 2] = [("typescript", "7.1.2"), ("vite", "8.4.5")];
 
 /// Installs the packages into the tool cache if they are not there.
-pub(super) fn bring(toolbox: &Toolbox) -> Result<(), String> {
+pub(super) fn bring(toolbox: &Toolbox, packages: &[(&str, &str)]) -> Result<(), String> {
     let home = home(toolbox);
-    let missing = PACKAGES.iter().filter(|(name, version)| {
+    let missing = packages.iter().filter(|(name, version)| {
         let manifest = home.join("node_modules").join(name).join("package.json");
         let wanted = format!("\"version\": \"{version}\"");
         !place::read(&manifest).is_ok_and(|text| text.contains(&wanted))

@@ -1,0 +1,12 @@
+// A user's program: the type checker reads it, and the bundler makes a page of it.
+
+import { load, parse, run, sweep, type Report } from "shardlab";
+
+export const hashOf = async (text: string): Promise<string> => {
+  await load();
+  const report: Report = run(parse(text).printed);
+  return report.hash;
+};
+
+// @ts-expect-error Seeds are numbers.
+export const wrong = () => sweep("", "1", "2");
