@@ -1,9 +1,9 @@
 //! What happened: events in words, their chains of causes, the marks of the timeline.
 
 use super::{EventFact, Lane, Lanes, MarkFact, Session, What, describe};
-use crate::base::{NodeId, Span, Time};
-use crate::tenant::Forgery;
-use crate::tenant::{Past, Step};
+use crate::base::{Form, NodeId, Span, Time};
+use crate::sim::Kind;
+use crate::tenant::{Forgery, Past, Step};
 use crate::text::direction::isolated;
 use alloc::vec::Vec;
 
@@ -12,6 +12,12 @@ impl Session {
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.timeline.front().world.hash()
+    }
+
+    /// How many nodes there are at the present moment.
+    #[must_use]
+    pub fn node_count(&self) -> usize {
+        self.view.world.len()
     }
 
     /// How many events are known.
@@ -37,6 +43,19 @@ impl Session {
     pub fn events(&self, from: u32, count: u32) -> Vec<EventFact> {
         let events = self.timeline.trace().since(from).take(count as usize);
         events.map(|event| self.timeline.fact(event)).collect()
+    }
+
+    /// The messages that were delivered among so many events from a number on: sender, receiver and form.
+    #[must_use]
+    pub fn arrivals(&self, from: u32, count: u32) -> Vec<(NodeId, NodeId, Form)> {
+        let trace = self.timeline.trace();
+        let arrival = |seq: u32| {
+            let event = trace.get(seq)?;
+            let Kind::Delivered { from } = event.kind else { return None };
+            let Kind::Sent { message, .. } = &trace.get(event.cause)?.kind else { return None };
+            Some((from, event.node, message.form()))
+        };
+        (from..from.saturating_add(count)).filter_map(arrival).collect()
     }
 
     /// What a client asked and heard up to the moment, the newest first: so many lines, of the last

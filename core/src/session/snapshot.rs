@@ -199,7 +199,7 @@ fn soonest(run: &Run) -> (Vec<(Flight, &<Process as Machine>::Message)>, u32) {
     (soonest.collect(), all.len() as u32)
 }
 
-/// Where the messages on their way are, without what they say.
+/// Where the messages on their way are, without what they say; in no order, and at most [`FLIGHTS_MAX`].
 #[must_use]
 pub fn paths(run: &Run) -> Vec<PathFact> {
     let path = |(flight, message): (Flight, &<Process as Machine>::Message)| PathFact {
@@ -209,7 +209,7 @@ pub fn paths(run: &Run) -> Vec<PathFact> {
         due: flight.due,
         form: message.form(),
     };
-    soonest(run).0.into_iter().map(path).collect()
+    run.world.flights().take(FLIGHTS_MAX).map(path).collect()
 }
 
 fn cuts(run: &Run) -> Vec<CutFact> {

@@ -23,6 +23,9 @@ const ITEM: u64 = 64;
 /// A start with more work is done in parts where there is a screen.
 const AT_ONCE: u64 = 10_000_000;
 
+/// So is that of a cluster with more nodes.
+const NODES_AT_ONCE: u32 = 150;
+
 /// How far the start of a run is.
 #[derive(Clone, Debug, Default)]
 pub struct Start {
@@ -79,6 +82,7 @@ fn lookup(cluster: &ClusterSpec) -> u64 {
 #[must_use]
 pub fn is_long(scenario: &Scenario) -> bool {
     work(scenario) > AT_ONCE
+        || scenario.clusters.iter().any(|it| deals(it) && it.head.nodes > NODES_AT_ONCE)
 }
 
 impl Start {

@@ -9,6 +9,9 @@ use alloc::vec::Vec;
 /// On the way to a moment, so much is done at once where work is done in steps.
 const AT_ONCE: Budget = Budget { work: 4_000_000, events: 20_000 };
 
+/// So many events are played sooner than a checkpoint is copied.
+const NEAR: u64 = 2_000;
+
 impl Session {
     /// The moment that is looked at.
     #[must_use]
@@ -74,7 +77,7 @@ impl Session {
         self.judge_at_end();
         let before = self.view.world.seq();
         let checkpoint = self.timeline.checkpoint_at(moment);
-        if checkpoint.world.seq() > before {
+        if checkpoint.world.seq() > before && checkpoint.progress() > self.view.progress() + NEAR {
             self.view = checkpoint.clone();
         }
         let goal = self.view.work().saturating_add(most.work);

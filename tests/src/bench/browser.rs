@@ -30,8 +30,8 @@ pub(super) fn kernel() -> Result<bool, String> {
     let rate = rate("bench_kernel", &[5.into(), EVENTS.into()])?;
     let share = rate / native;
     let figure = format!("{:.2} M events/s", rate / 1e6);
-    let wanted = format!("half of native at least; it is {share:.2} of {:.2} M/s", native / 1e6);
-    Ok(line("  5 nodes, wasm in Chromium", &figure, &wanted, share >= 0.5))
+    let wanted = format!("0.65 of native at least; it is {share:.2} of {:.2} M/s", native / 1e6);
+    Ok(line("  5 nodes, wasm in Chromium", &figure, &wanted, share >= 0.65))
 }
 
 /// Computes a whole session of a replicated store in the release page, beside the native one.
@@ -159,7 +159,7 @@ pub(super) fn survey() -> Result<bool, String> {
 }
 
 /// The release page in a window of its own.
-fn release_page() -> Result<(Site, Window), String> {
+pub(super) fn release_page() -> Result<(Site, Window), String> {
     let dist = page::release()?;
     let site = Site::open(&dist)?;
     let window = Window::open(Engine::Chromium, &Toolbox::open()?)?;

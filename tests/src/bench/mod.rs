@@ -1,6 +1,7 @@
 //! `cargo lab bench`: figures beside named peers, all measured in one run on one machine.
 
 mod browser;
+mod frames;
 mod shell;
 mod stage;
 
@@ -41,7 +42,9 @@ pub enum Figure {
     Seek,
     /// 50 nodes and 1000 messages on the stage of the release page in Chromium: frames a second over
     /// six seconds, and the longest time of our own code in one of them. Messages are counted by
-    /// what the page says it has painted, twenty times a second, and the least count stands.
+    /// what the page says it has painted, twenty times a second, and the least count stands. Then frames a second
+    /// of the eight clusters of `reads-laboratory` and of two runs of a million events side by side, and the longest
+    /// task while a thousand nodes open and play.
     Stage,
     /// The first words of the release page: from the last byte of its HTML to the first paint, by the
     /// browser's own clock, in a new Chromium each time, in turns with a page that is one line of
@@ -83,7 +86,7 @@ pub fn bench(figures: &[Figure]) -> Result<bool, String> {
             Figure::Groups => native("groups")?,
             Figure::Shards => native("shards")?,
             Figure::Seek => native("seek")? & browser::seek()?,
-            Figure::Stage => stage::stage()?,
+            Figure::Stage => stage::stage()? & frames::frames()?,
             Figure::Shell => shell::shell()?,
             Figure::Check => native("check")?,
             Figure::Store => native("store")?,

@@ -32,7 +32,6 @@ pub fn build(address: Option<&str>) -> Result<(), String> {
     }
     size::check_addresses(&dist)?;
     size::print(&dist)?;
-    FINISHED.get_or_init(|| dist);
     Ok(())
 }
 
@@ -46,8 +45,11 @@ pub fn finished() -> Option<PathBuf> {
 /// What the start page does without, as it was recorded.
 const UNUSED: &str = "tests/src/page/split/unused.txt";
 
-/// Builds the page for visitors into `dist/` and returns that folder.
+/// Builds the page for visitors into `dist/` and returns that folder; once in a run of this program.
 pub fn release() -> Result<PathBuf, String> {
+    if let Some(dist) = finished() {
+        return Ok(dist);
+    }
     let toolbox = Toolbox::with(&NEEDS)?;
     let dist = place::root().join("dist");
     let (mut engine, style) = compile(&toolbox, &dist)?;
@@ -70,7 +72,7 @@ pub fn release() -> Result<PathBuf, String> {
         pack::pack_file(&part.file, if part.word.is_empty() { &style } else { "" })?;
     }
     finish::finish(&dist, &engine, &build, &style)?;
-    Ok(dist)
+    Ok(FINISHED.get_or_init(|| dist).clone())
 }
 
 /// Builds a page whose engine notes what runs, uses its start page, and writes down what that does without.

@@ -8,7 +8,9 @@ pub(super) struct Lab<'a, 'b>(pub(super) &'a mut Visit<'b>);
 impl Lab<'_, '_> {
     /// Waits until the lab has opened.
     pub(super) fn await_open(&self) -> Result<(), String> {
-        self.0.window.find(".lab [data-role='clock']").map(drop)
+        self.0.window.find(".lab [data-role='clock']")?;
+        // Its parts are built in tasks of their own, which are all due before this one.
+        self.0.window.run_async("await new Promise(go => setTimeout(go))", &[]).map(drop)
     }
 
     /// The present moment in microseconds.

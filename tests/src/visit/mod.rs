@@ -79,6 +79,8 @@ pub const VISITS: &[(&str, Make)] = &[
     ("many seeds are mapped, and what fails is made short", sweep::maps_and_shrinks),
     ("trouble is chosen and taken back", sweep::chooses_trouble),
     ("everything works by keys alone", reach::works_by_keys_alone),
+    ("a rush is painted, and a pause brings its marks back", play::rushes),
+    ("the lab works at a zoom of 400 %", reach::works_zoomed),
     ("the page fits a narrow screen", reach::fits_a_narrow_screen),
     ("no text lies over another in any scenario", overlap::no_text_covers_another),
     ("a run is printed on one sheet", care::prints),

@@ -44,6 +44,30 @@ pub(super) fn fits_a_narrow_screen(visit: &mut Visit<'_>) -> Result<(), String> 
     seen
 }
 
+/// At 400 % a window of 1280 by 1024 has 320 by 256 pixels; a frame is that small in every engine. Nothing scrolls
+/// aside, and nothing covers a control that was scrolled to.
+pub(super) fn works_zoomed(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.leave()?;
+    let open = "const frame = document.body.appendChild(document.createElement('iframe'));
+        Object.assign(frame, { width: 320, height: 256, src: arguments[0] + '#gallery=raft-election&at=1000000' });";
+    visit.window.run(open, &[visit.address.clone().into()])?;
+    visit.window.wait_until("['.editor-field', '[data-role=replica]'].every(it => frames[0].document.querySelector(it))")?;
+    visit.alive = true;
+    let look = "const page = frames[0].document;
+        const roles = ['share', 'play', 'show-results', 'replica'].map(it => `[data-role=${it}]`);
+        const covered = [...roles, '#tab-log', '.editor-field'].filter(words => {
+            const control = page.querySelector(words);
+            control.scrollIntoView({ block: 'center', inline: 'center', behavior: 'instant' });
+            const box = control.getBoundingClientRect();
+            return !control.contains(page.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
+        });
+        return [...covered, ...(page.documentElement.scrollWidth > 320 ? ['it scrolls aside'] : [])].join(', ');";
+    let wrong = visit
+        .window
+        .run_async(&format!("await new Promise(go => setTimeout(go, 500)); {look}"), &[])?;
+    ensure(wrong == "", format!("out of reach: {wrong}"))
+}
+
 fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
     let wide = "return [innerWidth, document.documentElement.scrollWidth]";
     visit.open("")?;

@@ -131,7 +131,8 @@ pub fn BesideStage(
     branch: Beside,
 ) -> View {
     let other = player.beside(&branch.text);
-    effect(move || other.follow(player.clock.get()));
+    effect(move || other.follow(player));
+    other.nudge();
     let label = format!("The fork {}", branch.name);
     view! {
         <div class="beside" data-role="beside">

@@ -152,7 +152,7 @@ pub fn Timeline(
             <Show when=move || shown.get().is_some()>
                 <button type="button" class="button small timeline-whole" on:click=move |_| shown.set(None)>"Show the whole run"</button>
             </Show>
-            <p class="hidden-words">{move || tell(&series.get(), player.clock.get())}</p>
+            <p class="hidden-words">{move || { player.beat.track(); series.with(|series| tell(series, player.clock.get_untracked())) }}</p>
         </section>
     }
 }

@@ -225,8 +225,7 @@ pub fn of_transfers(heads: &[Figure], names: &[String]) -> String {
 #[must_use]
 pub fn of_caught(claim: &str, reason: &str) -> String {
     let claim = claim.replace('-', " ");
-    let (first, rest) = claim.split_at(claim.chars().next().map_or(0, char::len_utf8));
-    format!("{}{rest}: {reason}", first.to_uppercase())
+    format!("Not safe here ({claim}). {reason}")
 }
 
 /// What the text expects something of, where that tells its clusters apart: two figures at most.
@@ -383,7 +382,10 @@ mod tests {
 
     #[test]
     fn what_was_caught_is_said_with_its_proof() {
-        assert_eq!(of_caught("not one-owner", "two wrote."), "Not one owner: two wrote.");
+        assert_eq!(
+            of_caught("not one-owner", "Two wrote."),
+            "Not safe here (not one owner). Two wrote."
+        );
     }
 
     #[test]

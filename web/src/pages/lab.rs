@@ -34,6 +34,7 @@ use crate::widgets::button::Button;
 use crate::widgets::fold::Fold;
 use crate::widgets::icon::{Icon, Wordmark};
 use crate::widgets::keys::KeyHelp;
+use crate::widgets::later::Later;
 use crate::widgets::live::LiveRegion;
 use crate::widgets::menu::Menu;
 use crate::widgets::notice::{Notice, NoticeBar, Tone};
@@ -230,12 +231,12 @@ pub fn Lab(
             // Before what it moves: the grid puts it below, the Tab key comes to it first.
             <footer class="lab-foot">
                 <Transport player=player />
-                <Timeline player=player picked=picked />
+                <Later><Timeline player=player picked=picked /></Later>
             </footer>
             <main class="lab-body">
                 <Show when=move || !embed>
                     <section class="side script-side" id="panel-script" aria-label="Script">
-                        <Script player=player />
+                        <Later><Script player=player /></Later>
                         <Fold name="book" title="Words of the language" open=false><Book player=player /></Fold>
                     </section>
                     <Border name="width.script" label="Width of the script" width=script_width limits=SCRIPT_WIDTHS />
@@ -244,7 +245,7 @@ pub fn Lab(
                     <Show when=move || sight.get() != StageMode::Nodes fallback=move || {
                         view! {
                             <div class="stages" class:two=move || beside.with(Option::is_some)>
-                                <Stage player=player />
+                                <Later><Stage player=player /></Later>
                                 {move || beside.get().map(|branch| view! { <BesideStage player=player branch=branch /> })}
                             </div>
                         }
@@ -296,7 +297,7 @@ pub fn Lab(
                             {panels(|bench| bench.results)}
                             <Fold name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><Next player=player /></Fold>
                             <Fold name="sweep" title="Many seeds" open=false><SweepPanel player=player /></Fold>
-                            <Fold name="metrics" title="Figures"><Metrics player=player /></Fold>
+                            <Fold name="metrics" title="Figures"><Later><Metrics player=player /></Later></Fold>
                         </div>
                         <div id="panel-log" class="side-part">
                             <Until player=player narrow=true />

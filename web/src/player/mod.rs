@@ -19,9 +19,6 @@ pub use stage_mode::StageMode;
 
 use fact::{Edit, Lanes, Progress, Snapshot};
 
-/// The facts of more nodes than this are read, not watched: they follow the beat.
-const CROWD: usize = 150;
-
 /// The handle of a session. It is a few numbers and copied freely.
 #[derive(Clone, Copy)]
 pub struct Player {
@@ -38,6 +35,9 @@ pub struct Player {
     pub text: RwSignal<String>,
     /// Whether time runs.
     pub playing: RwSignal<bool>,
+    /// Whether more happens than an eye can follow. Then `revision` moves only with the beat, and messages are painted
+    /// on the canvas instead of being marks.
+    pub rushed: RwSignal<bool>,
     /// The place in [`pace::SPEEDS`].
     pub speed: RwSignal<usize>,
     /// Words of an event at which the run is to stop.
@@ -50,7 +50,7 @@ pub struct Player {
     pub sight: RwSignal<StageMode>,
     /// Whether frames are asked for at all; a run that nobody sees stands still.
     pub seen: RwSignal<bool>,
-    /// The facts of the present moment, shared by all views. Those of a crowd may lag a little.
+    /// The facts of the present moment, shared by all views.
     pub scene: Signal<Arc<Snapshot>>,
     /// The marks of the timeline as far as the run is known, shared by all views.
     pub lanes: Signal<Arc<Lanes>>,
@@ -91,16 +91,9 @@ impl Player {
         let session = StoredValue::new_local(opened);
         let revision = RwSignal::new(revision_now);
         let beat = RwSignal::new(0);
-        let crowded = StoredValue::new(false);
         let scene = Signal::memo(move || {
-            if crowded.get_value() {
-                beat.track();
-            } else {
-                revision.track();
-            }
-            let scene = session.with_value(Session::snapshot);
-            crowded.set_value(scene.nodes.len() > CROWD);
-            Arc::new(scene)
+            revision.track();
+            Arc::new(session.with_value(Session::snapshot))
         });
         let slow = RwSignal::new(0_u64);
         let lanes = Signal::memo(move || {
@@ -122,6 +115,7 @@ impl Player {
             sight: RwSignal::new(StageMode::default()),
             text,
             playing: RwSignal::new(false),
+            rushed: RwSignal::new(false),
             speed: RwSignal::new(pace::NORMAL),
             until: RwSignal::new(None),
             missed: RwSignal::new(None),
@@ -140,6 +134,17 @@ impl Player {
             self.shared.update_value(|shared| shared.facts.push(Box::new(fact)));
             fact
         })
+    }
+
+    /// The moment for marks that move with time. In a rush they move with their facts, which would be stale otherwise.
+    #[must_use]
+    pub fn scene_time(self) -> u64 {
+        if self.rushed.get() {
+            self.revision.track();
+        } else {
+            self.clock.track();
+        }
+        self.clock.get_untracked()
     }
 
     /// Reads a fact once.
@@ -201,10 +206,11 @@ impl Player {
         if self.clock.get_untracked() != now {
             self.clock.set(now);
         }
-        if self.revision.get_untracked() != revision {
+        let beats = self.may_beat();
+        if self.revision.get_untracked() != revision && (beats || !self.rushed.get_untracked()) {
             self.revision.set(revision);
         }
-        if self.beat.get_untracked() != revision && self.may_beat() {
+        if self.beat.get_untracked() != revision && beats {
             self.beat.set(revision);
         }
         // What took long may be done by now, whoever has done it: a step of time as well as a look ahead.
@@ -222,6 +228,8 @@ impl Player {
         crate::shell::keep_text(&text);
         if self.text.get_untracked() != text {
             self.text.set(text);
+            // Also in a rush, no view has facts of the old text beside the new one.
+            self.revision.set(self.read(Session::revision));
         }
         self.tell_progress();
         self.wake_slowly();

@@ -36,6 +36,15 @@ fn apart(one: f64, other: f64) -> f64 {
     (one / other).max(other / one)
 }
 
+/// Whether a run that plays so many events a second on so many nodes is too much to be watched mark by mark. A rush
+/// ends at half the rate at which it begins, so that the stage does not flicker between both.
+#[must_use]
+pub fn is_rush(was: bool, rate: f64, nodes: usize) -> bool {
+    const CROWD: usize = 150;
+    const RATE: f64 = 2_400.0;
+    nodes > CROWD || rate > if was { RATE / 2.0 } else { RATE }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -15,6 +15,8 @@ const FRAME_MS_MAX: f64 = 100.0;
 const AHEAD_MS: f64 = 5.0;
 /// The same while nothing can be shown before it is done.
 const UNDERWAY_MS: f64 = 24.0;
+/// After so many milliseconds a frame is late.
+const LATE_MS: f64 = 25.0;
 /// How long a frame may move a run on, in milliseconds, and in how many steps it does.
 const RUN_MS: f64 = 24.0;
 const STEPS: u64 = 8;
@@ -41,6 +43,11 @@ pub struct Motion {
     ahead: bool,
     left_over: f64,
     beat_at: f64,
+    beat_seq: u32,
+    /// Its time is that of another run.
+    follows: bool,
+    /// How many milliseconds less it looks ahead, because frames were late.
+    spared: f64,
     held: f64,
     still: Option<bool>,
 }
@@ -74,15 +81,25 @@ impl Player {
         self.ask();
     }
 
-    /// Whether it is time for a beat: at once while time stands, else a few times a second.
+    /// Whether it is time for a beat: at once while time stands, else a few times a second. Each beat decides
+    /// whether there is a rush.
     pub(crate) fn may_beat(self) -> bool {
         let now = wall();
-        let due = !self.playing.get_untracked()
-            || self.motion.try_get_value().is_some_and(|motion| now - motion.beat_at > BEAT_MS);
-        if due {
-            self.motion.try_update_value(|motion| motion.beat_at = now);
+        let Some(motion) = self.motion.try_get_value() else { return false };
+        let (playing, since) = (self.playing.get_untracked(), now - motion.beat_at);
+        if playing && since <= BEAT_MS {
+            return false;
         }
-        due
+        let (seq, nodes) =
+            self.read(|session| (session.seq_after(session.now()), session.node_count()));
+        let rate = f64::from(seq.saturating_sub(motion.beat_seq)) * 1000.0 / since.max(1.0);
+        let before = self.rushed.get_untracked();
+        let rushed = playing && pace::is_rush(before, rate, nodes);
+        if rushed != before {
+            self.rushed.set(rushed);
+        }
+        self.motion.update_value(|motion| (motion.beat_at, motion.beat_seq) = (now, seq));
+        true
     }
 
     fn ask(self) {
@@ -94,7 +111,7 @@ impl Player {
         let Some(mut motion) = self.motion.try_get_value() else { return };
         let since = motion.last.map_or(16.0, |last| (at - last).clamp(0.0, FRAME_MS_MAX));
         motion.last = Some(at);
-        let playing = self.playing.get_untracked() && self.seen.get_untracked();
+        let playing = self.playing.get_untracked() && !motion.follows && self.seen.get_untracked();
         let still = motion.still.unwrap_or_else(wants_stillness);
         motion.held += since;
         // Who wishes for less motion sees the run in steps, half a second apart.
@@ -108,9 +125,11 @@ impl Player {
             motion.held = 0.0;
         }
         motion.still = Some(still);
+        let late = since > LATE_MS && self.rushed.get_untracked();
+        motion.spared = (motion.spared + if late { 2.0 } else { -0.05 }).clamp(0.0, AHEAD_MS - 1.0);
         // Of all runs on the page, one looks ahead in each frame.
         if !motion.ahead && self.seen.get_untracked() && AHEAD.replace(at) < at {
-            motion.ahead = self.look_ahead();
+            motion.ahead = self.look_ahead(AHEAD_MS - motion.spared);
             if at - motion.slow_at > SLOW_MS || motion.ahead {
                 motion.slow_at = at;
                 self.wake_slowly();
@@ -124,6 +143,7 @@ impl Player {
             kept.slow_at = motion.slow_at;
             kept.ahead = motion.ahead;
             kept.left_over = motion.left_over;
+            kept.spared = motion.spared;
             kept.held = motion.held;
             kept.still = motion.still;
         });
@@ -134,9 +154,9 @@ impl Player {
 
     /// Lets the known part of the run grow for a few milliseconds; true when all of it is known.
     /// The present moment is mostly as it was, so only the views of the whole run are woken, and slowly.
-    fn look_ahead(self) -> bool {
+    fn look_ahead(self, millis: f64) -> bool {
         let underway = self.read(Session::is_underway);
-        let end = wall() + if underway { UNDERWAY_MS } else { AHEAD_MS };
+        let end = wall() + if underway { UNDERWAY_MS } else { millis };
         let mut done = false;
         self.quietly(|session| {
             while !done && wall() < end {
@@ -247,7 +267,13 @@ impl Player {
     }
 
     /// Goes to the moment at which another run stands, the cheaper way.
-    pub fn follow(self, micros: u64) {
+    pub fn follow(self, leader: Self) {
+        let (micros, playing) = (leader.clock.get(), leader.playing.get());
+        self.motion.update_value(|motion| motion.follows = true);
+        if self.playing.get_untracked() != playing {
+            self.playing.set(playing);
+            self.wake();
+        }
         let now = self.clock.get_untracked();
         let underway = self.read(Session::is_underway);
         if micros == now && !underway {

@@ -200,7 +200,7 @@ pub fn Chart(
         }
     };
     let now = move || {
-        let at = axes.get().0.at(player.clock.get() as f64);
+        let at = axes.get().0.at(player.scene_time() as f64);
         timed.then(|| line_at("chart-now", at, HEIGHT))
     };
     view! {
@@ -424,7 +424,7 @@ pub fn HeatMap(
             <svg width=move || short(size.get().0) height=move || short(height.get()) aria-hidden="true">
                 {squares}
                 {move || feet(across.get(), height.get(), |value| if value == 0.0 { "0".to_owned() } else { unit::time(value) })}
-                {move || line_at("chart-now", across.get().at(player.clock.get() as f64), height.get())}
+                {move || line_at("chart-now", across.get().at(player.scene_time() as f64), height.get())}
                 {move || cursor.get().map(|(x, _)| line_at("chart-cursor", x.max(across.get().from), height.get()))}
             </svg>
         </Framed>

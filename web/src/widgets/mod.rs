@@ -5,6 +5,7 @@ pub mod editor;
 pub mod fold;
 pub mod icon;
 pub mod keys;
+pub mod later;
 pub mod live;
 pub mod measure;
 pub mod menu;

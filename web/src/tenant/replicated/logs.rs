@@ -98,6 +98,7 @@ pub fn Logs(
         under.get().or_else(|| ids.with(|ids| ids.first().map(|id| (*id, span.get().last))))
     });
     let place = move || parts(frame.get(), ids.with(Vec::len)).1;
+    let has_room = Signal::memo(move || place().height >= 1.0);
     // A few columns have room for what their entries say.
     let column = Signal::memo(move || {
         let span = span.get();
@@ -127,10 +128,9 @@ pub fn Logs(
         >
             <Button label="Add a node" icon="plus" class="small" role_name="group-add" on_press=add />
         </div>
-        <div
+        <Show when=move || has_room.get()><div
             class="logs"
             data-role="logs"
-            style:display=move || if place().height < 1.0 { "none" } else { "flex" }
             style:left=move || format!("{}px", short(place().x))
             style:top=move || format!("{}px", short(place().y))
             style:width=move || format!("{}px", short(place().width))
@@ -164,7 +164,7 @@ pub fn Logs(
                 {move || words.get().map_or_else(key_words, |words| view! { <span>{words}". "</span> })}
                 <span class="quiet">{bounds}</span>
             </p>
-        </div>
+        </div></Show>
     }
 }
 

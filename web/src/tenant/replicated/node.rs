@@ -83,7 +83,7 @@ pub fn ReplicaMark(
     let left = move |pick: fn(&Face) -> Option<(u64, u64)>| {
         let span = told.with(|told| told.as_ref().and_then(|told| pick(&told.0)));
         span.map_or(0.0, |(since, until)| {
-            let now = player.clock.get();
+            let now = player.scene_time();
             until.saturating_sub(now) as f64 / until.saturating_sub(since).max(1) as f64
         })
     };

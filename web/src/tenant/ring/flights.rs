@@ -23,8 +23,14 @@ pub fn Flights(
     plan: Signal<Plan>,
     /// Whether it is part of a miniature.
     small: bool,
+    /// Whether no canvas lies below, which would show the messages of a rush.
+    #[prop(optional)]
+    bare: bool,
 ) -> View {
     let flights = Signal::memo(move || {
+        if !bare && player.rushed.get() {
+            return Vec::new();
+        }
         player.scene.with(|scene| {
             plan.with(|plan| {
                 let mine = |flight: &&FlightFact| {
@@ -88,7 +94,7 @@ fn FlightMark(player: Player, plan: Signal<Plan>, flight: FlightFact, small: boo
         }
     };
     let place = move || {
-        let at = chord.get().at(progress(left, due, player.clock.get()));
+        let at = chord.get().at(progress(left, due, player.scene_time()));
         format!("translate({},{})", short(at.x), short(at.y))
     };
     let turn = move || {

@@ -7,9 +7,10 @@ use super::flights::MARKS_MAX;
 use super::plan::Plan;
 use crate::layout::chord::{Chord, progress};
 use crate::layout::point::{Frame, Point, short};
+use crate::layout::survey::order;
 use crate::paint::glow::{Painter, Stroke};
 use crate::player::Player;
-use crate::player::fact::{Form, PathFact, Session, What};
+use crate::player::fact::{Form, NodeId, PathFact, Session};
 
 /// The canvas of one cluster.
 #[component]
@@ -51,6 +52,7 @@ pub fn Glow(
         let paths = player.read(Session::paths);
         // In a crowd whole chords would cover each other.
         let crowded = paths.len() > MARKS_MAX;
+        let rushed = player.rushed.get();
         let mut strokes: Vec<Stroke> = plan.with_untracked(|plan| {
             let stroke = |path: &PathFact| {
                 let (a, b) = (plan.marks.get(&path.from.0)?, plan.marks.get(&path.to.0)?);
@@ -60,17 +62,20 @@ pub fn Glow(
                     start: (chord.start.x - left, chord.start.y - top),
                     at: (at.x - left, at.y - top),
                     form: path.form.ink().word(),
-                    dot: crowded,
+                    dot: crowded || rushed,
                 })
             };
             paths.iter().filter_map(stroke).collect()
         });
         // Messages that came and went between two frames are seen too: as a whole chord, once.
-        let (arrived, seen) = arrivals(player, last.get_value());
+        let (mut arrived, seen) = arrivals(player, last.get_value());
         last.set_value(seen);
+        // Many on one link are one line.
+        order(&mut arrived, |one, other| (one.0, one.1) < (other.0, other.1));
+        arrived.dedup_by_key(|it| (it.0, it.1));
         plan.with_untracked(|plan| {
             strokes.extend(arrived.into_iter().filter_map(|(from, to, form)| {
-                let (a, b) = (plan.marks.get(&from)?, plan.marks.get(&to)?);
+                let (a, b) = (plan.marks.get(&from.0)?, plan.marks.get(&to.0)?);
                 let chord = Chord::between(a.0, a.1, b.0, b.1, 3.0);
                 Some(Stroke {
                     start: (chord.start.x - left, chord.start.y - top),
@@ -103,23 +108,13 @@ const EVENTS_MAX: u32 = 160;
 
 /// The messages that arrived since the event numbered `since`, as pairs of node numbers with
 /// their forms, and the number up to which was looked. After a leap in time there is nothing to show.
-fn arrivals(player: Player, since: u32) -> (Vec<(u32, u32, Form)>, u32) {
+fn arrivals(player: Player, since: u32) -> (Vec<(NodeId, NodeId, Form)>, u32) {
     player.read(|session| {
         let end = session.seq_after(session.now());
         if !player.playing.get_untracked() || since > end || since == 0 {
             return (Vec::new(), end);
         }
         let start = since.max(end.saturating_sub(EVENTS_MAX));
-        let pairs = session
-            .events(start, end - start)
-            .into_iter()
-            .filter(|event| event.what == What::Delivered)
-            .filter_map(|event| {
-                let sent = session.event(event.cause?)?;
-                let What::Sent(form) = sent.what else { return None };
-                Some((sent.node.0, event.node.0, form))
-            })
-            .collect();
-        (pairs, end)
+        (session.arrivals(start, end - start), end)
     })
 }

@@ -23,7 +23,7 @@ pub fn wires(player: Player, party: usize) -> View {
         <svg class="wires" viewBox=view role="group" aria-label="Machines, and messages on their way" data-role="wires">
             <Cuts player=player plan=plan />
             <Inside player=player plan=plan small=false />
-            <Flights player=player plan=plan small=false />
+            <Flights bare=true player=player plan=plan small=false />
             <For each=move || plan.with(|plan| plan.storage.clone()) key=|id| *id let:id>
                 {mark(player, plan, id)}
             </For>

@@ -1,0 +1,78 @@
+//! Heavy runs on the page: the distance between frames, and the longest task.
+
+use serde_json::json;
+use shardlab::session::link_of;
+use shardlab::session::measure::MILLION;
+
+use super::browser::release_page;
+use super::line;
+use crate::webdriver::Window;
+
+const THOUSAND: &str = "\
+title    A thousand nodes
+end      20s
+ring     1000 nodes, 10 vnodes
+load     10000 keys \"user:{n}\"
+traffic  c: 1000/s
+";
+
+/// Goes to a state of the page, and notes its long tasks from then on.
+const OPEN: &str = "
+    window.tasks = [];
+    new PerformanceObserver(list => tasks.push(...list.getEntries().map(it => it.duration)))
+        .observe({ type: 'longtask' });
+    location.hash = arguments[0];";
+
+/// Plays for six seconds: frames a second, the 95th percentile of their distance, and how far the run has come.
+const PLAY: &str = "
+    await new Promise(go => setTimeout(go, 4000));
+    const moment = () => document.querySelector('[data-role=clock]').dataset.at;
+    const [from, times] = [moment(), []];
+    document.querySelector('[data-role=play]').click();
+    while (times.length < 2 || times.at(-1) - times[0] < 6000) times.push(await new Promise(requestAnimationFrame));
+    const gaps = times.slice(1).map((it, at) => it - times[at]).sort((one, other) => one - other);
+    return [gaps.length * 1000 / (times.at(-1) - times[0]), gaps[Math.floor(gaps.length * .95)], (moment() - from) / 1e6];";
+
+/// Measures eight clusters, two long runs side by side, and a thousand nodes.
+pub(super) fn frames() -> Result<bool, String> {
+    let mut held = true;
+    for (view, role) in [("results", "show-results"), ("nodes", "show-ring")] {
+        held &= at("gallery=reads-laboratory", |window| {
+            window.click(&format!("[data-role='{role}']"))?;
+            smooth(window, &format!("  eight clusters, their {view}"))
+        })?;
+    }
+    // A minute of it has more than a million events.
+    held &= at(&link_of(&MILLION.replace("600s", "60s")), |window| {
+        window.click("[data-role='section-branches'] button")?;
+        window.click("[data-role='fork']")?;
+        window.click("[data-role='branch-compare']")?;
+        window.find("[data-role='beside'] [data-role='storage']")?;
+        smooth(window, "  two runs of a million events")
+    })?;
+    let short = at(&link_of(THOUSAND), |window| {
+        window.run_async(PLAY, &[])?;
+        // The browser tells of no task below 50 ms.
+        let most = window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
+        let what = "  1000 nodes open and play: longest task";
+        Ok(line(what, &format!("{most:.0} ms"), "100 ms at most", most <= 100.0))
+    })?;
+    Ok(held & short)
+}
+
+/// Opens a link in a new window, paused after its first second, and measures.
+fn at(link: &str, measure: impl Fn(&Window) -> Result<bool, String>) -> Result<bool, String> {
+    let (_site, window) = release_page()?;
+    window.resize(1440, 900)?;
+    window.find(".theme:last-child .card")?;
+    window.run(OPEN, &[json!(format!("{link}&at=1000000"))])?;
+    window.find("[data-role='play']")?;
+    measure(&window)
+}
+
+fn smooth(window: &Window, what: &str) -> Result<bool, String> {
+    let played = window.run_async(PLAY, &[])?;
+    let [rate, p95, seconds] = [0, 1, 2].map(|at| played[at].as_f64().unwrap_or_default());
+    let wanted = format!("58 at least; p95 {p95:.1} ms a frame, {seconds:.1} s of the run");
+    Ok(line(what, &format!("{rate:.1} frames/s"), &wanted, rate >= 58.0 && seconds > 0.0))
+}
