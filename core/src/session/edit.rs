@@ -72,7 +72,7 @@ impl Session {
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');
         }
-        let now = self.wanted.unwrap_or_else(|| self.now());
+        let now = self.goal();
         let line = format!("{:<8} {statement}\n", format!("at {now}"));
         // Expectations stand at the end; what happens stands before them.
         let at =

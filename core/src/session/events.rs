@@ -127,7 +127,7 @@ impl Session {
         lanes
     }
 
-    /// Whether `edit` can change that in the message which an event has sent.
+    /// Whether the forgery applies to the message in flight that the event `sent` has sent.
     #[must_use]
     pub fn can_forge(&self, sent: u32, forgery: &Forgery) -> bool {
         let flight = self.view.world.flights().find(|(flight, _)| flight.sent == sent);

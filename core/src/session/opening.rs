@@ -150,7 +150,7 @@ impl Session {
         let key_cache =
             if waits { KeyCache::default() } else { KeyCache::full(&scenario, &files, &known) };
         let script = Script::new(scenario, files, key_cache);
-        let now = self.wanted.unwrap_or_else(|| self.now());
+        let now = self.goal();
         match self
             .script
             .agrees_until(&script)
@@ -182,7 +182,7 @@ impl Session {
         if self.is_starting() {
             let mut work = u64::from(most).saturating_mul(WORK_AN_EVENT);
             if self.timeline.start(&self.script, &mut work) {
-                self.begin_at(self.wanted.unwrap_or_else(|| self.now()));
+                self.begin_at(self.goal());
             }
             return false;
         }
@@ -203,7 +203,7 @@ impl Session {
     /// Begins the run, now that all is there.
     fn start(&mut self) {
         if let Some(filling) = self.filling.take() {
-            let now = self.wanted.unwrap_or_else(|| self.now());
+            let now = self.goal();
             self.script.key_cache = Arc::new(filling.into_stock());
             self.timeline = timeline(&self.script, self.stepwise);
             self.begin_at(now);

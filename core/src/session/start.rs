@@ -23,7 +23,7 @@ const ITEM: u64 = 64;
 /// A start with more work is done in parts where there is a screen.
 const AT_ONCE: u64 = 10_000_000;
 
-/// So is that of a cluster with more nodes.
+/// A cluster with more nodes than this starts in parts, too.
 const NODES_AT_ONCE: u32 = 150;
 
 /// How far the start of a run is.

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 /// On the way to a moment, so much is done at once where work is done in steps.
 const AT_ONCE: Budget = Budget { work: 4_000_000, events: 20_000 };
 
-/// So many events are played sooner than a checkpoint is copied.
+/// Replaying this many events is cheaper than copying a checkpoint.
 const NEAR: u64 = 2_000;
 
 impl Session {
@@ -17,6 +17,12 @@ impl Session {
     #[must_use]
     pub fn now(&self) -> Time {
         self.view.now()
+    }
+
+    /// The moment that was asked for. It is the present one, unless that is still on its way there.
+    #[must_use]
+    pub fn goal(&self) -> Time {
+        self.wanted.unwrap_or_else(|| self.now())
     }
 
     /// When the run ends.
@@ -52,7 +58,7 @@ impl Session {
     /// Lets time pass. A later moment that was asked for stays the goal.
     pub fn advance(&mut self, span: Span) {
         if self.filling.is_none() && !self.is_starting() {
-            self.walk_to((self.now() + span).max(self.wanted.unwrap_or_default()));
+            self.walk_to((self.now() + span).max(self.goal()));
         }
     }
 

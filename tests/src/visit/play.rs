@@ -90,11 +90,12 @@ fn near(lab: &Lab<'_, '_>, at: u64) -> Result<bool, String> {
 /// once time stands.
 pub(super) fn rushes(visit: &mut Visit<'_>) -> Result<(), String> {
     let text = "end 60s\nnetwork latency 10ms..20ms\nring 4 nodes\ntraffic c: 1500/s\n";
-    visit.open(&format!("#{}&at=6000000", shardlab::session::link_of(text)))?;
+    visit.open(&format!("#{}&at=6000000&sel=.50000", shardlab::session::link_of(text)))?;
     let lab = lab::Lab(visit);
     lab.await_open()?;
     lab.until("the far moment", |lab| Ok(lab.moment()? == 6_000_000))?;
     let window = lab.0.window;
+    window.find("[data-role='event-panel'] > .events li")?;
     window.find(".lab [data-flight]")?;
     window.click("[data-role='play']")?;
     window.wait_until("document.querySelector('.lab canvas').dataset.painted > 0 && !document.querySelector('[data-flight]')")?;

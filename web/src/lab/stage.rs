@@ -81,7 +81,10 @@ pub fn Stage(
 
 /// How far it is with what comes before the moment that was asked for: keys to place, or events.
 #[component]
-fn Preparing(player: Player) -> View {
+pub fn Preparing(
+    /// The run.
+    player: Player,
+) -> View {
     let progress = Signal::memo(move || player.preparing.get());
     let waits = Signal::memo(move || progress.with(Option::is_some));
     let hundredths =
@@ -91,7 +94,7 @@ fn Preparing(player: Player) -> View {
             <div class="preparing" role="status" data-role="preparing">
                 <p>"Working out the run …"</p>
                 <progress aria-label="Worked out" max="100" prop:value=move || hundredths().to_string()></progress>
-                <button type="button" class="button small" data-role="preparing-cancel" on:click=move |_| player.cancel()>"Cancel"</button>
+                <button type="button" class="button small" title="Cancel (Esc)" data-role="preparing-cancel" on:click=move |_| player.cancel()>"Cancel"</button>
             </div>
         </Show>
     }

@@ -275,7 +275,7 @@ fn words(crowd: &Crowd, marks: &[MarkFact]) -> String {
     let first = &marks[crowd.first].text;
     match crowd.count {
         1 => first.clone(),
-        many => format!("{first} and {} more", many - 1),
+        many => format!("{first} (+{})", many - 1),
     }
 }
 

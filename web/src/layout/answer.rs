@@ -224,8 +224,7 @@ pub fn of_transfers(heads: &[Figure], names: &[String]) -> String {
 /// What went wrong, as a text expects it, and how one sees it.
 #[must_use]
 pub fn of_caught(claim: &str, reason: &str) -> String {
-    let claim = claim.replace('-', " ");
-    format!("Not safe here ({claim}). {reason}")
+    format!("A guarantee was broken: “{claim}”. {reason}")
 }
 
 /// What the text expects something of, where that tells its clusters apart: two figures at most.
@@ -383,8 +382,8 @@ mod tests {
     #[test]
     fn what_was_caught_is_said_with_its_proof() {
         assert_eq!(
-            of_caught("not one-owner", "Two wrote."),
-            "Not safe here (not one owner). Two wrote."
+            of_caught("not fresh", "Two wrote."),
+            "A guarantee was broken: “not fresh”. Two wrote."
         );
     }
 

@@ -32,7 +32,7 @@ pub fn list() -> Vec<(&'static str, &'static str)> {
         ("T", "The ring, or messages over time"),
         ("V", "What the clients saw"),
         ("R", "Results as charts"),
-        ("Esc", "Deselect, close"),
+        ("Esc", "Deselect, close, cancel a jump"),
         ("?", "These keys"),
     ]
 }
@@ -97,7 +97,7 @@ pub fn press(player: Player, event: &KeyboardEvent) -> Option<Wish> {
     }
     let end = player.read(|session| session.end().0);
     let step = if event.shift_key() { end / 10 } else { end / 100 }.max(1);
-    let now = player.clock.get_untracked();
+    let now = player.read(|session| session.goal().0);
     match key.as_str() {
         " " | "k" | "K" => player.toggle(),
         "." => player.step_event(),
@@ -125,6 +125,9 @@ pub fn press(player: Player, event: &KeyboardEvent) -> Option<Wish> {
         "r" | "R" => return Some(Wish::Results),
         "?" => return Some(Wish::Keys),
         "Escape" => {
+            if player.read(|session| session.preparing().is_none() && session.is_underway()) {
+                player.cancel();
+            }
             player.let_go();
             return Some(Wish::Close);
         }

@@ -12,7 +12,7 @@ use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
 use crate::lab::metrics::{Metrics, courses};
 use crate::lab::results::Results;
-use crate::lab::stage::Stage;
+use crate::lab::stage::{Preparing, Stage};
 use crate::lab::timeline::Timeline;
 use crate::lab::transport::{Transport, Until};
 use crate::layout::unit;
@@ -253,6 +253,7 @@ pub fn Lab(
                         <Show when=move || sight.get() == StageMode::Messages><SpaceTime player=player /></Show>
                         <Show when=move || sight.get() == StageMode::History><HistoryView player=player /></Show>
                         <Show when=move || sight.get() == StageMode::Results><Results player=player /></Show>
+                        <Preparing player=player />
                     </Show>
                     <div class="stage-tools">
                         <Show when=move || sight.get() == StageMode::Nodes && machines.get()><Legend player=player /></Show>
@@ -366,7 +367,7 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> View {
 pub fn address_of(player: Player, embed: bool) -> Address {
     Address {
         link: player.read(Session::link),
-        at: Some(player.clock.get_untracked()),
+        at: Some(player.read(Session::goal).0),
         chosen: player.chosen.get_untracked(),
         sight: Some(player.sight.get_untracked())
             .filter(|mode| *mode != player.read(StageMode::of)),
@@ -375,7 +376,7 @@ pub fn address_of(player: Player, embed: bool) -> Address {
 }
 
 /// The number that the timeline draws at first: one that an expectation speaks of, if it has a course; else the first
-/// of the cluster that is expected something of first; else the first that has one.
+/// course of the cluster that the expectations name first; else the first course of all.
 fn first_course(session: &Session) -> String {
     let names = courses(session);
     let wanted = session.scenario().expected_numbers();

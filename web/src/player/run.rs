@@ -6,7 +6,7 @@ use std::cell::Cell;
 use wasm_bindgen::JsCast;
 use wasm_bindgen::prelude::Closure;
 
-use super::{Player, fact, pace};
+use super::{Player, StageMode, fact, pace};
 use fact::{Span, Time};
 
 /// The longest stretch of wall time that one frame makes up for, in milliseconds.
@@ -125,7 +125,9 @@ impl Player {
             motion.held = 0.0;
         }
         motion.still = Some(still);
-        let late = since > LATE_MS && self.rushed.get_untracked();
+        // Who looks at the results waits for the answer, not for frames.
+        let watched = self.sight.get_untracked() != StageMode::Results;
+        let late = since > LATE_MS && watched && self.rushed.get_untracked();
         motion.spared = (motion.spared + if late { 2.0 } else { -0.05 }).clamp(0.0, AHEAD_MS - 1.0);
         // Of all runs on the page, one looks ahead in each frame.
         if !motion.ahead && self.seen.get_untracked() && AHEAD.replace(at) < at {

@@ -181,10 +181,12 @@ impl Intake {
 /// Gives the run a file, and lets it go on.
 fn give(player: Player, name: &str, bytes: &[u8]) {
     player.change(|session| {
-        let now = session.now();
+        let now = session.goal();
         session.give_file(name, bytes);
         session.seek(now);
     });
+    // The same text means another run now.
+    player.text.update(|_| {});
     player.nudge();
 }
 

@@ -3,7 +3,7 @@
 use crate::layout::point::short;
 use crate::player::fact::Form;
 
-/// The outline of a flight around zero: a dot asks, an open dot tells, a square carries data, a
+/// The outline of a flight around zero: an arrowhead asks, an open dot tells, a square carries data, a
 /// diamond rules; a triangle stands for election, a tick is a vote, two squares are a snapshot, and
 /// what only keeps up or confirms is a small dot.
 #[must_use]

@@ -29,8 +29,8 @@ impl Query {
 }
 
 /// Reads queries such as `tenant 70%, tenant + order 20%, created range 10%`. A range gives no exact value, so under a
-/// hash it names no node. Without a share, each comes equally often. What percentages leave of 100 are
-/// queries that give no column.
+/// hash it names no node. Without a share, each comes equally often. If percentages add up to less than 100,
+/// the remaining queries ask every node.
 ///
 /// # Errors
 /// A sentence about what is not understood.

@@ -6,7 +6,7 @@ pub mod node;
 
 use shardlab_view::prelude::*;
 
-use crate::player::fact::What;
+use crate::player::fact::{EventFact, What};
 use crate::player::{Chosen, Player};
 use crate::tenant::TENANTS;
 use crate::views::event::{EventList, Why};
@@ -57,7 +57,12 @@ fn panel(player: Player, thing: Chosen) -> View {
 /// An event, and why it happened.
 #[component]
 fn EventPanel(player: Player, seq: u32) -> View {
-    let event = player.read(|session| session.event(seq));
+    // A link may name an event that is not worked out yet.
+    let event = player.watch_slowly(move |session| session.event(seq));
+    view! { {move || event_panel(player, seq, event.get())} }
+}
+
+fn event_panel(player: Player, seq: u32, event: Option<EventFact>) -> View {
     let stale = player.read(|session| session.story_of(seq));
     view! {
         <article class="panel-part" data-role="event-panel">
