@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use serde_json::json;
-use shardlab::check::isolation::{Isolation, LEVELS, Transactions, judge};
+use shardlab::check::isolation::{Isolation, LEVELS, Transactions, implied, judge};
 use shardlab::check::reader::transactions;
 
 /// The kinds of such histories, and whether what is read is a list.
@@ -12,7 +12,7 @@ pub(super) const KINDS: [(&str, bool); 2] = [("elle-append", true), ("elle-regis
 
 /// What is found of one file.
 #[derive(Debug)]
-pub(super) struct Report {
+pub(crate) struct Report {
     name: String,
     transactions: usize,
     found: Isolation,
@@ -22,21 +22,26 @@ pub(super) struct Report {
 pub(super) fn report(file: &Path, list: bool) -> Result<Report, String> {
     let name = file.display().to_string();
     let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
+    judged(name, &bytes, list)
+}
+
+/// Judges a history.
+pub(crate) fn judged(name: String, bytes: &[u8], list: bool) -> Result<Report, String> {
     let history: Transactions =
-        transactions(&bytes, list).map_err(|wrong| format!("{name}: {wrong}"))?;
+        transactions(bytes, list).map_err(|wrong| format!("{name}: {wrong}"))?;
     Ok(Report { name, transactions: history.all.len(), found: judge(&history) })
 }
 
 impl Report {
     /// True if nothing speaks against a level; nothing if that is not known.
-    pub(super) fn allows(&self, level: &str) -> Option<bool> {
+    pub(crate) fn allows(&self, level: &str) -> Option<bool> {
         let known = LEVELS.iter().find(|known| **known == level);
         let allows = known.is_some_and(|level| self.found.allows(level));
         (!allows || !self.found.exhausted).then_some(allows)
     }
 
     /// As lines for a terminal.
-    pub(super) fn shown(&self, why: bool) -> String {
+    pub(crate) fn shown(&self, why: bool) -> String {
         let Self { name, transactions, found } = self;
         let (weakest, stronger) = found.missed();
         let strongest = LEVELS.iter().rev().find(|level| found.allows(level));
@@ -69,7 +74,7 @@ impl Report {
         let (not, also_not) = self.found.missed();
         let anomalies = self.found.anomalies.iter().map(|it| {
             let cycle: Vec<u32> = it.cycle.iter().map(|(at, _)| at + 1).collect();
-            json!({ "name": it.name, "why": it.words, "cycle": cycle })
+            json!({ "name": it.name, "why": it.words, "cycle": cycle, "implies": implied(it.name) })
         });
         json!({
             "file": self.name, "transactions": self.transactions, "committed": self.found.committed,

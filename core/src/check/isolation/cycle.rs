@@ -111,7 +111,7 @@ const ORDERED: [[Level; 2]; 2] = [
 pub(super) fn find(history: &Transactions, graph: &Graph, found: &mut Vec<Anomaly>) -> bool {
     let all = ANTI.and(Kinds::PROCESS).and(Kinds::REALTIME);
     let mut work = 0;
-    if graph.knots(all).is_empty() {
+    if !graph.has_knot(all) {
         return false;
     }
     let searches = graph.edges.iter().any(|edge| edge.kind == Kind::Search);

@@ -7,12 +7,13 @@
 use super::graph::{Graph, Kind};
 use super::{Anomaly, Dependence, Fate, Isolation, Link, Transaction, Transactions, cycle};
 use crate::base::order;
-use crate::base::paged::{PagedMap, PagedSet};
+use crate::base::paged::PagedMap;
 use crate::check::symbol::{ABSENT, Symbol};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::cell::Cell;
 
 /// One version of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,23 +56,38 @@ struct Installed {
 struct Chain {
     all: Vec<(Version, bool)>,
     installed: Vec<Installed>,
+    /// Where the last search in each of both ended.
+    hints: [Cell<usize>; 2],
+}
+
+/// A binary search that begins where the last one ended: reads come roughly in the order of their versions.
+fn seek<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -> bool) -> usize {
+    let (mut low, mut high, mut step) = (hint.get(), hint.get(), 1);
+    while low > 0 && !is_before(&items[low - 1]) {
+        (low, step) = (low.saturating_sub(step), step * 2);
+    }
+    while items.get(high).is_some_and(&is_before) {
+        (high, step) = (items.len().min(high + step), step * 2);
+    }
+    hint.set(low + items[low..high].partition_point(is_before));
+    hint.get()
 }
 
 impl Chain {
     fn find(&self, number: u64) -> Option<(Version, bool)> {
-        let at = self.all.partition_point(|(it, _)| it.number < number);
+        let at = seek(&self.all, &self.hints[0], |(it, _)| it.number < number);
         self.all.get(at).filter(|(it, _)| it.number == number).copied()
     }
 
     /// How many of those that count have a lower number.
     fn before(&self, number: u64) -> usize {
-        self.installed.partition_point(|it| it.number < number)
+        seek(&self.installed, &self.hints[1], |it| it.number < number)
     }
 }
 
 struct Judge<'h> {
     history: &'h Transactions,
-    versions: PagedMap<Symbol, Arc<Chain>>,
+    versions: PagedMap<Symbol, Rc<Chain>>,
     graph: Graph,
     anomalies: Vec<Anomaly>,
 }
@@ -84,15 +100,15 @@ pub fn judge_exact<F: Fn(Symbol, Symbol) -> bool>(
     looks: &[Look<F>],
 ) -> Isolation {
     let graph = Graph::new(history.all.len() as u32);
-    let (versions, anomalies) = (by_key(history, versions), Vec::new());
-    let mut judge = Judge { history, versions, graph, anomalies };
+    let (chains, anomalies) = (by_key(history, versions), Vec::new());
+    let mut judge = Judge { history, versions: chains, graph, anomalies };
     judge.replacements();
     for look in looks {
         if judge.has_committed(Some(look.by)) {
             judge.look(look);
         }
     }
-    judge.lost_updates(looks);
+    judge.lost_updates(versions, looks);
     judge.graph.settle();
     let (graph, mut anomalies) = (judge.graph, judge.anomalies);
     let exhausted = cycle::find(history, &graph, &mut anomalies);
@@ -100,7 +116,7 @@ pub fn judge_exact<F: Fn(Symbol, Symbol) -> bool>(
     Isolation { anomalies, committed, exhausted }
 }
 
-fn by_key(history: &Transactions, versions: &[Version]) -> PagedMap<Symbol, Arc<Chain>> {
+fn by_key(history: &Transactions, versions: &[Version]) -> PagedMap<Symbol, Rc<Chain>> {
     let mut keys: PagedMap<Symbol, Vec<Version>> = PagedMap::new();
     for version in versions {
         keys.of(version.key).push(*version);
@@ -108,7 +124,9 @@ fn by_key(history: &Transactions, versions: &[Version]) -> PagedMap<Symbol, Arc<
     // For which key a transaction was met last, from the newest version on.
     let mut met: Vec<Option<Symbol>> = alloc::vec![None; history.all.len()];
     let chain = |(key, mut all): (Symbol, Vec<Version>)| {
-        order::sort_by_key(&mut all, |version| version.number);
+        if !all.is_sorted_by_key(|version| version.number) {
+            order::sort_by_key(&mut all, |version| version.number);
+        }
         let mut chain = Chain::default();
         for version in all.into_iter().rev() {
             let known = version.by.and_then(|by| met.get_mut(by as usize));
@@ -124,7 +142,7 @@ fn by_key(history: &Transactions, versions: &[Version]) -> PagedMap<Symbol, Arc<
         }
         chain.all.reverse();
         chain.installed.reverse();
-        (key, Arc::new(chain))
+        (key, Rc::new(chain))
     };
     keys.into_iter().map(chain).collect()
 }
@@ -282,28 +300,35 @@ impl Judge<'_> {
     }
 
     /// Who reads a version by its key and writes the key has lost what others wrote between.
-    fn lost_updates<F: Fn(Symbol, Symbol) -> bool>(&mut self, looks: &[Look<F>]) {
-        // The oldest version that a transaction has read of a key by its name.
-        let mut oldest: PagedMap<(Symbol, u32), u64> = PagedMap::new();
+    fn lost_updates<F: Fn(Symbol, Symbol) -> bool>(
+        &mut self,
+        versions: &[Version],
+        looks: &[Look<F>],
+    ) {
+        let mut lost: Option<(Symbol, u32, u32)> = None;
+        // The last version that each transaction wrote, to bound the search for its own.
+        let mut last = alloc::vec![0; self.history.all.len()];
+        for version in versions {
+            if let Some(last) = version.by.and_then(|by| last.get_mut(by as usize)) {
+                *last = version.number.max(*last);
+            }
+        }
         for look in looks.iter().filter(|look| look.keys.is_some()) {
-            for (key, number) in &look.seen {
-                let chain = self.versions.get(key);
-                if chain.and_then(|it| it.find(*number)).is_some_and(|(it, _)| it.value != ABSENT) {
-                    let known = oldest.at((*key, look.by), || *number);
-                    *known = (*known).min(*number);
+            let last = last.get(look.by as usize).copied().unwrap_or(0);
+            for (key, number) in look.seen.iter().filter(|(_, number)| *number < last) {
+                let Some(chain) = self.versions.get(key) else { continue };
+                let later = chain.installed[chain.before(number + 1)..].windows(2);
+                let own = later
+                    .take_while(|pair| pair[1].number <= last)
+                    .find(|pair| pair[1].by == Some(look.by));
+                if let Some(other) = own.and_then(|pair| pair[0].by)
+                    && chain.find(*number).is_some_and(|(it, _)| it.value != ABSENT)
+                {
+                    lost = lost.into_iter().chain([(*key, other, look.by)]).min();
                 }
             }
         }
-        let mut lost: PagedSet<(Symbol, u32, u32)> = PagedSet::new();
-        for (key, chain) in self.versions.iter() {
-            for pair in chain.installed.windows(2) {
-                let (Some(other), Some(by)) = (pair[0].by, pair[1].by) else { continue };
-                if oldest.get(&(*key, by)).is_some_and(|read| *read < pair[0].number) {
-                    lost.insert((*key, other, by));
-                }
-            }
-        }
-        if let Some((key, other, by)) = lost.first().copied() {
+        if let Some((key, other, by)) = lost {
             let (other_name, name) = (self.name(other), self.name(by));
             let words = format!(
                 "{name} read {} before {other_name} wrote it, and then wrote over that",

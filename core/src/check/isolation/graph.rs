@@ -117,6 +117,15 @@ impl Graph {
     /// Sets of nodes that all lead to each other by these kinds of edges, each of two transactions at least; the
     /// smallest first. Tarjan's way, without recursion.
     pub(super) fn knots(&self, kinds: Kinds) -> Vec<Vec<u32>> {
+        self.knots_from(kinds, false)
+    }
+
+    /// True if there is such a set. Most edges lead to later transactions, so a search from the last one stays shallow.
+    pub(super) fn has_knot(&self, kinds: Kinds) -> bool {
+        !self.knots_from(kinds, true).is_empty()
+    }
+
+    fn knots_from(&self, kinds: Kinds, backwards: bool) -> Vec<Vec<u32>> {
         const UNSEEN: u32 = u32::MAX;
         let count = self.nodes as usize;
         let (mut order, mut low) = (alloc::vec![UNSEEN; count], alloc::vec![0_u32; count]);
@@ -124,6 +133,7 @@ impl Graph {
         let (mut stack, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
         let (mut next, mut knots) = (0, Vec::new());
         for root in 0..self.nodes {
+            let root = if backwards { self.nodes - 1 - root } else { root };
             if order[root as usize] != UNSEEN {
                 continue;
             }

@@ -1,5 +1,6 @@
 //! Levels of isolation, what each does not allow, and which ones it contains.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// A level by its name.
@@ -17,21 +18,30 @@ const fn rule(level: Level, forbids: &'static [&'static str], contains: &'static
 }
 
 /// Each behind those that it contains.
-const RULES: [Rule; 12] = [
-    rule("read-uncommitted", &["G0", "duplicate-elements", "incompatible-order"], &[]),
-    rule("read-committed", &["G1a", "G1b", "G1c", "unwritten-read"], &["read-uncommitted"]),
+const RULES: [Rule; 13] = [
+    rule(
+        "read-uncommitted",
+        &["G0", "duplicate-elements", "incompatible-order", "cyclic-versions"],
+        &[],
+    ),
+    rule(
+        "read-committed",
+        &["G1a", "G1b", "G1c", "unwritten-read", "dirty-update", "future-read"],
+        &["read-uncommitted"],
+    ),
     rule("read-atomic", &["internal"], &["read-committed"]),
+    rule("update-atomic", &["lost-update"], &["read-atomic"]),
     rule("cursor-stability", &["lost-update"], &["read-committed"]),
     rule("consistent-view", &["G-single-item", "G-single"], &["cursor-stability"]),
     rule(
         "snapshot-isolation",
         &["G-nonadjacent-item", "G-nonadjacent"],
-        &["consistent-view", "read-atomic"],
+        &["consistent-view", "update-atomic"],
     ),
     rule(
         "repeatable-read",
         &["G-single-item", "G-nonadjacent-item", "G2-item"],
-        &["cursor-stability", "read-atomic"],
+        &["cursor-stability", "update-atomic"],
     ),
     rule("serializable", &["G2"], &["snapshot-isolation", "repeatable-read"]),
     rule(
@@ -57,8 +67,8 @@ const RULES: [Rule; 12] = [
 ];
 
 /// The names of all levels, each behind those that it contains.
-pub const LEVELS: [Level; 12] = {
-    let mut names = [""; 12];
+pub const LEVELS: [Level; 13] = {
+    let mut names = [""; 13];
     let mut at = 0;
     while at < names.len() {
         names[at] = RULES[at].level;
@@ -80,4 +90,40 @@ pub(super) fn missed<'a>(anomalies: impl Iterator<Item = &'a str>) -> (Vec<Level
         }
     }
     (weakest, stronger)
+}
+
+/// Elle's severity graph: a history with the first anomaly has the others, too.
+const IMPLIES: [(&str, &[&str]); 14] = [
+    ("G0", &["G1c"]),
+    ("G1a", &["G1"]),
+    ("G1b", &["G1"]),
+    ("G1c", &["G1"]),
+    ("G-single-item", &["G-single", "G-nonadjacent-item"]),
+    ("G-single", &["G-nonadjacent", "GSIb"]),
+    ("G-nonadjacent-item", &["G-nonadjacent", "G2-item"]),
+    ("G-nonadjacent", &["G2"]),
+    ("G2-item", &["G2"]),
+    ("lost-update", &["write-skew", "G2-item"]),
+    ("write-skew", &["G2"]),
+    ("incompatible-order", &["G1a"]),
+    ("dirty-update", &["G1a"]),
+    ("future-read", &["G1c"]),
+];
+
+/// The more general anomalies that one is a case of, the nearest first.
+#[must_use]
+pub fn implied(anomaly: &str) -> Vec<String> {
+    let order =
+        ["-process", "-realtime"].into_iter().find(|it| anomaly.ends_with(it)).unwrap_or("");
+    let mut all = Vec::from([&anomaly[..anomaly.len() - order.len()]]);
+    let mut at = 0;
+    while let Some(name) = all.get(at).copied() {
+        for next in IMPLIES.iter().filter(|(of, _)| *of == name).flat_map(|(_, next)| *next) {
+            if !all.contains(next) {
+                all.push(next);
+            }
+        }
+        at += 1;
+    }
+    all[1..].iter().map(|name| [name, order].concat()).collect()
 }

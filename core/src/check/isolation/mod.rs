@@ -29,7 +29,7 @@ mod versions;
 
 pub use exact::{Look, Version, judge_exact};
 pub use history::{Access, Fate, Transaction, Transactions};
-pub use level::{LEVELS, Level};
+pub use level::{LEVELS, Level, implied};
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -58,6 +58,10 @@ fn each_anomaly_has_its_name_and_rules_out_its_levels() {
         ),
         (&["- ok r1:[] a2:1", "- ok r2:[] a1:1"], true, "G2-item", "repeatable-read"),
         (&["- ok a1:2", "- ok a1:1 r1:[2]"], true, "internal", "read-atomic"),
+        (&["- ok r1:[1] a1:1"], true, "future-read", "read-committed"),
+        (&["- ok r1:1 w1:1"], false, "future-read", "read-committed"),
+        (&["- fail a1:1", "- ok a1:2", "- ok r1:[1,2]"], true, "dirty-update", "read-committed"),
+        (&["- ok r1:2 w1:1", "- ok r1:1 w1:2"], false, "cyclic-versions", "read-uncommitted"),
         (&["- ok w1:1 r1:2", "- ok w1:2"], false, "internal", "read-atomic"),
         (&["- ok r1:null w2:1", "- ok r2:null w1:1"], false, "G2-item", "repeatable-read"),
         (&["- ok w1:1 w2:1", "- ok r1:1 r2:null"], false, "G-single-item", "consistent-view"),
@@ -200,4 +204,11 @@ fn levels_contain_those_before_them() {
     assert!(LEVELS.iter().all(|level| clean.allows(level)) && clean.anomalies.is_empty());
     let dirty = history(&["- ok a1:1 a2:1", "- ok a1:2 a2:2", "- ok r1:[1,2] r2:[2,1]"], true);
     assert!(LEVELS.iter().all(|level| !dirty.allows(level)), "{:?}", dirty.missed());
+}
+
+#[test]
+fn an_anomaly_implies_the_more_general_ones() {
+    assert_eq!(super::implied("lost-update"), ["write-skew", "G2-item", "G2"]);
+    assert_eq!(super::implied("G0-realtime"), ["G1c-realtime", "G1-realtime"]);
+    assert!(super::implied("G2").is_empty());
 }

@@ -127,7 +127,8 @@ impl<'h> Reader<'h> {
         for (at, transaction) in all {
             // What it knows of each key: all of it, or only what it has written behind what was there.
             let mut known: PagedMap<Symbol, (bool, Vec<Symbol>)> = PagedMap::new();
-            for access in &transaction.accesses {
+            for (place, access) in transaction.accesses.iter().enumerate() {
+                self.foresees(at, access, &transaction.accesses[place + 1..]);
                 match access {
                     Access::Append(key, value) => known.of(*key).1.push(*value),
                     Access::Write(key, value) => {
@@ -153,6 +154,57 @@ impl<'h> Reader<'h> {
                         }
                     }
                 }
+            }
+        }
+    }
+
+    /// Finds a read of what its own transaction writes only later.
+    fn foresees(&mut self, at: u32, read: &Access, later: &[Access]) {
+        let (key, values) = match read {
+            Access::List(key, values) => (*key, values.as_slice()),
+            Access::Value(key, value) => (*key, core::slice::from_ref(value)),
+            Access::Append(..) | Access::Write(..) => return,
+        };
+        let mut written = later.iter().filter(|it| it.key() == key).filter_map(Access::written);
+        if let Some(value) = written.find(|value| *value != ABSENT && values.contains(value)) {
+            self.say("future-read", |this| {
+                let (key, value) = (this.word(key), this.word(value));
+                format!("{} read {key} = {value} before it wrote that itself", this.name(at))
+            });
+        }
+    }
+
+    /// Finds a committed version that was built on an aborted one.
+    fn builds_on(&mut self, key: Symbol, before: u32, after: u32) {
+        if self.history.all[before as usize].fate == Fate::Aborted && self.committed[after as usize]
+        {
+            self.say("dirty-update", |this| {
+                let (before, after) = (this.name(before), this.name(after));
+                format!("{after} wrote {} on top of {before}, which aborted", this.word(key))
+            });
+        }
+    }
+
+    /// Finds versions of a register that follow each other in a cycle. `before` has, for a key and a writer, the writer of the
+    /// version that it replaced.
+    fn cyclic(&mut self, before: &PagedMap<(Symbol, u32), u32>) {
+        let mut reached: PagedMap<(Symbol, u32), u32> = PagedMap::new();
+        for &(key, start) in before.keys() {
+            let mut at = start;
+            while let Some(next) =
+                before.get(&(key, at)).filter(|_| !reached.contains_key(&(key, at)))
+            {
+                reached.insert((key, at), start);
+                at = *next;
+            }
+            if reached.get(&(key, at)) == Some(&start) {
+                return self.say("cyclic-versions", |this| {
+                    format!(
+                        "the version of {} that {} wrote comes before itself",
+                        this.word(key),
+                        this.name(at)
+                    )
+                });
             }
         }
     }
@@ -241,6 +293,7 @@ impl<'h> Reader<'h> {
             for (pair, value) in writers.windows(2).zip(order.get(1..).unwrap_or_default()) {
                 if let [Some(before), Some(after)] = pair {
                     self.graph.add((*before, *after), Kind::Ww, key, *value);
+                    self.builds_on(key, *before, *after);
                 }
             }
             // What was written and not read stands behind all that was.
@@ -334,6 +387,7 @@ impl<'h> Reader<'h> {
             }
         }
         let mut updates = Vec::new();
+        let mut before = PagedMap::new();
         for ((key, value), readers) in readers {
             let writer = self.writer(key, value).filter(|_| value != ABSENT).map(|write| write.by);
             let mut next = heirs.remove(&(key, value)).unwrap_or_default();
@@ -346,6 +400,10 @@ impl<'h> Reader<'h> {
             for at in &next {
                 if let Some(writer) = writer {
                     self.graph.add((writer, *at), Kind::Ww, key, value);
+                    self.builds_on(key, writer, *at);
+                    if writer != *at {
+                        before.insert((key, *at), writer);
+                    }
                 }
             }
             // Everything comes behind the absent value.
@@ -362,6 +420,7 @@ impl<'h> Reader<'h> {
                 }
             }
         }
+        self.cyclic(&before);
         self.lost(updates);
     }
 
