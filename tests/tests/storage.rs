@@ -1,7 +1,10 @@
 //! Storage engines whose machine falls again and again: the laws hold, and each mistake breaks one of them.
 
+use shardlab::base::Rng;
+use shardlab::client::workload::Keys;
 use shardlab::scenario::parse;
 use shardlab::session::Session;
+use shardlab::store::disk::Op;
 use shardlab::tenant::storage::Process;
 use shardlab::tenant::storage::bugs::BUGS;
 use shardlab::tenant::storage::fact::{EngineFact, Shape, engine};
@@ -120,5 +123,34 @@ fn what_cannot_be_meant_is_told_where_it_stands() {
         let problem = &problems[0];
         let found = text[problem.start as usize..problem.end as usize].trim_end();
         assert!(found == marked && problem.message.contains(said), "{text}: {found} {problem:?}");
+    }
+}
+
+#[test]
+fn the_workloads_of_ycsb_have_their_mixes() {
+    // Of a hundred: reads, updates, inserts, scans, and reads with a write behind them.
+    for (letter, mix) in [
+        ("a", [50, 50, 0, 0, 0]),
+        ("b", [95, 5, 0, 0, 0]),
+        ("c", [100, 0, 0, 0, 0]),
+        ("d", [95, 0, 5, 0, 0]),
+        ("e", [0, 0, 5, 95, 0]),
+        ("f", [50, 0, 0, 0, 50]),
+    ] {
+        let text = format!("end 100ms\nengine lsm, 100 keys, ycsb {letter}\nexpect right-reads\n");
+        assert_eq!(broken(&text), [""; 0]);
+        let load = parse(&text).0.clusters[0].kind.storage().expect("an engine").load;
+        let (keys, mut rng) = (Keys::new("", load.keys, load.choice), Rng::derive(1, 1));
+        let (mut counts, mut added) = ([0; 5], 0);
+        for before in 100..100_100 {
+            counts[match load.next(&keys, before, &mut added, &mut rng) {
+                (_, Some(_)) => 4,
+                (Op::Scan(..), _) => 3,
+                (Op::Put(100.., _), _) => 2,
+                (Op::Get(_), _) => 0,
+                _ => 1,
+            }] += 1;
+        }
+        assert_eq!(counts.map(|count| (count + 500) / 1_000), mix, "{letter}");
     }
 }

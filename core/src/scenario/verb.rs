@@ -573,7 +573,7 @@ fn ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> Read<()> {
         "d" => (950_000, 50_000, 0),
         "f" => (500_000, 0, 500_000),
         "e" => {
-            return reader.refuse(String::from("Workload E scans, which no store here can yet."));
+            return reader.refuse(String::from("Workload E scans: a database or an engine can."));
         }
         _ => return reader.neither(word, &["a", "b", "c", "d", "f"]),
     };

@@ -38,6 +38,8 @@ pub struct Load {
     pub choice: Choice,
     /// How long a worker thinks between two operations.
     pub think: Span,
+    /// The letter of a workload of YCSB. Each key is written once before it begins.
+    pub ycsb: Option<u8>,
 }
 
 impl Default for Load {
@@ -52,6 +54,7 @@ impl Default for Load {
             scan: 20,
             choice: Choice::Uniform,
             think: Span::micros(100),
+            ycsb: None,
         }
     }
 }
@@ -105,6 +108,10 @@ impl Load {
                 }
                 self.choice = Choice::Zipf(exponent as u32);
             }
+            "ycsb" => {
+                reader.take();
+                self.read_ycsb(reader)?;
+            }
             "sequential" => {
                 reader.take();
                 self.choice = Choice::Sequential;
@@ -122,8 +129,46 @@ impl Load {
         Ok(true)
     }
 
-    /// Draws an operation; so many were drawn before.
-    pub fn draw(&self, keys: &Keys, before: u64, rng: &mut Rng) -> Op {
+    fn read_ycsb(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
+        let word = reader.word("a to f")?;
+        (self.reads, self.scans) = match word {
+            "a" | "f" => (500_000, 0),
+            "b" | "d" => (950_000, 0),
+            "c" => (1_000_000, 0),
+            "e" => (0, 950_000),
+            _ => return reader.neither(word, &["a", "b", "c", "d", "e", "f"]),
+        };
+        self.choice = if word == "d" { Choice::Latest(990) } else { Choice::Zipf(990) };
+        (self.deletes, self.scan, self.ycsb) = (0, 100, word.bytes().next());
+        Ok(())
+    }
+
+    /// Draws a worker's next operation, and the one that has to follow it. So many were drawn before, and so many of them have
+    /// added a key behind the others.
+    pub fn next(
+        &self,
+        keys: &Keys,
+        before: u64,
+        added: &mut u32,
+        rng: &mut Rng,
+    ) -> (Op, Option<Op>) {
+        if self.ycsb.is_some() && before < u64::from(self.keys) {
+            return (Op::Put(before as Key, self.value), None);
+        }
+        match (self.ycsb, self.draw(keys, before, *added, rng)) {
+            (Some(b'd' | b'e'), Op::Put(_, len)) => {
+                *added += 1;
+                (Op::Put(self.keys + *added - 1, len), None)
+            }
+            (Some(b'e'), Op::Scan(key, most)) => {
+                (Op::Scan(key, 1 + rng.below(most.into()) as u32), None)
+            }
+            (Some(b'f'), write @ Op::Put(key, _)) => (Op::Get(key), Some(write)),
+            (_, op) => (op, None),
+        }
+    }
+
+    fn draw(&self, keys: &Keys, before: u64, added: u32, rng: &mut Rng) -> Op {
         let mut at = rng.below(1_000_000) as u32;
         let mut is = |share: u32| {
             let hit = at < share;
@@ -134,7 +179,7 @@ impl Load {
         // Who goes through the keys one after the other begins anew at the end.
         let number = match self.choice {
             Choice::Sequential => before % u64::from(self.keys.max(1)),
-            _ => keys.draw(Verb::Get, rng, 0, (0, 1)),
+            _ => keys.draw(Verb::Get, rng, added.into(), (0, 1)),
         };
         let key = number as Key;
         match (reads, scans, deletes) {

@@ -52,6 +52,10 @@ pub struct Process {
     reads: Vec<Read>,
     /// How many operations have begun.
     begun: u64,
+    /// How many keys were added behind the others.
+    added: u32,
+    /// The write that each worker has read a key for.
+    planned: Vec<Option<Op>>,
     /// How many of the writes that have landed the engine knows of.
     landed: u32,
     /// Bytes that went to the disk and came from it since the last operation has ended.
@@ -84,7 +88,12 @@ impl Process {
 
     fn begin(&mut self, worker: u32, turn: Says<'_, '_>) {
         let Some(open) = self.workers.get_mut(worker as usize) else { return };
-        let op = self.config.load.draw(&self.keys, self.begun, turn.rng);
+        let planned = &mut self.planned[worker as usize];
+        let op;
+        (op, *planned) = match *planned {
+            Some(op) => (op, None),
+            None => self.config.load.next(&self.keys, self.begun, &mut self.added, turn.rng),
+        };
         self.begun += 1;
         *open = Some((op, turn.now));
         let mut out = Out::default();
@@ -166,6 +175,8 @@ impl Machine for Process {
             workers: alloc::vec![None; workers as usize],
             reads: Vec::new(),
             begun: 0,
+            added: 0,
+            planned: alloc::vec![None; workers as usize],
             landed: 0,
             moved: (0, read),
         }

@@ -28,6 +28,7 @@ pub const OPTIONS: &[Entry] = &[
     ("scans", "the share of scans, and how many keys each reads: scans 5% of 20"),
     ("deletes", "the share of deletes: deletes 5%"),
     ("zipf", "some keys are asked for more: zipf 0.99"),
+    ("ycsb", "a workload of YCSB, a to f; workers first write each key once: ycsb e"),
     ("sequential", "one key after the other"),
     ("think", "how long a worker thinks between two operations: think 100us"),
 ];
