@@ -1,8 +1,8 @@
 //! Random interleavings of sessions, put to the engine of transactions and to a PostgreSQL server: which steps wait,
 //! which fail and why, and what each read saw.
 //!
-//! `PLAYS=10000 cargo test -p lab --test suites postgres -- --nocapture` tries more of them. It is skipped aloud where there
-//! is no server to start.
+//! `PLAYS=10000 cargo test -p lab --test suites postgres -- --nocapture` tries more of them, from the seed `FIRST` on.
+//! It is skipped aloud where there is no server to start.
 
 use std::time::Duration;
 
@@ -23,6 +23,7 @@ fn condition(filter: Filter) -> String {
     match filter {
         Filter::All => String::from("true"),
         Filter::Key(key) => format!("id = {key}"),
+        Filter::Range(first, count) => format!("id >= {first} and id < {first} + {count}"),
         Filter::Keys(these) => {
             let keys: Vec<String> =
                 (0..64).filter(|key| these.has(*key)).map(|key| key.to_string()).collect();
@@ -107,6 +108,35 @@ enum End {
     Refused { ours: bool },
 }
 
+/// What a session asks before it ends its transaction.
+#[derive(Clone, Copy, Debug)]
+enum Asked {
+    Statement(Statement),
+    Point(Point),
+}
+
+/// What a transaction was asked, each with our answer unless it failed.
+type Script = Vec<(Asked, Option<Answer>)>;
+
+/// True if the transactions get the same answers, and leave these rows, one after the other in some order.
+fn has_order(engine: &Engine, left: &[Script], rows: &[(i64, i64)]) -> bool {
+    if left.is_empty() {
+        return engine.rows() == rows;
+    }
+    (0..left.len()).any(|first| {
+        let (mut engine, mut left) = (engine.clone(), left.to_vec());
+        let id = engine.begin(Level::ReadCommitted);
+        let is_same = left.remove(first).into_iter().all(|step| match step {
+            // Skipping locked rows is not serializable, by design.
+            (_, None) | (Asked::Statement(Statement::Lock(_, Busy::Skip)), _) => true,
+            (Asked::Statement(it), Some(answer)) => engine.execute(id, it) == Step::Done(answer),
+            (Asked::Point(it), Some(answer)) => engine.mark(id, it) == Step::Done(answer),
+        });
+        engine.commit(id);
+        is_same && has_order(&engine, &left, rows)
+    })
+}
+
 struct Play<'c> {
     clients: &'c mut [Client],
     control: &'c mut Client,
@@ -114,6 +144,12 @@ struct Play<'c> {
     all: Vec<TransactionId>,
     waiting: Vec<bool>,
     told: Vec<String>,
+    /// Once this is not `Same`, our engine plays on alone.
+    end: End,
+    scripts: Vec<Script>,
+    committed: Vec<Script>,
+    /// Our engine has refused somebody for what others did.
+    refused: bool,
 }
 
 impl Play<'_> {
@@ -132,39 +168,46 @@ impl Play<'_> {
         panic!("{level:?}: ours beside theirs\n{}", self.told.join("\n"));
     }
 
-    /// One step, and all that go on by it.
-    fn step(&mut self, at: usize, text: &str, ours: &Step, level: Level) -> Option<End> {
-        self.told.push(format!("{} {text}", at + 1));
-        self.clients[at].say(text);
-        let mut told = Vec::new();
-        let is_through = self.clients[at].settles(self.control, &mut told);
-        let theirs = if is_through { heard(&told) } else { String::from("waits") };
+    /// Notes what our engine has answered, and compares it with the server's answer.
+    fn answered(&mut self, at: usize, ours: &Step, level: Level) {
         self.waiting[at] = matches!(ours, Step::Waits(_));
-        if let Some(end) = self.compare(at, &word(ours), &theirs, level) {
-            return Some(end);
+        match (ours, self.scripts[at].last_mut()) {
+            (Step::Done(Answer::Ended(true)), _) => self.committed.push(self.scripts[at].clone()),
+            (Step::Done(answer), Some((_, last))) => *last = Some(answer.clone()),
+            (Step::Failed(Failure::Dependencies | Failure::Updated(_) | Failure::Deadlock), _) => {
+                self.refused = true
+            }
+            _ => {}
         }
+        if self.end == End::Same {
+            let mut told = Vec::new();
+            let is_through = self.clients[at].settles(self.control, &mut told);
+            let theirs = if is_through { heard(&told) } else { String::from("waits") };
+            self.end = self.compare(at, &word(ours), &theirs, level).unwrap_or(End::Same);
+        }
+    }
+
+    /// One step, and all that go on by it.
+    fn step(&mut self, at: usize, text: &str, ours: &Step, level: Level) {
+        self.told.push(format!("{} {text}", at + 1));
+        if self.end == End::Same {
+            self.clients[at].say(text);
+        }
+        self.answered(at, ours, level);
         let onward: Vec<(TransactionId, Step)> =
             std::iter::from_fn(|| self.engine.go_on()).collect();
-        if onward.len() > 1 {
-            return Some(End::Race);
+        if onward.len() > 1 && self.end == End::Same {
+            self.end = End::Race;
         }
         for (id, step) in onward {
             let other = self.all.iter().position(|known| *known == id).expect("one of these");
-            let mut told = Vec::new();
-            let theirs = match self.clients[other].settles(self.control, &mut told) {
-                true => heard(&told),
-                false => String::from("waits"),
-            };
-            self.waiting[other] = matches!(step, Step::Waits(_));
-            if let Some(end) = self.compare(other, &word(&step), &theirs, level) {
-                return Some(end);
-            }
+            self.answered(other, &step, level);
         }
-        None
     }
 }
 
-fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> End {
+/// How a play ended, and whether our engine has refused somebody in it.
+fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> (End, bool) {
     let mut rng = Rng::derive(seed, 15);
     let (level, begin) = [
         (Level::ReadCommitted, "begin isolation level read committed;"),
@@ -184,8 +227,18 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> End {
     }
     let mut left: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
     let (waiting, told) = (vec![false; count], vec![format!("seed {seed}, {level:?}")]);
-    let mut play = Play { clients, control, engine, all, waiting, told };
-    let mut end = End::Same;
+    let mut play = Play {
+        clients,
+        control,
+        engine,
+        all,
+        waiting,
+        told,
+        end: End::Same,
+        scripts: vec![Vec::new(); count],
+        committed: Vec::new(),
+        refused: false,
+    };
     loop {
         let free: Vec<usize> =
             (0..count).filter(|at| left[*at] > 0 && !play.waiting[*at]).collect();
@@ -194,14 +247,14 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> End {
         };
         left[at] -= 1;
         let id = play.all[at];
-        let ended = match left[at] {
+        match left[at] {
             0 if rng.chance(150_000) => {
                 play.engine.abort(id);
-                play.step(at, "rollback;", &Step::Done(Answer::Ended(true)), level)
+                play.step(at, "rollback;", &Step::Done(Answer::Ended(false)), level);
             }
             0 => {
                 let ours = play.engine.commit(id);
-                play.step(at, "commit;", &ours, level)
+                play.step(at, "commit;", &ours, level);
             }
             _ if rng.chance(250_000) => {
                 let label = rng.below(2) as u32;
@@ -210,25 +263,28 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> End {
                     2 | 3 => (Point::Back(label), "rollback to"),
                     _ => (Point::Release(label), "release"),
                 };
+                play.scripts[at].push((Asked::Point(point), None));
                 let ours = play.engine.mark(id, point);
-                play.step(at, &format!("{word} s{label};"), &ours, level)
+                play.step(at, &format!("{word} s{label};"), &ours, level);
             }
             _ => {
                 let statement = random(&mut rng);
+                play.scripts[at].push((Asked::Statement(statement), None));
                 let ours = play.engine.execute(id, statement);
-                play.step(at, &sql(statement), &ours, level)
+                play.step(at, &sql(statement), &ours, level);
             }
-        };
-        if let Some(ended) = ended {
-            end = ended;
-            break;
         }
     }
+    if level == Level::Serializable {
+        let is_serial = has_order(&Engine::new(ROWS), &play.committed, &play.engine.rows());
+        assert!(is_serial, "no order explains {:?}\n{}", play.committed, play.told.join("\n"));
+    }
+    let (end, refused) = (play.end, play.refused);
     let (waiting, told, ours) = (play.waiting, play.told, play.engine.rows());
     if end == End::Same {
         assert!(waiting.iter().all(|it| !it), "{}", told.join("\n"));
         let rows = heard(&control.ask(&sql(Statement::Read(Filter::All))));
-        let ours = word(&Step::Done(Answer::Rows(ours)));
+        let ours = word(&Step::Done(Answer::Rows(ours.into())));
         assert_eq!(ours, rows, "{}", told.join("\n"));
     } else {
         // Somebody may still wait: all of it is undone.
@@ -241,7 +297,7 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> End {
             while client.hear(&mut told, Duration::from_millis(100)) {}
         }
     }
-    end
+    (end, refused)
 }
 
 #[test]
@@ -257,8 +313,12 @@ fn interleavings_have_the_answers_of_a_server() {
     let mut clients: Vec<Client> = (0..4).map(|_| Client::open(&server)).collect();
     let mut control = Client::open(&server);
     let (mut same, mut timed, mut ours, mut theirs) = (0, 0, 0, 0);
-    for seed in 0..plays {
-        match play(&mut clients, &mut control, seed) {
+    let first = std::env::var("FIRST").ok().and_then(|it| it.parse().ok()).unwrap_or(0);
+    let mut needless = 0;
+    for seed in first..first + plays {
+        let (end, refused) = play(&mut clients, &mut control, seed);
+        needless += u32::from(end == End::Refused { ours: false } && !refused);
+        match end {
             End::Same => same += 1,
             End::Deadlock | End::Race => timed += 1,
             End::Refused { ours: true } => ours += 1,
@@ -268,6 +328,12 @@ fn interleavings_have_the_answers_of_a_server() {
     println!(
         "{plays} plays: {same} the same to the end, {timed} up to a deadlock or a race; serializable ones were \
          refused by us alone {ours} times, by the server alone {theirs} times"
+    );
+    let rate = |count: u32| f64::from(count) * 300.0 / plays as f64;
+    println!(
+        "each serializable play of ours has a serial order; we refused first in {:.2} % of them, and the server refused needlessly in {needless} ({:.2} %)",
+        rate(ours),
+        rate(needless)
     );
     assert!(same > plays * 7 / 10, "{same} of {plays}");
 }

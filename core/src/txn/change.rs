@@ -28,12 +28,13 @@ impl Engine {
             let mut rows: Vec<(Key, Value)> = rows.collect();
             order::sort(&mut rows);
             self.looked(id, &mut running);
-            return Step::Done(Answer::Rows(rows));
+            return Step::Done(Answer::Rows(rows.into()));
         }
         if let Statement::Insert(key, value) = running.statement {
             return self.insert(id, (key, value), running);
         }
         while let Some((which, place)) = running.rows.front().copied() {
+            self.transactions[id.index()].at = which.0;
             let holder = self.rows.get(&which).and_then(|row| self.holder(id, row));
             if holder.is_some()
                 && let Some(by) = self.replaced(id, (which, place))
@@ -59,7 +60,7 @@ impl Engine {
         order::sort(&mut running.found);
         self.looked(id, &mut running);
         Step::Done(match running.statement {
-            Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found),
+            Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found.into()),
             Statement::Update(..) | Statement::Delete(_) | Statement::Insert(..) => {
                 Answer::Changed(running.changed)
             }
@@ -241,6 +242,9 @@ impl Engine {
             own.touched.push(which);
         }
         self.log.add(id, Touch::Wrote(which.0, version.place, new));
+        if let Some(journal) = &mut self.journal {
+            journal.wrote(id, which.0, [old, new]);
+        }
         if self.is_followed(id)
             && !self.conflicts.writes(id, which.0, (old, new), &self.transactions)
         {

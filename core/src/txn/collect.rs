@@ -5,6 +5,7 @@ use super::engine::Engine;
 use super::row::Version;
 use super::transaction::State;
 use crate::base::order;
+use alloc::vec::Vec;
 
 /// So many transactions are never too many.
 const FEW: usize = 16;
@@ -17,12 +18,32 @@ impl Engine {
         core::mem::take(&mut self.pruned) + self.forget(oldest)
     }
 
+    fn oldest(&self) -> Option<(u64, TransactionId)> {
+        let active = self.transactions.all().filter(|(_, it)| it.state == State::Active);
+        active.filter_map(|(id, it)| Some((it.snapshot?, id))).min()
+    }
+
+    /// The open transaction with the oldest snapshot, which holds the watermark, and those that have committed above it.
+    #[must_use]
+    pub fn watermark(&self) -> Option<(TransactionId, Vec<TransactionId>)> {
+        let (snapshot, holder) = self.oldest()?;
+        let above = self
+            .transactions
+            .all()
+            .filter(|(_, it)| matches!(it.state, State::Committed(at) if at > snapshot));
+        Some((holder, above.map(|(id, _)| id).collect()))
+    }
+
     /// Forgets transactions that nobody ran beside who still matters; gives the oldest snapshot.
     fn forget_ended(&mut self) -> u64 {
-        let active = self.transactions.iter().filter(|it| it.state == State::Active);
-        let oldest = active.filter_map(|it| it.snapshot).min().unwrap_or(self.commits);
+        let oldest = self.oldest().map_or(self.commits, |(snapshot, _)| snapshot);
+        self.collected = self.collected.max(oldest);
         self.transactions.forget(oldest);
-        self.conflicts.forget(TransactionId(self.transactions.first() as u32));
+        let first = TransactionId(self.transactions.first() as u32);
+        self.conflicts.forget(first);
+        if let Some(journal) = &mut self.journal {
+            journal.forget(first);
+        }
         oldest
     }
 

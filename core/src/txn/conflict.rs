@@ -9,11 +9,12 @@
 //! order: that is the price of looking no further.
 
 use super::engine::Engine;
+use super::read_set::ReadSet;
 use super::row::Row;
 use super::table::Table;
 use super::transaction::State;
 use super::{Filter, Key, Level, TransactionId, Value};
-use alloc::collections::VecDeque;
+use crate::base::vec_map::VecMap;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
@@ -27,43 +28,25 @@ impl Few {
             self.0.insert(at, id);
         }
     }
-
-    fn forget_before(&mut self, first: TransactionId) {
-        if self.0.first().is_some_and(|known| *known < first) {
-            self.0.retain(|known| *known >= first);
-        }
-    }
 }
 
-/// What is known of one transaction.
+/// Who has read what a transaction replaced, and who has replaced what it read.
 #[derive(Clone, Debug, Default)]
 struct Known {
-    reads: SmallVec<[Filter; 4]>,
-    /// Who has read what it replaced, and who has replaced what it read.
     readers: Few,
     writers: Few,
-    /// It must not commit.
-    doomed: bool,
 }
 
 /// The dependencies of all serializable transactions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Conflicts {
-    /// The number of the first transaction that is known.
-    first: usize,
-    /// What is known of it and of those behind it, up to the last one that had anything to tell.
-    known: VecDeque<Known>,
-    /// Marks of the keys that each of them has read. A writer looks closer only where its own is among them.
-    marks: VecDeque<u64>,
-    /// Nobody asks after those that are forgotten; what is entered for them counts for nothing.
-    past: Known,
+    read_set: ReadSet,
+    /// The dependencies of the transactions that have any, which few do.
+    known: VecMap<TransactionId, Known>,
+    /// The transactions that must not commit.
+    doomed: Vec<TransactionId>,
     /// The mistake: only two that have read each other's rows are noticed.
     pub(super) is_near_sighted: bool,
-}
-
-/// The mark of a key, which it shares with others.
-fn mark(key: Key) -> u64 {
-    1 << (key & 63)
 }
 
 /// When a transaction committed.
@@ -77,37 +60,40 @@ fn committed(of: TransactionId, all: &Table) -> Option<u64> {
 /// True if a transaction is known to write nothing, and has seen no commit from that one on.
 fn only_saw_before(of: TransactionId, at: u64, all: &Table) -> bool {
     let it = &all[of.index()];
-    committed(of, all).is_some() && !it.wrote && it.snapshot.is_some_and(|snapshot| snapshot < at)
+    let only_reads = it.read_only.is_some() || committed(of, all).is_some() && !it.wrote;
+    only_reads && it.snapshot.is_some_and(|snapshot| snapshot < at)
 }
 
 impl Conflicts {
-    fn of(&mut self, id: TransactionId) -> &mut Known {
-        let Some(at) = id.index().checked_sub(self.first) else {
-            self.past = Known::default();
-            return &mut self.past;
-        };
-        if at >= self.known.len() {
-            self.known.resize_with(at + 1, Known::default);
-            self.marks.resize(at + 1, 0);
-        }
-        &mut self.known[at]
+    /// The transactions that have replaced what one has read.
+    pub(super) fn writers(&self, id: TransactionId) -> &[TransactionId] {
+        self.known.get(&id).map_or(&[], |known| &known.writers.0)
     }
 
-    /// Forgets whoever has a lower number.
+    fn readers(&self, id: TransactionId) -> &[TransactionId] {
+        self.known.get(&id).map_or(&[], |known| &known.readers.0)
+    }
+
+    #[inline]
+    fn is_doomed(&self, id: TransactionId) -> bool {
+        !self.doomed.is_empty() && self.doomed.contains(&id)
+    }
+
+    /// Forgets the transactions with lower numbers.
     pub(super) fn forget(&mut self, first: TransactionId) {
-        let gone = first.index().saturating_sub(self.first);
-        if gone > 0 {
-            self.first += gone;
-            self.known.drain(..gone.min(self.known.len()));
-            self.marks.drain(..gone.min(self.marks.len()));
-            for known in &mut self.known {
-                known.readers.forget_before(first);
-                known.writers.forget_before(first);
+        self.read_set.forget(first);
+        self.doomed.retain(|id| *id >= first);
+        self.known.retain(|id, known| {
+            if *id >= first {
+                known.readers.0.retain(|other| *other >= first);
+                known.writers.0.retain(|other| *other >= first);
             }
-        }
+            *id >= first
+        });
     }
 
     /// A transaction reads, and these have written there what it does not see. False if it must fail.
+    #[inline]
     pub(super) fn reads(
         &mut self,
         id: TransactionId,
@@ -115,21 +101,15 @@ impl Conflicts {
         writers: &[TransactionId],
         all: &Table,
     ) -> bool {
-        let known = self.of(id);
-        if known.doomed {
+        if self.is_doomed(id) {
             return false;
         }
-        if !known.reads.contains(&filter) {
-            known.reads.push(filter);
-            let at = id.index().checked_sub(self.first);
-            if let Some(marks) = at.and_then(|at| self.marks.get_mut(at)) {
-                *marks |= if let Filter::Key(key) = filter { mark(key) } else { u64::MAX };
-            }
-        }
+        self.read_set.add(id, filter);
         writers.iter().all(|writer| self.depend(id, *writer, id, all))
     }
 
     /// A transaction changes a row from one value to another. False if it must fail.
+    #[inline]
     pub(super) fn writes(
         &mut self,
         id: TransactionId,
@@ -137,34 +117,24 @@ impl Conflicts {
         (old, new): (Option<Value>, Option<Value>),
         all: &Table,
     ) -> bool {
-        if self.of(id).doomed {
+        if self.is_doomed(id) {
             return false;
         }
-        let snapshot = all[id.index()].snapshot.unwrap_or(0);
-        let mut readers = Vec::new();
-        let own = mark(key);
-        for (at, _) in self.marks.iter().enumerate().filter(|(_, marks)| *marks & own != 0) {
-            let (known, other) = (&self.known[at], TransactionId((self.first + at) as u32));
-            let fits = |filter: &Filter, value: Option<Value>| {
-                value.is_some_and(|value| filter.fits(key, value))
-            };
-            let has_read = known.reads.iter().any(|filter| match filter.names_keys() {
-                true => filter.is_about(key),
-                false => fits(filter, old) || fits(filter, new),
-            });
-            if !has_read || other == id {
-                continue;
+        let is_beside = |other: TransactionId| {
+            other != id
+                && match all[other.index()].state {
+                    State::Active => true,
+                    State::Committed(at) => Some(at) > all[id.index()].snapshot,
+                    State::Aborted => false,
+                }
+        };
+        let mut readers = Few::default();
+        self.read_set.readers(key, [old, new], |other| {
+            if is_beside(other) {
+                readers.insert(other);
             }
-            let beside = match all[other.index()].state {
-                State::Active => true,
-                State::Committed(at) => at > snapshot,
-                State::Aborted => false,
-            };
-            if beside {
-                readers.push(other);
-            }
-        }
-        readers.into_iter().all(|reader| self.depend(reader, id, id, all))
+        });
+        readers.0.iter().all(|reader| self.depend(*reader, id, id, all))
     }
 
     /// A reader has read what a writer replaces; `by` is the one of them that acts, and must fail if this is false.
@@ -179,8 +149,8 @@ impl Conflicts {
         if reader == writer || !followed(reader) || !followed(writer) {
             return true;
         }
-        self.of(reader).writers.insert(writer);
-        self.of(writer).readers.insert(reader);
+        self.known.of(reader).writers.insert(writer);
+        self.known.of(writer).readers.insert(reader);
         let (reads_at, writes_at) = (committed(reader, all), committed(writer, all));
         // The writer is in the middle: somebody who committed first has replaced what it read.
         let after = |at: u64| {
@@ -189,14 +159,13 @@ impl Conflicts {
                 && !only_saw_before(reader, at, all)
         };
         let near = self.is_near_sighted;
-        let beyond = self.of(writer).writers.clone().0.into_iter();
+        let beyond = self.writers(writer).iter().copied();
         let beyond = beyond.filter(|it| !near || *it == reader);
         let mut danger = beyond.filter_map(|it| committed(it, all)).any(after);
         // The reader is: the writer has committed first, and somebody has read what the reader replaced.
         if let Some(at) = writes_at {
-            let before = self.of(reader).readers.clone().0;
-            danger |= before.into_iter().any(|first| {
-                let gone = all[first.index()].state == State::Aborted || self.of(first).doomed;
+            danger |= self.readers(reader).iter().copied().any(|first| {
+                let gone = all[first.index()].state == State::Aborted || self.is_doomed(first);
                 let late = committed(first, all).is_none_or(|first| first >= at);
                 let counts = !near || first == writer;
                 counts && !gone && late && !only_saw_before(first, at, all)
@@ -209,28 +178,30 @@ impl Conflicts {
         if by == writer || writes_at.is_some() {
             return false;
         }
-        self.of(writer).doomed = true;
+        self.doomed.push(writer);
         true
     }
 
     /// Whether a transaction may commit. If it is the first of a dangerous three, the one in the middle may not.
+    #[inline]
     pub(super) fn may_commit(&mut self, id: TransactionId, all: &Table) -> bool {
-        if self.of(id).doomed {
+        if self.is_doomed(id) {
             return false;
         }
-        for middle in self.of(id).readers.clone().0 {
-            if all[middle.index()].state != State::Active || self.of(middle).doomed {
+        let Some(known) = self.known.get(&id) else { return true };
+        for middle in known.readers.0.iter().copied() {
+            if all[middle.index()].state != State::Active || self.is_doomed(middle) {
                 continue;
             }
-            let first = self.of(middle).readers.clone().0;
-            let dangerous = first.into_iter().any(|first| {
+            let dangerous = self.readers(middle).iter().copied().any(|first| {
                 first == id
                     || !self.is_near_sighted
                         && all[first.index()].state == State::Active
-                        && !self.of(first).doomed
+                        && all[first.index()].read_only.is_none()
+                        && !self.is_doomed(first)
             });
             if dangerous {
-                self.of(middle).doomed = true;
+                self.doomed.push(middle);
             }
         }
         true
@@ -238,6 +209,12 @@ impl Conflicts {
 }
 
 impl Engine {
+    /// How many reads SSI has tracked so far.
+    #[must_use]
+    pub fn tracked_reads(&self) -> u64 {
+        self.conflicts.read_set.count()
+    }
+
     /// Follows what a transaction reads: whoever has written there what it does not see comes after it. False if that
     /// cannot be.
     pub(super) fn reads(&mut self, id: TransactionId, filter: Filter) -> bool {

@@ -5,7 +5,7 @@ use super::engine::Engine;
 use super::level::Changes;
 use super::row::{Row, RowId, Version};
 use super::transaction::State;
-use super::{Answer, Failure, Step, Touch, TransactionId};
+use super::{Answer, Failure, Key, Step, Touch, TransactionId};
 use crate::base::paged::PagedSet;
 
 impl Engine {
@@ -20,9 +20,11 @@ impl Engine {
             self.undo(id);
         }
         if !self.is_active(id) {
-            return Step::Done(Answer::Ended(false));
+            let untold = self.transactions[id.index()].untold.take();
+            return untold.map_or(Step::Done(Answer::Ended(false)), Step::Failed);
         }
         if self.is_followed(id) && !self.conflicts.may_commit(id, &self.transactions) {
+            self.explain_dependency(id);
             self.undo(id);
             return Step::Failed(Failure::Dependencies);
         }
@@ -30,7 +32,8 @@ impl Engine {
             return self.commit_in_order(id);
         }
         if self.rules(id).changes == Changes::Apart {
-            if let Some(other) = self.overtaken(id) {
+            if let Some((other, key)) = self.overtaken(id) {
+                self.explain_stale(id, other, key);
                 self.undo(id);
                 return Step::Failed(Failure::Updated(other));
             }
@@ -49,7 +52,7 @@ impl Engine {
 
     /// Who has committed a change since a transaction's snapshot of what that has read or, where reads do not count,
     /// changed. One that writes nothing stands where its snapshot does.
-    pub(super) fn overtaken(&self, id: TransactionId) -> Option<TransactionId> {
+    pub(super) fn overtaken(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
         let own = &self.transactions[id.index()];
         let snapshot = own.snapshot.filter(|_| own.wrote)?;
         let (tracks, is_blind) = (self.rules(id).tracks, self.bugs.has(Bug::BlindDeletes));
@@ -58,11 +61,12 @@ impl Engine {
             true => own.reads.iter().any(|filter| filter.is_about(*key)),
             false => is_own(row),
         };
-        let rows = self.rows.iter().filter(|(which, row)| counts(which, row));
-        let versions = rows.flat_map(|(_, row)| &row.versions).filter(|it| it.by != id);
-        let mut versions = versions.filter(|it| !is_blind || it.value.is_some());
-        let late = |by| matches!(self.state(by), State::Committed(at) if at > snapshot);
-        versions.find(|version| late(version.by)).map(|version| version.by)
+        let is_late = |it: &&Version| {
+            (!is_blind || it.value.is_some())
+                && matches!(self.state(it.by), State::Committed(at) if at > snapshot)
+        };
+        let mut rows = self.rows.iter().filter(|(which, row)| counts(which, row));
+        rows.find_map(|((key, _), row)| Some((row.versions.iter().find(is_late)?.by, *key)))
     }
 
     /// Puts what a transaction kept to itself behind all that others have committed meanwhile.

@@ -2,15 +2,19 @@
 
 use super::access::{Access, Log, VersionId};
 use super::bug::{Bug, Bugs};
+use super::clash::Journal;
 use super::conflict::Conflicts;
+use super::deadlock::Deadlocks;
 use super::level::{Changes, Rules, Sight};
 use super::lock::Locks;
+use super::read_only::Safety;
 use super::row::RowId;
 use super::rows::Rows;
 use super::statement::read_by;
 use super::table::Table;
 use super::transaction::{Running, State, Transaction};
 use super::{Answer, Failure, Key, Level, Statement, Step, TransactionId, Value};
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -34,7 +38,11 @@ pub struct Engine {
     pub(super) line: Vec<TransactionId>,
     pub(super) locks: Locks,
     /// Who waited and has failed, so that others go on.
-    pub(super) failed: Vec<TransactionId>,
+    pub(super) failed: Vec<(TransactionId, Failure)>,
+    pub(super) deadlocks: Deadlocks,
+    pub(super) journal: Option<Journal>,
+    /// Versions that were replaced up to this timestamp may be gone.
+    pub(super) collected: u64,
     pub(super) log: Log,
     pub(super) bugs: Bugs,
 }
@@ -89,7 +97,13 @@ impl Engine {
     }
 
     /// Does something in a transaction.
+    #[inline]
     pub fn execute(&mut self, id: TransactionId, statement: Statement) -> Step {
+        self.act_on_one(id, statement).unwrap_or_else(|| self.start(id, statement))
+    }
+
+    /// The general way to run a statement.
+    fn start(&mut self, id: TransactionId, statement: Statement) -> Step {
         let commits = self.commits;
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
             return Step::Failed(Failure::Busy);
@@ -98,10 +112,12 @@ impl Engine {
             return Step::Failed(Failure::Busy);
         }
         if transaction.state != State::Active || transaction.has_failed {
-            return Step::Failed(Failure::Aborted);
+            return Step::Failed(transaction.untold.take().unwrap_or(Failure::Aborted));
         }
         let rules = transaction.level.rules();
-        if rules.sight == Sight::Statement || self.bugs.has(Bug::LateSnapshot) {
+        if rules.first_wins {
+            transaction.reads_at = Some(commits);
+        } else if rules.sight == Sight::Statement || self.bugs.has(Bug::LateSnapshot) {
             transaction.snapshot = None;
         }
         let takes_snapshot = match rules.changes {
@@ -117,7 +133,15 @@ impl Engine {
         {
             transaction.reads.push(filter);
         }
-        if let Some(step) = self.act_on_one(id, rules, statement) {
+        if let Statement::Insert(key, _) = statement {
+            transaction.at = key;
+        }
+        if let Some(journal) = &mut self.journal {
+            journal.begin(id, statement);
+        }
+        if transaction.read_only.is_some()
+            && let Some(step) = self.admit(id, statement)
+        {
             return step;
         }
         let locks = self.takes_locks(id, statement);
@@ -132,7 +156,7 @@ impl Engine {
             let may_read =
                 !followed || self.conflicts.reads(id, filter, &writers, &self.transactions);
             return match may_read {
-                true => Step::Done(Answer::Rows(rows)),
+                true => Step::Done(Answer::Rows(rows.into())),
                 false => self.fail(id, Failure::Dependencies),
             };
         }
@@ -144,21 +168,9 @@ impl Engine {
             | Statement::Delete(filter) => self.fitting(id, filter),
             Statement::Insert(..) => VecDeque::new(),
         };
-        let (found, changed, waits_for) = (Vec::new(), 0, None);
         let keeps = self.log.is_kept() && (!locks || rules.changes == Changes::First);
         let seen = if keeps { self.all_seen(id, statement) } else { Vec::new() };
-        let (held_since, is_free, after) = (0, false, None);
-        let running = Running {
-            statement,
-            rows,
-            found,
-            changed,
-            waits_for,
-            held_since,
-            is_free,
-            seen,
-            after,
-        };
+        let running = Running { rows, seen, ..Running::new(statement) };
         match self.follows(id, statement) {
             true => self.proceed(id, running),
             false => self.fail(id, Failure::Dependencies),
@@ -179,19 +191,25 @@ impl Engine {
     /// after each end of a transaction, until nobody is left.
     pub fn go_on(&mut self) -> Option<(TransactionId, Step)> {
         if !self.failed.is_empty() {
-            return Some((self.failed.remove(0), Step::Failed(Failure::Deadlock)));
+            let (id, why) = self.failed.remove(0);
+            return Some((id, Step::Failed(why)));
         }
         let is_over = |id: &TransactionId| {
             let Some(running) = &self.transactions[id.index()].running else { return false };
             if self.takes_locks(*id, running.statement) {
-                return self.locks.waits_for(*id).is_empty();
+                // A lock that was granted meanwhile can turn a wait into a forbidden one.
+                let others = self.locks.waits_for(*id);
+                return others.is_empty() || self.forbidden(*id, &others).is_some();
             }
             running.is_free || running.waits_for.is_some_and(|other| !self.is_active(other))
         };
         let at = self.line.iter().position(is_over)?;
         let id = self.line.remove(at);
         let running = self.transactions[id.index()].running.take()?;
-        Some((id, self.proceed(id, running)))
+        if self.transactions[id.index()].read_only == Some(Safety::Deferred) {
+            return Some((id, self.start(id, running.statement)));
+        }
+        Some((id, self.proceed(id, *running)))
     }
 
     /// Whether a transaction can still do something.
@@ -213,12 +231,20 @@ impl Engine {
     }
 
     pub(super) fn is_followed(&self, id: TransactionId) -> bool {
-        self.transactions[id.index()].level == Level::Serializable
+        let own = &self.transactions[id.index()];
+        own.level == Level::Serializable && own.read_only != Some(Safety::Safe)
     }
 
     /// A transaction in which something fails is undone at once, up to its last savepoint if it has one; its client still
     /// has to end it, or to go back to a savepoint.
     pub(super) fn fail(&mut self, id: TransactionId, why: Failure) -> Step {
+        match why {
+            Failure::Updated(other) | Failure::Locked(other) | Failure::Died(other) => {
+                self.explain(id, other);
+            }
+            Failure::Dependencies => self.explain_dependency(id),
+            _ => {}
+        }
         let transaction = &mut self.transactions[id.index()];
         match transaction.savepoints.last().copied() {
             Some(last) if !transaction.level.survives() => {
@@ -237,9 +263,13 @@ impl Engine {
         mut running: Running,
         (other, since): (TransactionId, VersionId),
     ) -> Step {
+        if self.forbidden(id, &[other]).is_some() {
+            return self.prevent(id, running, other);
+        }
         let mut next = Some(other);
         while let Some(waited_for) = next {
             if waited_for == id {
+                self.explain_deadlock(id, &[other]);
                 return self.fail(id, Failure::Deadlock);
             }
             let running = self.transactions[waited_for.index()].running.as_ref();
@@ -251,7 +281,7 @@ impl Engine {
     }
 
     pub(super) fn keep_waiting(&mut self, id: TransactionId, running: Running) {
-        self.transactions[id.index()].running = Some(running);
+        self.transactions[id.index()].running = Some(Box::new(running));
         self.line.push(id);
     }
 }

@@ -12,6 +12,7 @@
 //! | TiDB, optimistic | a snapshot | wait for nobody; who has changed what others changed meanwhile is refused in the end |
 //! | CockroachDB | a snapshot; at serializable they wait for older writes | begin again or give up where somebody was faster; at serializable a transaction has a place in time, and looks at its reads again if it has to move (`ordering`) |
 //! | YugabyteDB | a snapshot | as with CockroachDB; at repeatable read they wait for nobody |
+//! | Memgraph | a snapshot, or the newest version | wait for nobody, and give up at every level if the row was changed since the transaction began |
 
 /// What is promised of what a transaction sees, and whose rules keep it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -75,6 +76,12 @@ pub enum Level {
     YugabyteRepeatableRead = 27,
     /// YugabyteDB: reads lock what they come to, and nobody waits: the second one gives up.
     YugabyteSerializable = 28,
+    /// Memgraph: reads see what is not committed, and the second writer of a row gives up.
+    MemgraphReadUncommitted = 29,
+    /// Memgraph: a snapshot for each read, and the second writer of a row gives up.
+    MemgraphReadCommitted = 30,
+    /// Memgraph: one snapshot for all, and the second writer of a row gives up.
+    MemgraphSnapshot = 31,
 }
 
 /// What a plain read sees.
@@ -129,6 +136,8 @@ pub(super) struct Rules {
     pub(super) tracks: bool,
     /// It waits for nobody: who comes second gives up.
     pub(super) yields: bool,
+    /// Its reads see later commits, but it may not change what those have changed.
+    pub(super) first_wins: bool,
 }
 
 impl Level {
@@ -142,7 +151,17 @@ impl Level {
 
     pub(super) fn rules(self) -> Rules {
         let (announces, spares, tracks, yields) = (false, false, false, false);
-        let by = |sight, changes| Rules { sight, changes, announces, spares, tracks, yields };
+        let by = |sight, changes| Rules {
+            sight,
+            changes,
+            announces,
+            spares,
+            tracks,
+            yields,
+            first_wins: false,
+        };
+        let memgraph =
+            |sight| Rules { yields: true, first_wins: true, ..by(sight, Changes::Ordered) };
         let mysql = |sight, hold| Rules { spares: true, ..by(sight, Changes::Locked(hold)) };
         let server = |sight, changes| Rules { announces: true, ..by(sight, changes) };
         let rows = Changes::Locked(Hold::Rows);
@@ -176,7 +195,9 @@ impl Level {
             Self::CockroachSerializable => {
                 Rules { tracks: true, ..by(Sight::Transaction, Changes::Ordered) }
             }
-            Self::YugabyteRepeatableRead => {
+            Self::MemgraphReadUncommitted => memgraph(Sight::Newest),
+            Self::MemgraphReadCommitted => memgraph(Sight::Statement),
+            Self::YugabyteRepeatableRead | Self::MemgraphSnapshot => {
                 Rules { yields: true, ..by(Sight::Transaction, Changes::Ordered) }
             }
             Self::YugabyteSerializable => Rules {

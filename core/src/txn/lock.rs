@@ -4,12 +4,12 @@
 //! lock and wants a stronger one need not wait for those that its own lock holds up, unless it is to stand in line for that,
 //! too, as in InnoDB.
 
-use super::{Key, TransactionId};
+use super::{Holding, Key, TransactionId};
 use alloc::vec::Vec;
 
 /// What a lock lets others do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Mode {
+pub enum Mode {
     /// Others may read.
     Shared,
     /// Others may read, and nobody else may announce a change.
@@ -20,7 +20,7 @@ pub(super) enum Mode {
 
 /// What is locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum On {
+pub enum On {
     /// A row.
     Row(Key),
     /// All keys between these two, without them: nobody may add one.
@@ -62,6 +62,10 @@ fn excludes(one: (On, Mode), other: (On, Mode)) -> bool {
 }
 
 impl Locks {
+    pub(super) fn all(&self) -> impl Iterator<Item = Holding> {
+        self.0.iter().map(|&Lock { by, on, mode, granted, .. }| Holding { by, on, mode, granted })
+    }
+
     /// Those whom the lock at that place has to wait for.
     fn before(&self, at: usize) -> Vec<TransactionId> {
         let Lock { by, on, mode, in_line, .. } = self.0[at];

@@ -6,7 +6,7 @@ use super::lock::{Mode, On};
 use super::row::Version;
 use super::statement::read_by;
 use super::transaction::Running;
-use super::{Answer, Busy, Failure, Filter, Key, Statement, Step, TransactionId, Value};
+use super::{Answer, Busy, Deadlocks, Failure, Filter, Key, Statement, Step, TransactionId, Value};
 use alloc::vec::Vec;
 
 /// Why a statement does not go on.
@@ -74,13 +74,16 @@ impl Engine {
             }
             Err(Stop::Fails(why)) => return self.fail(id, why),
             Err(Stop::Alone(why)) => {
+                if let Failure::Locked(other) = why {
+                    self.explain(id, other);
+                }
                 self.locks.give_up(id);
                 return Step::Failed(why);
             }
         }
         self.looked(id, &mut running);
         Step::Done(match running.statement {
-            Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found),
+            Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found.into()),
             _ => Answer::Changed(running.changed),
         })
     }
@@ -93,6 +96,7 @@ impl Engine {
     ) -> Result<(), Stop> {
         let plan = Plan::new(self.rules(id), running.statement);
         while let Some(key) = self.next(running.after, filter) {
+            self.transactions[id.index()].at = key;
             self.visit(id, key, (filter, plan), running)?;
             running.after = Some(key);
         }
@@ -104,9 +108,10 @@ impl Engine {
 
     /// The next row behind a key that a filter can be about.
     fn next(&self, after: Option<Key>, filter: Filter) -> Option<Key> {
-        let from = after.map_or(Some(Key::MIN), |after| after.checked_add(1))?;
+        let (first, last) = filter.bounds();
+        let from = after.map_or(Some(first), |after| after.checked_add(1))?;
         let keys = self.rows.from(&(from, 0)).map(|((key, _), _)| *key);
-        keys.into_iter().find(|key| filter.is_about(*key))
+        keys.take_while(|key| *key <= last).find(|key| filter.is_about(*key))
     }
 
     /// The gap in which a key lies, or the one before it if there is a row of it.
@@ -121,6 +126,7 @@ impl Engine {
         let (mut gaps, keys): (Vec<(Key, Key)>, Vec<Key>) = match filter {
             Filter::Key(key) => (Vec::new(), Vec::from([key])),
             Filter::Keys(these) => (Vec::new(), (0..64).filter(|key| these.has(*key)).collect()),
+            Filter::Range(..) => (Vec::new(), Vec::from([filter.bounds().1])),
             Filter::All | Filter::Value(_) | Filter::Multiple(_) => {
                 let last = self.rows.last().map_or(Key::MIN, |((key, _), _)| *key);
                 (Vec::from([(last, Key::MAX)]), Vec::new())
@@ -253,7 +259,11 @@ impl Engine {
         mut running: Running,
         others: &[TransactionId],
     ) -> Step {
-        let Some(last) = self.circle(id) else {
+        if let Some(other) = self.forbidden(id, others) {
+            return self.prevent(id, running, other);
+        }
+        let circle = if self.deadlocks == Deadlocks::Detect { self.circle(id) } else { None };
+        let Some(last) = circle else {
             let other = others.first().copied().unwrap_or(id);
             running.waits_for = Some(other);
             self.keep_waiting(id, running);
@@ -265,10 +275,12 @@ impl Engine {
             versions.filter(writes).count() + self.locks.weight(of)
         };
         if !self.rules(id).spares || weight(last) >= weight(id) {
+            self.explain_deadlock(id, others);
             return self.fail(id, Failure::Deadlock);
         }
+        self.explain_deadlock(last, &[id]);
         self.undo(last);
-        self.failed.push(last);
+        self.failed.push((last, Failure::Deadlock));
         self.proceed(id, running)
     }
 

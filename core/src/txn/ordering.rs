@@ -24,12 +24,13 @@ impl Engine {
     pub(super) fn in_order(&mut self, id: TransactionId, mut running: Running) -> Step {
         let (rules, statement) = (self.rules(id), running.statement);
         let Some(filter) = read_by(statement) else { return Step::Failed(Failure::Busy) };
-        if rules.sight == Sight::Statement {
+        if rules.sight == Sight::Statement && !rules.first_wins {
             self.transactions[id.index()].snapshot = Some(self.commits);
         }
         if rules.tracks
-            && let Some(writer) = self.unsettled(id, filter)
+            && let Some((key, writer)) = self.unsettled(id, filter)
         {
+            self.transactions[id.index()].at = key;
             return self.wait(id, running, writer);
         }
         if self.log.is_kept() {
@@ -70,20 +71,26 @@ impl Engine {
         }
         order::sort(&mut running.found);
         Step::Done(match statement {
-            Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found),
+            Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found.into()),
             _ => Answer::Changed(running.changed),
         })
     }
 
     /// Who has written at an earlier time what a transaction wants to read, and is not through.
-    fn unsettled(&self, id: TransactionId, filter: Filter) -> Option<(TransactionId, VersionId)> {
+    fn unsettled(
+        &self,
+        id: TransactionId,
+        filter: Filter,
+    ) -> Option<(Key, (TransactionId, VersionId))> {
         let own = self.transactions[id.index()].snapshot;
-        let mut versions = self.about(filter).flat_map(|(_, row)| &row.versions);
         let is_before = |by: TransactionId| {
             let other = &self.transactions[by.index()];
             by != id && other.state == State::Active && !other.is_moved && other.snapshot <= own
         };
-        versions.find(|version| is_before(version.by)).map(|version| (version.by, version.place))
+        self.about(filter).find_map(|((key, _), row)| {
+            let version = row.versions.iter().find(|version| is_before(version.by))?;
+            Some((*key, (version.by, version.place)))
+        })
     }
 
     /// Where a row can be added, if there is none of that key.
@@ -113,6 +120,7 @@ impl Engine {
         let (mut changes, mut held) = (Vec::new(), Vec::new());
         running.found.clear();
         for (which, place) in self.fitting(id, filter) {
+            self.transactions[id.index()].at = which.0;
             let Some(row) = self.rows.get(&which) else { continue };
             match (self.holder(id, row), running.statement) {
                 (Some((other, _)), Statement::Lock(_, Busy::NoWait)) => {
@@ -123,7 +131,10 @@ impl Engine {
                 (None, _) => {}
             }
             let Some(newest) = row.versions.last() else { continue };
-            if newest.place != place {
+            let began = self.transactions[id.index()].snapshot;
+            let is_newer =
+                matches!(self.state(newest.by), State::Committed(at) if Some(at) > began);
+            if newest.place != place || is_newer && self.rules(id).first_wins {
                 return Err(Stop::Fails(Failure::Updated(newest.by)));
             }
             let Some(value) = newest.value else { continue };
@@ -166,7 +177,10 @@ impl Engine {
             self.release(id);
             return Step::Done(Answer::Ended(true));
         }
-        if self.overtaken(id).is_some() && !self.bugs.has(Bug::BlindRefresh) {
+        if let Some((other, key)) = self.overtaken(id)
+            && !self.bugs.has(Bug::BlindRefresh)
+        {
+            self.explain_stale(id, other, key);
             self.undo(id);
             return Step::Failed(Failure::Dependencies);
         }

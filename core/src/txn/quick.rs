@@ -5,70 +5,73 @@
 
 use super::bug::Bugs;
 use super::engine::Engine;
-use super::level::{Changes, Rules, Sight};
-use super::row::Version;
-use super::rows::Newest;
+use super::row::{RowId, Version};
+use super::rows::{Newest, Place};
 use super::transaction::State;
-use super::{Answer, Change, Failure, Filter, Key, Statement, Step, TransactionId};
-use alloc::vec::Vec;
+use super::{Answer, Failure, Filter, Level, Statement, Step, TransactionId, Value};
+use smallvec::SmallVec;
+
+/// Room for so many written rows is made at once.
+const TOUCHED: usize = 16;
 
 impl Engine {
     /// Does a statement about one row; nothing if that needs the long way.
-    pub(super) fn act_on_one(
-        &mut self,
-        id: TransactionId,
-        rules: Rules,
-        statement: Statement,
-    ) -> Option<Step> {
-        let is_plain = rules.changes == Changes::Seen && !matches!(rules.sight, Sight::Locked(_));
-        if !is_plain || self.has_twins || self.log.is_kept() || self.bugs != Bugs::default() {
+    #[inline]
+    pub(super) fn act_on_one(&mut self, id: TransactionId, statement: Statement) -> Option<Step> {
+        let (key, change) = match statement {
+            Statement::Read(Filter::Key(key)) => (key, None),
+            Statement::Update(Filter::Key(key), change) => (key, Some(change)),
+            _ => return None,
+        };
+        if self.has_twins || self.log.is_kept() || self.bugs != Bugs::default() {
             return None;
         }
-        match statement {
-            Statement::Read(Filter::Key(key)) => self.read_one(id, key),
-            Statement::Update(Filter::Key(key), change) => self.change_one(id, key, change),
-            _ => None,
+        let own = self.transactions.get_mut(id.index())?;
+        let is_ready = own.state == State::Active && own.running.is_none() && !own.has_failed;
+        if !is_ready || own.read_only.is_some() {
+            return None;
         }
+        own.snapshot = match own.level {
+            Level::ReadCommitted => Some(self.commits),
+            Level::RepeatableRead | Level::Serializable => own.snapshot.or(Some(self.commits)),
+            _ => return None,
+        };
+        let tracks = own.level == Level::Serializable;
+        // The row's lock stands for the read of an update, unless a savepoint can take that lock back.
+        let tracks_read = tracks && (change.is_none() || !own.savepoints.is_empty());
+        let place = self.rows.place_of(key)?;
+        let newest = self.rows.newest(place);
+        let value = newest.value().filter(|_| self.sees(id, newest))?;
+        if change.is_some() && newest.is_held {
+            return None;
+        }
+        // It sees the newest version, so it misses no writer.
+        if tracks_read && !self.conflicts.reads(id, Filter::Key(key), &[], &self.transactions) {
+            return Some(self.fail(id, Failure::Dependencies));
+        }
+        let Some(change) = change else {
+            return Some(Step::Done(Answer::Rows(SmallVec::from_buf([(key, value)]))));
+        };
+        let new = change.of(value);
+        self.change_one(id, (key, 0), place, new);
+        if tracks && !self.conflicts.writes(id, key, (Some(value), Some(new)), &self.transactions) {
+            return Some(self.fail(id, Failure::Dependencies));
+        }
+        Some(Step::Done(Answer::Changed(1)))
     }
 
     /// Whether a transaction sees the newest version of a row.
+    #[inline]
     fn sees(&self, id: TransactionId, newest: Newest) -> bool {
-        let snapshot = self.transactions[id.index()].snapshot;
         self.transactions.is_past(newest.by)
             || newest.by == id
             || match self.state(newest.by) {
-                State::Committed(at) => snapshot.is_some_and(|it| at <= it),
+                State::Committed(at) => Some(at) <= self.transactions[id.index()].snapshot,
                 State::Active | State::Aborted => false,
             }
     }
 
-    /// Follows a read, if the transaction is serializable. It has seen the newest version, so nobody has written there
-    /// what it does not see.
-    fn follows_one(&mut self, id: TransactionId, key: Key) -> bool {
-        !self.is_followed(id) || self.conflicts.reads(id, Filter::Key(key), &[], &self.transactions)
-    }
-
-    fn read_one(&mut self, id: TransactionId, key: Key) -> Option<Step> {
-        let newest = self.rows.newest(self.rows.place(&(key, 0))?);
-        let value = newest.value().filter(|_| self.sees(id, newest))?;
-        if !self.follows_one(id, key) {
-            return Some(self.fail(id, Failure::Dependencies));
-        }
-        Some(Step::Done(Answer::Rows(Vec::from([(key, value)]))))
-    }
-
-    fn change_one(&mut self, id: TransactionId, key: Key, change: Change) -> Option<Step> {
-        let which = (key, 0);
-        let place = self.rows.place(&which)?;
-        let newest = self.rows.newest(place);
-        let old = newest.value().filter(|_| self.sees(id, newest))?;
-        if self.rows.at(place).held.is_some() {
-            return None;
-        }
-        if !self.follows_one(id, key) {
-            return Some(self.fail(id, Failure::Dependencies));
-        }
-        let new = change.of(old);
+    fn change_one(&mut self, id: TransactionId, which: RowId, place: Place, new: Value) {
         self.places += 1;
         let version = Version { value: Some(new), by: id, place: self.places };
         let count = self.rows.change_at(place, |row| {
@@ -86,13 +89,10 @@ impl Engine {
         let own = &mut self.transactions[id.index()];
         own.wrote = true;
         if own.touched.last() != Some(&which) {
+            if own.touched.is_empty() {
+                own.touched.reserve(TOUCHED);
+            }
             own.touched.push(which);
         }
-        let is_right = !self.is_followed(id)
-            || self.conflicts.writes(id, key, (Some(old), Some(new)), &self.transactions);
-        Some(match is_right {
-            true => Step::Done(Answer::Changed(1)),
-            false => self.fail(id, Failure::Dependencies),
-        })
     }
 }

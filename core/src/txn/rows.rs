@@ -4,18 +4,22 @@
 //! rows with all their versions. Most statements need nothing but the newest version, and touch no more.
 
 use super::row::{Row, RowId};
-use super::{TransactionId, Value};
+use super::{Key, TransactionId, Value};
 use alloc::vec::Vec;
 
 /// A page has at most so many rows.
 const PAGE: usize = 64;
+/// A search within a page first looks at one of so many keys.
+const STRIDE: usize = 8;
 
 /// What the newest version of a row says.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Newest {
     pub(super) by: TransactionId,
-    is_there: bool,
-    value: Value,
+    pub(super) is_there: bool,
+    /// A transaction holds the row without having written it.
+    pub(super) is_held: bool,
+    pub(super) value: Value,
 }
 
 impl Newest {
@@ -23,7 +27,12 @@ impl Newest {
         let newest = row.versions.last();
         let value = newest.and_then(|version| version.value);
         let by = newest.map_or(TransactionId(u32::MAX), |version| version.by);
-        Self { by, is_there: value.is_some(), value: value.unwrap_or_default() }
+        Self {
+            by,
+            is_held: row.held.is_some(),
+            is_there: value.is_some(),
+            value: value.unwrap_or_default(),
+        }
     }
 
     pub(super) fn value(self) -> Option<Value> {
@@ -79,6 +88,18 @@ impl Rows {
     pub(super) fn place(&self, id: &RowId) -> Option<Place> {
         let (page, at, is_there) = self.find(id);
         is_there.then_some(Place(page, at))
+    }
+
+    /// Where the row of a key lies, in a table that never had two rows of one key.
+    #[inline]
+    pub(super) fn place_of(&self, key: Key) -> Option<Place> {
+        let page = self.fences.partition_point(|fence| fence.0 <= key);
+        let ids = &self.pages.get(page)?.ids;
+        // Two counts instead of a binary search: their loads do not wait for each other.
+        let from =
+            STRIDE * ids.chunks_exact(STRIDE).filter(|part| part[STRIDE - 1].0 < key).count();
+        let at = from + ids[from..].iter().take(STRIDE).filter(|id| id.0 < key).count();
+        (ids.get(at)?.0 == key).then_some(Place(page, at))
     }
 
     /// What the newest version at a place says.
@@ -169,11 +190,20 @@ impl Rows {
         self.pages.iter().flat_map(|page| page.ids.iter().zip(&page.rows))
     }
 
-    /// The rows in order, each with what its newest version says.
-    pub(super) fn all(&self) -> impl Iterator<Item = (&RowId, Newest, &Row)> {
-        let all =
-            self.pages.iter().flat_map(|page| page.ids.iter().zip(&page.newest).zip(&page.rows));
-        all.map(|((id, newest), row)| (id, *newest, row))
+    /// The rows from one key to another, page by page, with what their newest versions say.
+    pub(super) fn between(
+        &self,
+        (first, last): (Key, Key),
+    ) -> impl Iterator<Item = (&[RowId], &[Newest], &[Row])> {
+        let (page, mut from, _) =
+            if first == Key::MIN { (0, 0, false) } else { self.find(&(first, 0)) };
+        let pages = self.pages.iter().skip(page).take_while(move |page| page.ids[0].0 <= last);
+        pages.map(move |Page { ids, newest, rows }| {
+            let is_whole = ids.last().is_some_and(|id| id.0 <= last);
+            let until = if is_whole { ids.len() } else { ids.partition_point(|id| id.0 <= last) };
+            let from = core::mem::take(&mut from).min(until);
+            (&ids[from..until], &newest[from..until], &rows[from..until])
+        })
     }
 
     pub(super) fn last(&self) -> Option<(&RowId, &Row)> {

@@ -46,6 +46,9 @@ impl Engine {
         if transaction.ended || transaction.running.is_some() {
             return Step::Failed(Failure::Busy);
         }
+        if let Some(why) = transaction.untold.take() {
+            return Step::Failed(why);
+        }
         let is_over = transaction.state != State::Active;
         let known = |label| transaction.savepoints.iter().rposition(|it| it.label == label);
         match point {

@@ -122,10 +122,8 @@ impl Engine {
         let mut found = Found { id, view, filter, followed, rows, writers };
         // Each kind of search has a loop of its own, as most rows take no longer than their test.
         match filter {
-            Filter::All => {
-                found.rows.reserve(self.rows.len());
-                self.search(&mut found, |_, _| true);
-            }
+            Filter::All => self.scan(&mut found, self.rows.len()),
+            Filter::Range(_, count) => self.scan(&mut found, self.rows.len().min(count as usize)),
             Filter::Value(wanted) => self.search(&mut found, |_, value| value == wanted),
             Filter::Keys(_) | Filter::Multiple(_) => {
                 self.search(&mut found, |key, value| filter.fits(key, value));
@@ -142,9 +140,36 @@ impl Engine {
         (found.rows, found.writers)
     }
 
-    /// Goes through all rows. Of most of them everybody sees the newest version.
+    /// Takes all rows within a filter's bounds, at most so many. A page without recent changes is copied as it is.
+    fn scan(&self, found: &mut Found, most: usize) {
+        found.rows.reserve(most);
+        for page @ (ids, newest, _) in self.rows.between(found.filter.bounds()) {
+            let (before, mut is_old) = (found.rows.len(), true);
+            found.rows.extend(ids.iter().zip(newest).map(|(id, newest)| {
+                is_old &= self.transactions.is_past(newest.by) & newest.is_there;
+                (id.0, newest.value)
+            }));
+            if !is_old {
+                found.rows.truncate(before);
+                self.search_page(found, page, |_, _| true);
+            }
+        }
+    }
+
     fn search(&self, found: &mut Found, fits: impl Fn(Key, Value) -> bool) {
-        self.rows.all().for_each(|(which, newest, row)| {
+        for page in self.rows.between(found.filter.bounds()) {
+            self.search_page(found, page, &fits);
+        }
+    }
+
+    /// Goes through the rows of a page. Of most of them everybody sees the newest version.
+    fn search_page(
+        &self,
+        found: &mut Found,
+        (ids, newest, rows): (&[RowId], &[Newest], &[Row]),
+        fits: impl Fn(Key, Value) -> bool,
+    ) {
+        ids.iter().zip(newest).zip(rows).for_each(|((which, &newest), row)| {
             let value = match self.transactions.is_past(newest.by) {
                 true => newest.value(),
                 false if self.is_settled(found, newest) => newest.value(),
@@ -188,9 +213,8 @@ impl Engine {
 
     /// The rows that a filter can be about.
     pub(super) fn about(&self, filter: Filter) -> impl Iterator<Item = (&RowId, &Row)> {
-        let first = if let Filter::Key(key) = filter { key } else { Key::MIN };
-        let goes_on = move |key: Key| !matches!(filter, Filter::Key(of) if of != key);
-        let rows = self.rows.from(&(first, 0)).take_while(move |((key, _), _)| goes_on(*key));
+        let (first, last) = filter.bounds();
+        let rows = self.rows.from(&(first, 0)).take_while(move |((key, _), _)| *key <= last);
         rows.filter(move |((key, _), _)| filter.is_about(*key))
     }
 

@@ -2,7 +2,7 @@
 
 use super::TransactionId;
 use crate::base::hash::tagged;
-use alloc::vec::Vec;
+use smallvec::SmallVec;
 
 /// What a row is known by.
 pub type Key = i64;
@@ -41,6 +41,8 @@ pub enum Filter {
     Key(Key),
     /// Those of these keys.
     Keys(KeySet),
+    /// Those in a range: its first key, and how many keys it spans.
+    Range(Key, u32),
     /// Those that hold that value.
     Value(Value),
     /// Those whose value leaves no rest when it is divided by that number.
@@ -55,6 +57,17 @@ impl Filter {
             Self::All | Self::Value(_) | Self::Multiple(_) => true,
             Self::Key(wanted) => key == wanted,
             Self::Keys(these) => these.has(key),
+            Self::Range(first, count) => first <= key && key.abs_diff(first) < u64::from(count),
+        }
+    }
+
+    /// The lowest and the highest key that it can be about.
+    pub(super) fn bounds(self) -> (Key, Key) {
+        match self {
+            Self::Key(key) => (key, key),
+            Self::Keys(_) => (0, 63),
+            Self::Range(first, count) => (first, first.saturating_add(i64::from(count) - 1)),
+            Self::All | Self::Value(_) | Self::Multiple(_) => (Key::MIN, Key::MAX),
         }
     }
 
@@ -69,7 +82,7 @@ impl Filter {
     pub fn fits(self, key: Key, value: Value) -> bool {
         match self {
             Self::All => true,
-            Self::Key(_) | Self::Keys(_) => self.is_about(key),
+            Self::Key(_) | Self::Keys(_) | Self::Range(..) => self.is_about(key),
             Self::Value(wanted) => value == wanted,
             Self::Multiple(of) => value.checked_rem(of) == Some(0),
         }
@@ -138,7 +151,7 @@ pub(super) fn read_by(statement: Statement) -> Option<Filter> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// The rows that were read, in the order of their keys.
-    Rows(Vec<(Key, Value)>),
+    Rows(SmallVec<[(Key, Value); 1]>),
     /// So many rows were changed.
     Changed(u32),
     /// A savepoint was set, gone back to, or released.
@@ -156,6 +169,14 @@ pub enum Failure {
     Dependencies,
     /// It waits for whom waits for it.
     Deadlock,
+    /// Wound-wait: that older transaction needed a lock that this one held.
+    Wounded(TransactionId),
+    /// Wait-die: it would have had to wait for that older transaction.
+    Died(TransactionId),
+    /// It was declared read-only, and tried to write or lock.
+    ReadOnly,
+    /// It was to read at a timestamp that is below the watermark, or in the future.
+    NoSnapshot,
     /// There is a row of that key.
     Exists,
     /// Somebody holds the row, and it was not to wait.

@@ -2,11 +2,14 @@
 
 mod forgetting;
 mod judged;
+mod model;
+mod options;
 mod products;
 mod savepoints;
+mod scripts;
 
 use super::{Access, Answer, Bugs, Change, Engine, Failure, Filter, Level, Point, Statement, Step};
-use super::{TransactionId, VersionId};
+use super::{Deadlocks, ReadOnly, Timestamp, TransactionId, VersionId};
 use crate::base::Rng;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,6 +35,8 @@ fn word(step: &Step) -> String {
         Step::Failed(Failure::Updated(_)) => String::from("cu"),
         Step::Failed(Failure::Dependencies) => String::from("rw"),
         Step::Failed(Failure::Locked(_)) => String::from("locked"),
+        Step::Failed(Failure::Wounded(_)) => String::from("wounded"),
+        Step::Failed(Failure::Died(_)) => String::from("died"),
         Step::Failed(other) => alloc::format!("{other:?}").to_lowercase(),
     }
 }
@@ -39,11 +44,18 @@ fn word(step: &Step) -> String {
 impl Play {
     /// Plays steps such as `1 r1`, `2 u1=12`, `1 c`: of which transaction, and what.
     fn of(level: Level, steps: &str) -> Self {
+        Self::with(level, Deadlocks::Detect, steps)
+    }
+
+    /// The same with a way to deal with deadlocks. `o`, `oD` and `o3` begin anew: read-only, deferrable, as of a commit.
+    fn with(level: Level, deadlocks: Deadlocks, steps: &str) -> Self {
         let mut play = Self { engine: Engine::new([(1, 10), (2, 20)]), told: Vec::new() };
-        let all: Vec<TransactionId> = (0..3).map(|_| play.engine.begin(level)).collect();
+        play.engine.handle(deadlocks);
+        let mut all: Vec<TransactionId> = (0..3).map(|_| play.engine.begin(level)).collect();
         for step in steps.split("; ") {
             let (who, what) = step.split_once(' ').expect("who and what");
-            let id = all[who.parse::<usize>().expect("a number") - 1];
+            let who = who.parse::<usize>().expect("a number") - 1;
+            let id = all[who];
             let number = |text: &str| text.parse::<i64>().expect("a number");
             let filter = |text: &str| match text.split_at(1) {
                 ("*", _) => Filter::All,
@@ -53,6 +65,16 @@ impl Play {
             };
             let (verb, rest) = what.split_at(1);
             let told = match verb {
+                "o" => {
+                    let how = match rest {
+                        "" => ReadOnly::Now,
+                        "D" => ReadOnly::Deferrable,
+                        _ => ReadOnly::AsOf(Timestamp::after_commits(number(rest) as u64)),
+                    };
+                    let begun = play.engine.begin_read_only(level, how);
+                    all[who] = begun.unwrap_or(id);
+                    begun.map_or_else(Step::Failed, |_| Step::Done(Answer::Marked))
+                }
                 "c" => play.engine.commit(id),
                 "a" => {
                     play.engine.abort(id);
@@ -235,7 +257,8 @@ type Done = Vec<(Statement, Answer)>;
 
 fn random(rng: &mut Rng) -> Statement {
     let key = |rng: &mut Rng| rng.between(1, 4) as i64;
-    let filter = match rng.below(5) {
+    let filter = match rng.below(6) {
+        5 => Filter::Range(key(rng), 2),
         0 => Filter::All,
         1 => Filter::Value(10 * key(rng)),
         2 => Filter::Multiple(rng.between(3, 4) as i64),

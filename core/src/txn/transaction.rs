@@ -1,9 +1,11 @@
 //! One transaction, and the statement that it is at.
 
 use super::access::VersionId;
+use super::read_only::Safety;
 use super::row::RowId;
 use super::savepoint::Savepoint;
-use super::{Filter, Key, Level, Statement, Value};
+use super::{Failure, Filter, Key, Level, Statement, Value};
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -46,6 +48,20 @@ pub(super) struct Running {
 }
 
 impl Running {
+    pub(super) fn new(statement: Statement) -> Self {
+        Self {
+            statement,
+            rows: VecDeque::new(),
+            found: Vec::new(),
+            changed: 0,
+            waits_for: None,
+            held_since: 0,
+            is_free: false,
+            seen: Vec::new(),
+            after: None,
+        }
+    }
+
     /// Notes which version of a row it has seen in the end.
     pub(super) fn saw(&mut self, which: RowId, version: Option<VersionId>) {
         self.seen.retain(|(row, _)| *row != which);
@@ -57,13 +73,13 @@ impl Running {
 pub(super) struct Transaction {
     pub(super) level: Level,
     pub(super) snapshot: Option<u64>,
-    /// By the mistake with old times, when its reads take place.
+    /// The timestamp of its reads, if that is not its snapshot.
     pub(super) reads_at: Option<u64>,
     pub(super) state: State,
     pub(super) wrote: bool,
     /// Its client has ended it, or knows that it has ended.
     pub(super) ended: bool,
-    pub(super) running: Option<Running>,
+    pub(super) running: Option<Box<Running>>,
     /// It has to commit behind all others: somebody has read, or committed, at a later time what it changes.
     pub(super) is_moved: bool,
     /// It holds rows that it has not written.
@@ -76,6 +92,14 @@ pub(super) struct Transaction {
     pub(super) savepoints: Vec<Savepoint>,
     /// Something in it has failed, and what it did before its last savepoint still stands.
     pub(super) has_failed: bool,
+    /// The first attempt of the same work, if this is a retry: its age counts.
+    pub(super) first_try: Option<TransactionId>,
+    /// Why it was aborted between two statements; the next one is told.
+    pub(super) untold: Option<Failure>,
+    /// If it was declared read-only: what is known of its snapshot.
+    pub(super) read_only: Option<Safety>,
+    /// The row that its current statement has reached.
+    pub(super) at: Key,
 }
 
 impl Transaction {
@@ -98,6 +122,10 @@ impl Transaction {
             reads,
             savepoints,
             has_failed,
+            first_try: None,
+            untold: None,
+            read_only: None,
+            at: 0,
         }
     }
 }

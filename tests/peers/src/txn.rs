@@ -38,6 +38,7 @@ pub(crate) fn txn() -> bool {
         ("reads of a row beside a BTreeMap", 2.5, reads as fn() -> f64, map_reads as fn() -> f64),
         ("writes of a row beside a BTreeMap", 2.5, writes, map_writes),
         ("scans of 100 rows beside a BTreeMap", 2.0, scans, map_scans),
+        ("ranges of 100 keys beside a BTreeMap", 2.0, ranges, map_ranges),
         (
             "SIBENCH, serializable beside repeatable read",
             1.1,
@@ -135,6 +136,24 @@ fn map_writes() -> f64 {
             let key = any(&mut rng);
             let value = map.get(&key).copied().unwrap_or_default();
             map.insert(key, value + 1);
+        }
+    })
+}
+
+/// A hundred rows from any key on.
+fn ranges() -> f64 {
+    timed(table(), |engine| {
+        run(engine, TRANSACTIONS / 10, |rng| Statement::Read(Filter::Range(any(rng), 100)));
+    })
+}
+
+fn map_ranges() -> f64 {
+    let mut rng = Rng::derive(15, 60);
+    timed(map(), |map| {
+        for _ in 0..TRANSACTIONS / 10 * STATEMENTS {
+            let (first, mut rows) = (any(&mut rng), Vec::with_capacity(100));
+            rows.extend(map.range(first..first + 100).map(|(key, value)| (*key, *value)));
+            black_box(rows);
         }
     })
 }

@@ -135,6 +135,9 @@ fn what_the_judge_lets_pass_has_an_order_where_nobody_or_time_decides() {
         (Level::CockroachSerializable, "serializable", true),
         (Level::YugabyteRepeatableRead, "snapshot-isolation", false),
         (Level::YugabyteSerializable, "serializable", true),
+        (Level::MemgraphReadUncommitted, "read-uncommitted", false),
+        (Level::MemgraphReadCommitted, "read-committed", false),
+        (Level::MemgraphSnapshot, "snapshot-isolation", false),
     ]);
 }
 
@@ -184,6 +187,52 @@ fn who_tries_again_at_its_old_time_is_caught() {
         let play = Mixed { committed, done, count: 3, rows, refused: true, accesses, start };
         assert_eq!(judged(&play).allows("serializable"), bugs == Bugs::default(), "{bugs:?}");
     }
+}
+
+#[test]
+fn each_level_fails_the_judge_of_the_next_one() {
+    for (level, next) in [
+        (Level::LockedReadUncommitted, "read-committed"),
+        (Level::LockedReadCommitted, "repeatable-read"),
+        (Level::LockedRepeatableRead, "serializable"),
+        (Level::ReadCommitted, "snapshot-isolation"),
+        (Level::RepeatableRead, "serializable"),
+        (Level::MySqlReadUncommitted, "read-committed"),
+        (Level::MySqlReadCommitted, "repeatable-read"),
+        (Level::MySqlRepeatableRead, "snapshot-isolation"),
+        (Level::SqlServerReadUncommitted, "read-committed"),
+        (Level::SqlServerReadCommitted, "repeatable-read"),
+        (Level::SqlServerReadCommittedSnapshot, "snapshot-isolation"),
+        (Level::OracleReadCommitted, "snapshot-isolation"),
+        (Level::TiDbReadCommitted, "snapshot-isolation"),
+        (Level::TiDbRepeatableRead, "snapshot-isolation"),
+        (Level::CockroachReadCommitted, "snapshot-isolation"),
+        (Level::YugabyteReadCommitted, "snapshot-isolation"),
+        (Level::MemgraphReadUncommitted, "read-committed"),
+        (Level::MemgraphReadCommitted, "snapshot-isolation"),
+    ] {
+        let mut rng = Rng::derive(15, 18);
+        assert!((0..4_000).any(|_| !judged(&mixed(level, &mut rng)).allows(next)), "{level:?}");
+    }
+}
+
+/// Plays the same steps with and without SSI. An abort is a false positive if the play without it is serializable.
+#[test]
+fn ssi_aborts_where_it_must_and_its_false_positives_are_counted() {
+    let (mut necessary, mut needless) = (0, 0);
+    for seed in 0..10_000 {
+        let [plain, tracked] = [Level::RepeatableRead, Level::Serializable]
+            .map(|level| mixed(level, &mut Rng::derive(seed, 19)));
+        let differs = plain.committed != tracked.committed;
+        let is_fine = judged(&plain).allows("serializable");
+        assert!(is_fine || tracked.refused, "{seed}");
+        necessary += u32::from(!is_fine);
+        needless += u32::from(is_fine && differs);
+    }
+    std::println!(
+        "10000 plays: SSI had to abort in {necessary}, and did so needlessly in {needless}"
+    );
+    assert!(necessary > 100 && needless < necessary, "{necessary} {needless}");
 }
 
 fn hold(levels: &[Promise]) {
