@@ -188,3 +188,92 @@ fn what_a_session_writes_beside_clients_is_no_drift() {
         assert_eq!(verdicts[0].holds, Some(true), "{verdicts:?}");
     }
 }
+
+fn number(session: &Session, name: &str) -> i64 {
+    let found = session.final_metrics().into_iter().find(|metric| metric.name == name);
+    found.unwrap_or_else(|| panic!("no {name}")).value / 1_000_000
+}
+
+/// The leader's clock is slow, so it still answers the terminals on its side when the others have elected another.
+#[test]
+fn what_a_deposed_leader_answers_is_in_the_history() {
+    let (session, fact) =
+        run("end 12s\ndatabase a: serializable, x = 1, 3 replicas, election 1s..1400ms\n\
+         at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s cut n2 | n1 n3\n\
+         at 5600ms t1: write x = 2\nat 5650ms t2: read x\nat 7s heal\nat 9s t1: commit\n");
+    let events = session.events(0, 100_000);
+    let opened =
+        events.iter().rfind(|event| event.text.contains("is open with")).expect("it opens");
+    assert_eq!(fact.steps.len(), 4, "{:?}", told(&fact));
+    assert!(opened.at > fact.steps[0].at && opened.at < fact.steps[1].at, "{opened:?}");
+    assert_eq!((&fact.steps[1].came, fact.steps[1].transaction), (&Came::Changed(1), Some(0)));
+    assert_eq!(fact.steps[2].read, [(0, 0)]);
+    assert!(fact.transactions.iter().all(|it| it.fate == Fate::Aborted));
+}
+
+/// One client meets no conflict, so only a statement without an answer aborts a transaction.
+#[test]
+fn a_commit_without_an_answer_is_unknown_and_no_abort() {
+    let mut unknown = 0;
+    for at in 100..112 {
+        let (session, _) = run(&format!(
+            "end 1200ms\nnetwork latency 2ms\ndatabase a: 1 rows, 1 clients add\nat {at}ms crash n1\n"
+        ));
+        assert_eq!(number(&session, "aborts") + number(&session, "unknown-commits"), 1, "{at}");
+        unknown += number(&session, "unknown-commits");
+    }
+    assert!((2..11).contains(&unknown), "{unknown}");
+}
+
+#[test]
+fn wiping_all_disks_is_a_loss() {
+    let verdict = |wiped: &str| {
+        let (session, _) = run(&format!(
+            "end 6s\ndatabase a: x = 1, 3 replicas\nat 2s crash n1 n2 n3\nat 2100ms wipe {wiped}\nat 3s restart n1 n2 n3\nexpect recovered\n"
+        ));
+        session.verdicts().remove(0)
+    };
+    let all = verdict("n1 n2 n3");
+    assert_eq!((all.holds, all.measured.as_str()), (Some(false), "lost: x"));
+    assert!(format!("{:?}", verdict("n1 n2")).contains("has not opened again"));
+    assert_eq!(verdict("n1").holds, Some(true));
+}
+
+/// `SEEDS=5000` plays more days, from the seed `FIRST` on.
+#[test]
+fn a_bank_keeps_its_total_under_the_full_nemesis() {
+    let told =
+        |name, usual| std::env::var(name).ok().and_then(|it| it.parse().ok()).unwrap_or(usual);
+    let (first, seeds): (usize, usize) = (told("FIRST", 0), told("SEEDS", 7));
+    let (mut commits, mut broken) = (0, Vec::new());
+    for seed in first..first + seeds {
+        let rules = [
+            "serializable",
+            "repeatable-read",
+            "like locking",
+            "like locking, deadlocks wound-wait",
+            "like locking, deadlocks wait-die",
+            "like foundationdb",
+            "like cockroachdb",
+        ][seed % 7];
+        let text = format!(
+            "seed {seed}\nend 4s\nnetwork latency 8ms\n\
+             database a: {rules}, timestamps hybrid, 100 rows = 100, 50 clients transfer, backoff 20ms..200ms, 3 replicas\n\
+             nemesis crash blackout pause wipe cut one-way lose duplicate reorder slow skew jump corrupt tear full lie double, \
+             every 100ms..400ms, lasting 50ms..600ms, from 500ms, until 3s\n\
+             expect total = 10000\nexpect drift = 0\nexpect serializable\nexpect recovered\n"
+        );
+        let mut session = Session::open(&text);
+        assert_eq!(session.diagnostics(), []);
+        while !session.compute(100_000) {}
+        commits += number(&session, "commits") as usize;
+        // On a mild day the database is never off.
+        let wrong = session
+            .verdicts()
+            .into_iter()
+            .filter(|it| it.holds != Some(true) && it.measured != "nothing lost");
+        broken.extend(wrong.map(|it| format!("seed {seed}: {it:?}")));
+    }
+    println!("{seeds} days, {commits} commits");
+    assert!(broken.is_empty() && commits > 50 * seeds, "{}", broken.join("\n"));
+}

@@ -1,5 +1,6 @@
 //! Databases with sessions: how their steps are written, when they come, and what a screen is told of them.
 
+use harness::check::hermitage::played;
 use shardlab::base::Time;
 use shardlab::scenario::{Command, When, parse};
 use shardlab::session::Session;
@@ -7,6 +8,8 @@ use shardlab::tenant::transactions::Process;
 use shardlab::tenant::transactions::fact::{DatabaseFact, database, side_by_side};
 use shardlab::tenant::transactions::history::Fate;
 use shardlab::tenant::transactions::message::Came;
+use shardlab::tenant::transactions::message::Trouble;
+use shardlab::tenant::transactions::{columns, explain, hermitage, level};
 
 const SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
     t1: read x y\nt2: read x y\nt1: write x = 0\nt2: write y = 0\nt1: commit\nt2: commit\nend 8s\n";
@@ -28,6 +31,11 @@ fn a_step_reads_as_it_is_told() {
     for step in [
         "begin",
         "begin serializable",
+        "begin read only",
+        "begin read-committed read only",
+        "begin serializable read only deferrable",
+        "begin as of commit 2",
+        "begin as of 1500ms",
         "read x",
         "read x y",
         "read all",
@@ -277,5 +285,110 @@ fn clients_are_set_up_in_a_line() {
     ] {
         let (_, problems) = parse(&format!("database a: {text}\n"));
         assert!(problems.iter().any(|it| it.message.contains(told)), "{text}: {problems:?}");
+    }
+}
+
+#[test]
+fn an_abort_and_a_dependency_name_their_two_statements() {
+    let facts = facts(&run(SKEW));
+    assert_eq!(
+        facts[1].steps[5].met.text.as_deref(),
+        Some("its \"read x y\" met t1's \"write x = 0\" on x")
+    );
+    let link = facts[0].findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
+    assert_eq!(explain::witnesses(&facts[0], link), Some([(0, Some(1)), (3, Some(0))]));
+}
+
+#[test]
+fn a_screen_sees_locks_and_the_watermark() {
+    for rules in ["repeatable-read", "like mysql"] {
+        let text = format!(
+            "end 7s\ndatabase {rules}, x = 1\nt1: read x\nt2: write x = 2\nt2: commit\nt3: write x = 3\nt4: write x = 4\n"
+        );
+        let fact = played(&text).expect("it runs");
+        let locks: Vec<_> =
+            fact.locks.iter().map(|it| (&*it.session, &*it.on, it.granted)).collect();
+        assert_eq!(locks, [("t3", "x", true), ("t4", "x", false)]);
+        assert_eq!(fact.watermark, Some(("t1".into(), 2)));
+    }
+}
+
+#[test]
+fn the_past_is_gone_after_a_restart() {
+    let text = "end 7s\ndatabase x = 1, timestamps hybrid\nt1: write x = 2\nt1: commit\nat 3s crash n1\nat 3500ms restart n1\n\
+        at 4s t2: begin as of 1s\nt2: begin as of commit 0\nt2: begin as of 4s\n";
+    let came: Vec<Came> =
+        played(text).expect("it runs").steps.drain(2..).map(|it| it.came).collect();
+    assert_eq!(
+        came,
+        [Came::Failed(Trouble::NoSnapshot), Came::Failed(Trouble::Timestamps), Came::Begun]
+    );
+}
+
+#[test]
+fn the_computed_table_of_hermitage_is_the_published_one() {
+    for (_, level, _) in level::LEVELS {
+        for (column, anomaly) in hermitage::ANOMALIES.into_iter().enumerate() {
+            let cell = hermitage::cell(*level, column, played).expect("it runs");
+            let differs = cell.published.is_some_and(|mark| mark != cell.mark);
+            assert_eq!(differs, hermitage::reason(*level, anomaly).is_some(), "{anomaly} {cell:?}");
+            let fact = played(&cell.text).expect("it runs");
+            for link in fact.findings.iter().flat_map(|it| &it.links) {
+                assert!(explain::witnesses(&fact, link).is_some(), "{link:?} {}", cell.text);
+            }
+        }
+    }
+}
+
+#[test]
+fn sessions_can_be_written_as_columns() {
+    let (rows, steps) =
+        columns::read("x = 1\nann | bob\n---|---\nread x; |\n | write x = 2\ncommit | commit\n");
+    assert_eq!(
+        (rows, &*steps),
+        ("x = 1", "ann: read x\nbob: write x = 2\nann: commit\nbob: commit")
+    );
+    assert_eq!(columns::read("read x\n\tread y"), ("", "t1: read x\nt2: read y".to_owned()));
+}
+
+#[test]
+fn each_workload_of_ycsb_writes_its_share_and_survives_a_crash() {
+    for (letter, share) in
+        [("a", 40..60), ("b", 2..9), ("c", 0..1), ("d", 2..9), ("e", 2..9), ("f", 40..60)]
+    {
+        let session = run(&format!(
+            "end 1500ms\nnetwork latency 1ms\ndatabase a: serializable, 30 rows, 4 clients ycsb {letter}\n\
+             at 300ms crash n1\nat 400ms restart n1\nexpect serializable\nexpect recovered\nexpect drift = 0\n"
+        ));
+        assert!(
+            session.verdicts().iter().all(|it| it.holds == Some(true)),
+            "{letter} {:?}",
+            session.verdicts()
+        );
+        let writes = 100 * number(&session, "total") / number(&session, "commits");
+        assert!(share.contains(&writes), "{letter}: {writes} %");
+        assert_eq!(facts(&session)[0].rows.len() > 30, matches!(letter, "d" | "e"));
+    }
+}
+
+#[test]
+fn the_graph_lights_only_the_cycle() {
+    let fact = played(&SKEW.replace("end 8s", "t3: read x\nt3: commit\nend 9s")).expect("it runs");
+    let mut edges: Vec<_> =
+        explain::dependencies(&fact).iter().map(|(it, is_lit)| (it.from, it.to, *is_lit)).collect();
+    edges.sort_unstable();
+    assert_eq!(edges, [(0, 1, true), (0, 2, false), (1, 0, true)]);
+}
+
+#[test]
+fn a_deadlock_tells_its_cycle() {
+    for book in ["postgres", "locking"] {
+        let text = format!(
+            "end 7s\ndatabase like {book}, x = 1, y = 1, z = 1\n\
+             t1: remove x\nt2: remove y\nt3: remove z\nt1: remove y\nt2: remove z\nt3: remove x\n"
+        );
+        let cycle =
+            [("t3", "x"), ("t1", "y"), ("t2", "z")].map(|(who, row)| (who.into(), row.into()));
+        assert_eq!(played(&text).expect("it runs").steps[5].met.cycle, cycle);
     }
 }

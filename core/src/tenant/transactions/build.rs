@@ -3,15 +3,17 @@
 use super::bugs::{self, Bug};
 use super::clients;
 use super::level::Book;
-use super::machine::{Config, Setting};
+use super::machine::{Config, Held, Setting};
+use super::measure::Measures;
 use super::replica;
 use super::step::{self, Deed, Step};
 use super::{Process, Request, Spec, level, load, words};
 use crate::base::{NodeId, Role, Span};
 use crate::placement::Strategy;
 use crate::raft::{self, Membership, Role as RaftRole};
+use crate::sim::Fault;
 use crate::tenant::Site;
-use crate::tenant::setup::{Builder, Head, NoWay, Setup};
+use crate::tenant::setup::{Builder, Deeds, Head, NoWay, Setup};
 use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
 use alloc::format;
@@ -35,7 +37,20 @@ impl Setup for Spec {
     const HOLDS_KEYS: bool = false;
     const HAS_CLIENTS: bool = false;
     const GROWS: bool = false;
-    const READS_WALL: bool = false;
+
+    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
+        self.hybrid
+    }
+
+    fn harmed(counts: &mut Measures, site: &Site<'_, Process>, node: NodeId, fault: Fault) {
+        if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
+            counts.fell(node);
+        }
+        let is_empty = |held: &Held| held.rows.is_empty() && held.log.log.last().index.0 == 0;
+        if fault == Fault::Wiped && site.nodes().filter_map(|it| site.durable(it)).all(is_empty) {
+            counts.lose_all();
+        }
+    }
 
     fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
         let mut spec = Self::default();
@@ -142,12 +157,22 @@ impl Setup for Spec {
         let role = if self.replicas > 1 { Role::Replica } else { Role::Storage };
         let nodes: Arc<[NodeId]> =
             (1..=self.replicas).map(|number| builder.enroll(&format!("n{number}"), role)).collect();
-        let (book, level) = (self.book, self.level);
+        let Self { book, level, deadlocks, hybrid, .. } = *self;
         let own: Vec<Bug> = builder.bugs().iter().filter_map(|bug| bug.transactions()).collect();
         let (bugs, early) = (bugs::of_engine(&own), own.contains(&Bug::EarlyCommit));
         let (rows, is_busy) = (self.rows.as_slice().into(), self.load.is_some());
         let confirms = self.replicas > 1;
-        let setting = Arc::new(Setting { book, level, bugs, early, rows, is_busy, confirms });
+        let setting = Arc::new(Setting {
+            book,
+            level,
+            bugs,
+            early,
+            rows,
+            is_busy,
+            confirms,
+            deadlocks,
+            hybrid,
+        });
         let terminals = (self.replicas > 1).then(|| builder.enroll("s", Role::Client));
         let load = self.load.map(|load| {
             let rows = self.rows.iter().map(|(name, _)| name.clone()).collect();

@@ -12,8 +12,12 @@ pub struct Busy {
     pub committed: u64,
     /// Tries that it refused.
     pub refused: u64,
-    /// Tries without an answer.
+    /// Tries that were given up before their commit, for want of an answer.
     pub silent: u64,
+    /// Commits whose outcome the client never learned: they are no aborts.
+    unknown: u64,
+    /// Reads that SSI has tracked: before the database was opened last, and since.
+    tracked: (u64, u64),
     /// Tries after the first one of a transaction.
     retries: u64,
     /// Statements that were asked for, and those of them that were for nothing.
@@ -27,16 +31,17 @@ impl Busy {
     /// Reads a note.
     pub fn fold(&mut self, at: Time, note: &Note, common: &mut Common) {
         let Tried { took, steps, again, end, .. } = match note {
-            Note::Kept(_) => {
+            Note::Opened(_) => {
+                self.tracked = (self.tracked.0 + self.tracked.1, 0);
+                return;
+            }
+            Note::Kept(left) => {
+                self.tracked.1 = left.story.tracked;
                 self.committed += 1;
                 return;
             }
             Note::Tried(tried) => tried,
-            Note::Opened(_)
-            | Note::Did(_)
-            | Note::TookBack(_)
-            | Note::Raft(_)
-            | Note::Found(..) => return,
+            Note::Did(_) | Note::TookBack(_) | Note::Raft(_) | Note::Found(..) => return,
         };
         let steps = u64::from(*steps);
         self.steps += steps;
@@ -48,6 +53,11 @@ impl Busy {
                 stretch.good += 1;
                 stretch.latency_sum += took.0;
                 stretch.latency_max = stretch.latency_max.max(took.0);
+                return;
+            }
+            End::Unknown => {
+                self.unknown += 1;
+                stretch.bad += 1;
                 return;
             }
             End::Silent => self.silent += 1,
@@ -64,7 +74,7 @@ impl Busy {
     }
 
     fn tries(&self) -> u64 {
-        self.latency.total() + self.refused + self.silent
+        self.latency.total() + self.refused + self.silent + self.unknown
     }
 }
 
@@ -91,8 +101,10 @@ pub fn number<'m>(
         "p50" => longest(&|busy| busy.latency.quantile(500))?,
         "p99" => longest(&|busy| busy.latency.quantile(990))?,
         "retries" => Number::count(sum(|busy| busy.retries)),
-        "failed" => Number::count(sum(|busy| busy.silent)),
-        "abort-rate" => Number::share(part(tries - done, tries)),
+        "failed" => Number::count(sum(|busy| busy.silent + busy.unknown)),
+        "unknown-commits" => Number::count(sum(|busy| busy.unknown)),
+        "tracked-reads" => Number::count(sum(|busy| busy.tracked.0 + busy.tracked.1)),
+        "abort-rate" => Number::share(part(sum(|busy| busy.refused + busy.silent), tries)),
         "wasted" => Number::share(part(sum(|busy| busy.wasted), sum(|busy| busy.steps))),
         _ => return None,
     })

@@ -10,13 +10,14 @@
 //! A pause is drawn between nothing and a bound that doubles with each try, so that those who met do not meet again.
 
 use super::Process;
-use super::load::{Deal, Load};
+use super::load::{Deal, INSERTS_MAX, Load};
 use super::message::{Ask, Asked, End, Heard, Note, Said, Timer, Tried};
 use crate::base::{NodeId, Span, Time};
 use crate::client::Verb;
 use crate::client::workload::Keys;
 use crate::machine::Turn;
 use crate::txn::Change;
+use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -39,6 +40,8 @@ const PAUSE: Span = Span::millis(50);
 const START: u64 = 2_000;
 /// An amount that is moved is less than this.
 const AMOUNTS: u64 = 10;
+/// A scan reads at most so many rows.
+const SCAN_MAX: u64 = 100;
 
 /// One client.
 #[derive(Clone, Debug, Default)]
@@ -53,11 +56,20 @@ struct Client {
     began: Time,
     /// The rows that it is about.
     rows: [usize; 2],
+    deal: Deal,
+    /// How much it moves, or how many rows it scans.
     amount: i64,
     /// What it has read.
     seen: [i64; 2],
     /// It waits for an answer.
     waits: bool,
+}
+
+impl Client {
+    /// True if its last statement was the commit.
+    fn commits(&self) -> bool {
+        self.step + 1 == self.deal.steps()
+    }
 }
 
 /// All clients of a database.
@@ -70,6 +82,8 @@ pub struct Clients {
     to: usize,
     /// When one has answered last.
     heard: Time,
+    /// How many names of new rows they have used.
+    inserted: usize,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
@@ -86,7 +100,7 @@ impl Clients {
             turn.arm(Timer::Next(client), after);
         }
         let all = (0..clients).map(|_| Client { turn: first, ..Client::default() }).collect();
-        Self { config: config.clone(), keys, all, to: 0, heard: turn.now }
+        Self { config: config.clone(), keys, all, to: 0, heard: turn.now, inserted: 0 }
     }
 
     /// How many clients wait for an answer.
@@ -113,16 +127,20 @@ impl Clients {
 
     /// Draws a transaction, and begins with it.
     fn begin(&mut self, number: u32, turn: Out<'_, '_>) {
-        let mut draw = || self.keys.draw(Verb::Put, turn.rng, 0, (0, 1)) as usize;
+        let Load { deal, other, .. } = self.config.load;
+        let deal = other.filter(|(_, share)| turn.rng.chance(*share)).map_or(deal, |(it, _)| it);
+        let mut draw =
+            || self.keys.draw(Verb::Get, turn.rng, self.inserted as u64, (0, 1)) as usize;
         let from = draw();
         let mut to = draw();
         if to == from {
             to = (from + 1) % self.config.rows.len().max(1);
         }
-        let amount = 1 + turn.rng.below(AMOUNTS - 1) as i64;
+        let most = if deal == Deal::Scan { SCAN_MAX } else { AMOUNTS - 1 };
+        let amount = 1 + turn.rng.below(most) as i64;
         if let Some(client) = self.all.get_mut(number as usize) {
             let (began, turn) = (turn.now, client.turn.wrapping_add(1));
-            *client = Client { turn, began, rows: [from, to], amount, ..Client::default() };
+            *client = Client { turn, began, rows: [from, to], deal, amount, ..Client::default() };
         }
         self.send(number, turn);
     }
@@ -130,19 +148,33 @@ impl Clients {
     /// Asks for the next statement.
     fn send(&mut self, number: u32, turn: Out<'_, '_>) {
         let Some(client) = self.all.get_mut(number as usize) else { return };
-        let Load { deal, locks, .. } = self.config.load;
-        let row = |at: usize| self.config.rows.get(client.rows[at]).cloned().unwrap_or_default();
+        let (rows, locks) = (&self.config.rows, self.config.load.locks);
+        if (client.deal, client.step) == (Deal::Insert, 0) {
+            // Each try takes another name, as the last one may have been taken.
+            (client.deal, client.rows[0]) = match self.inserted < INSERTS_MAX {
+                true => (Deal::Insert, rows.len() + self.inserted),
+                false => (Deal::Add, 0),
+            };
+            self.inserted += usize::from(client.deal == Deal::Insert);
+        }
+        let row = |at: usize| {
+            let at = client.rows[at];
+            rows.get(at).cloned().unwrap_or_else(|| format!("r{}", at + 1).into())
+        };
         let read = |at: usize| Ask::Read(row(at), locks);
         let write = |at: usize, change| Ask::Write(row(at), change);
-        let ask = match (deal, client.step) {
+        let ask = match (client.deal, client.step) {
+            (Deal::Scan, 0) => Ask::Scan(row(0), client.amount as u32),
+            (Deal::Least, 0) => Ask::Least,
+            (Deal::Insert, 0) => Ask::Insert(row(0), 1),
             (Deal::Add, 0) => write(0, Change::By(1)),
-            (Deal::Increment | Deal::Transfer, 0) => read(0),
+            (Deal::Increment | Deal::Transfer | Deal::Read, 0) => read(0),
             (Deal::Increment, 1) => write(0, Change::To(client.seen[0] + 1)),
             (Deal::Transfer, 1) => read(1),
             (Deal::Transfer, 2) => write(0, Change::To(client.seen[0] - client.amount)),
             (Deal::Transfer, 3) => write(1, Change::To(client.seen[1] + client.amount)),
-            (Deal::Add | Deal::Increment, _) => Ask::Commit(1),
-            (Deal::Transfer, _) => Ask::Commit(0),
+            (Deal::Add | Deal::Increment | Deal::Insert, _) => Ask::Commit(1),
+            (Deal::Transfer | Deal::Read | Deal::Scan | Deal::Least, _) => Ask::Commit(0),
         };
         client.waits = true;
         let (tried, step) = (client.turn, client.step);
@@ -185,7 +217,7 @@ impl Clients {
             return turn
                 .arm(Timer::Again(number), if place.is_some() { Span::ZERO } else { PAUSE });
         }
-        let asked_all = self.all[number as usize].step + 1 == self.config.load.deal.steps();
+        let asked_all = self.all[number as usize].commits();
         self.end(number, if asked_all { End::Silent } else { End::Refused }, turn);
         if place.is_none() && !asked_all {
             turn.arm(Timer::Again(number), PAUSE);
@@ -199,10 +231,10 @@ impl Clients {
         client.waits = false;
         let took = turn.now.since(client.began);
         let (steps, again) = (client.step + 1, client.tries > 0);
+        let end = if end == End::Silent && client.commits() { End::Unknown } else { end };
         turn.note(Note::Tried(Tried { client: number, took, steps, again, end }));
         // Who has asked for a commit and hears nothing does not know: to do it again might do it twice.
-        let asked_all = client.step + 1 == self.config.load.deal.steps();
-        if end == End::Committed || end == End::Silent && asked_all {
+        if matches!(end, End::Committed | End::Unknown) {
             turn.arm(Timer::Next(number), Span::ZERO);
             return;
         }

@@ -1,17 +1,18 @@
 //! A database: sessions, the names of rows, and the engine. What clients ask it in messages is served in `serve`.
 
 use super::level::Book;
+use super::load::INSERTS_MAX;
 use super::machine::{Held, Kept, Process, Setting, Write};
 use super::message::{Back, Came, Note, Outcome, Row, Story, Trouble, Written};
 use super::serve::Served;
 use super::spec::{NAMED_MAX, ROWS_MAX};
-use super::step::{Deed, Rows, Step};
+use super::step::{Deed, Rows, Snapshot, Step};
 use crate::base::NodeId;
 use crate::base::vec_map::VecMap;
 use crate::machine::Turn;
 use crate::txn::Statement;
 use crate::txn::{self, Answer, Engine, Failure, Filter, Key, KeySet, Label, Level, Point};
-use crate::txn::{Touch, TransactionId};
+use crate::txn::{ReadOnly, Timestamp, Touch, TransactionId};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -23,6 +24,8 @@ struct Session {
     transaction: Option<TransactionId>,
     /// Its last transaction, which has ended.
     last: Option<TransactionId>,
+    /// Its first transaction since its last commit: later ones count as retries of that.
+    first_try: Option<TransactionId>,
     /// The step that waits.
     waits: Option<Step>,
     /// What it was told to do since.
@@ -54,6 +57,8 @@ pub struct Database {
     pub(super) confirms: bool,
     /// It has run before, so that sessions it does not know may be connected to what it was.
     ran: bool,
+    /// Timestamps come from a hybrid logical clock.
+    hybrid: bool,
 }
 
 pub(super) type Out<'t, 'a> = &'t mut Turn<'a, Process>;
@@ -67,6 +72,15 @@ impl Database {
         let mut engine = Engine::new((0..).zip(&rows).map(|(key, (_, value))| (key, *value)));
         engine.keep_accesses();
         engine.make(setting.bugs);
+        engine.handle(setting.deadlocks);
+        if !setting.is_busy {
+            engine.keep_statements();
+        }
+        if setting.hybrid && held.ran {
+            // Only the newest versions were on the disk: nobody can read at an earlier time.
+            engine.observe(Timestamp::at_wall(turn.wall.0));
+            engine.collect();
+        }
         if !held.ran {
             let rows = rows.iter().map(|(name, value)| (name.clone(), Some(*value)));
             turn.save(Write::Rows(Kept(rows.collect())));
@@ -89,6 +103,7 @@ impl Database {
             early,
             confirms,
             ran,
+            hybrid: setting.hybrid,
         };
         let versions = database.engine.versions().into_iter();
         let written = versions.map(|(key, version, value)| Written {
@@ -121,7 +136,8 @@ impl Database {
         if let Some(at) = self.names.iter().position(|known| known == name) {
             return Some(at as Key);
         }
-        (self.names.len() < ROWS_MAX).then(|| {
+        let room = ROWS_MAX + if self.story.is_some() { INSERTS_MAX } else { 0 };
+        (self.names.len() < room).then(|| {
             self.names.push(name.clone());
             self.names.len() as Key - 1
         })
@@ -156,6 +172,7 @@ impl Database {
             Step::Insert(name, value) => Statement::Insert(self.key(name)?, *value),
             Step::Remove(rows) => Statement::Delete(self.filter(rows)?),
             Step::Begin(_)
+            | Step::ReadOnly(..)
             | Step::Commit
             | Step::Abort
             | Step::Savepoint(_)
@@ -186,12 +203,12 @@ impl Database {
         }
         let (name, gone) = (name.clone(), self.ran);
         let (transaction, last, waits, line) = (None, None, None, VecDeque::new());
-        self.sessions.push(Session { name, transaction, last, waits, line, gone });
+        self.sessions.push(Session { name, transaction, last, first_try: None, waits, line, gone });
         self.sessions.len() - 1
     }
 
     /// The session of a transaction.
-    fn of(&self, id: TransactionId) -> Arc<str> {
+    pub(super) fn of(&self, id: TransactionId) -> Arc<str> {
         self.owners.get(&id).cloned().unwrap_or_else(|| "a client".into())
     }
 
@@ -200,6 +217,37 @@ impl Database {
             Some(last) => self.engine.begin_after(last, level),
             None => self.engine.begin(level),
         };
+        self.adopt(at, id)
+    }
+
+    fn begin_read_only(
+        &mut self,
+        at: usize,
+        level: Level,
+        snapshot: Snapshot,
+    ) -> Result<Level, Trouble> {
+        let how = match (snapshot, self.hybrid) {
+            (Snapshot::Now, _) => ReadOnly::Now,
+            (Snapshot::Deferrable, _) => ReadOnly::Deferrable,
+            (Snapshot::AtCommit(count), false) => ReadOnly::AsOf(Timestamp::after_commits(count)),
+            (Snapshot::AtTime(time), true) => ReadOnly::AsOf(Timestamp::at_wall(time)),
+            (Snapshot::AtCommit(_) | Snapshot::AtTime(_), _) => return Err(Trouble::Timestamps),
+        };
+        let id = self.engine.begin_read_only(level, how).map_err(|_| Trouble::NoSnapshot)?;
+        self.adopt(at, id);
+        Ok(level)
+    }
+
+    /// Lets a hybrid clock see the wall clock.
+    pub(super) fn tick(&mut self, turn: Out<'_, '_>) {
+        if self.hybrid {
+            self.engine.observe(Timestamp::at_wall(turn.wall.0));
+        }
+    }
+
+    /// Makes a new transaction that of a session.
+    fn adopt(&mut self, at: usize, id: TransactionId) -> TransactionId {
+        self.engine.keep_age(id, *self.sessions[at].first_try.get_or_insert(id));
         self.owners.insert(id, self.sessions[at].name.clone());
         self.sessions[at].transaction = Some(id);
         id
@@ -213,6 +261,7 @@ impl Database {
 
     /// A session is told to do something. Who waits does it later.
     pub(super) fn ask(&mut self, deed: &Deed, turn: Out<'_, '_>) {
+        self.tick(turn);
         let at = self.session(&deed.session);
         self.sessions[at].line.push_back(deed.step.clone());
         self.go_on(turn);
@@ -244,12 +293,14 @@ impl Database {
 
     fn perform(&mut self, at: usize, step: Step, turn: Out<'_, '_>) {
         let session = &mut self.sessions[at];
-        if core::mem::take(&mut session.gone) && !matches!(step, Step::Begin(_)) {
+        if core::mem::take(&mut session.gone)
+            && !matches!(step, Step::Begin(_) | Step::ReadOnly(..))
+        {
             return self.tell(at, (step, Came::Failed(Trouble::Gone), None), turn);
         }
         let open = session.transaction;
         let (came, begins) = match (&step, open) {
-            (Step::Begin(_), Some(_)) => (Came::Failed(Trouble::Begun), None),
+            (Step::Begin(_) | Step::ReadOnly(..), Some(_)) => (Came::Failed(Trouble::Begun), None),
             (Step::Commit | Step::Abort | Step::RollbackTo(_), None) => {
                 (Came::Failed(Trouble::Nothing), None)
             }
@@ -260,6 +311,16 @@ impl Database {
                         (Came::Begun, Some(level))
                     }
                     None => (Came::Failed(Trouble::Level), None),
+                }
+            }
+            (Step::ReadOnly(level, snapshot), None) => {
+                let level = level.map_or(Some(self.level), |word| self.book.level(word));
+                match level
+                    .ok_or(Trouble::Level)
+                    .and_then(|it| self.begin_read_only(at, it, *snapshot))
+                {
+                    Ok(level) => (Came::Begun, Some(level)),
+                    Err(why) => (Came::Failed(why), None),
                 }
             }
             (Step::Commit, Some(id)) => {
@@ -305,6 +366,10 @@ impl Database {
                 Failure::Updated(by) => Trouble::Updated(self.of(by)),
                 Failure::Dependencies => Trouble::Dependencies,
                 Failure::Deadlock => Trouble::Deadlock,
+                Failure::Wounded(by) => Trouble::Wounded(self.of(by)),
+                Failure::Died(by) => Trouble::Died(self.of(by)),
+                Failure::ReadOnly => Trouble::ReadOnly,
+                Failure::NoSnapshot => Trouble::NoSnapshot,
                 Failure::Exists => Trouble::Exists,
                 Failure::Locked(by) => Trouble::Locked(self.of(by)),
                 Failure::NoSavepoint => Trouble::NoSavepoint,
@@ -348,6 +413,7 @@ impl Database {
         }
         if is_last {
             session.last = session.transaction.take();
+            session.first_try.take_if(|_| came == Came::Ended(true));
         }
         if matches!(came, Came::Waits(_)) {
             session.waits = Some(step.clone());
@@ -368,8 +434,11 @@ impl Database {
             wrote.extend(left.map(|(row, value)| Written { row, version: 0, value }));
         }
         let saves = !kept.is_empty() || self.confirms && came == Came::Ended(true);
+        let failed = transaction.filter(|_| matches!(came, Came::Failed(_)));
+        let met = failed.and_then(|id| self.met(id)).unwrap_or_default();
         let transaction = transaction.map(|id| id.0);
-        let outcome = Outcome { session: name, transaction, begins, step, came, ends, seen, wrote };
+        let outcome =
+            Outcome { session: name, transaction, begins, step, came, ends, seen, wrote, met };
         let note = Note::Did(Arc::new(outcome));
         if self.early {
             turn.note(note.clone());

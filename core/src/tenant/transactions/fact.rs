@@ -2,10 +2,12 @@
 //! side.
 
 use super::Process;
+use super::database::Database;
+use super::explain::LockFact;
 use super::history::{Fate, History};
 use super::level;
 use super::machine::{Config, Held};
-use super::message::Came;
+use super::message::{Came, Met};
 use super::step::Step;
 use super::verdict::Finding;
 use crate::base::{NodeId, NodeTable, Time};
@@ -92,6 +94,11 @@ pub struct DatabaseFact {
     pub clients: Option<(u32, u64)>,
     /// The machines that hold it, if they are several.
     pub machines: Vec<MachineFact>,
+    /// The locks of its sessions.
+    pub locks: Vec<LockFact>,
+    /// The session with the oldest snapshot, and the first step whose commit that does not see. Versions that were replaced before
+    /// this step can be collected.
+    pub watermark: Option<(Arc<str>, u32)>,
 }
 
 /// One of several machines that hold the same database.
@@ -160,6 +167,10 @@ pub struct StepFact {
     pub read: Vec<(usize, usize)>,
     /// The versions that it wrote.
     pub wrote: Vec<(usize, usize)>,
+    /// The versions that it looked at, whether they fitted or not.
+    pub saw: Vec<(usize, usize)>,
+    /// Which two statements met on which row, if it was refused for that.
+    pub met: Met,
 }
 
 /// The versions of a row.
@@ -214,6 +225,8 @@ pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
             until: done.until,
             read: chains.read(history, done),
             wrote: chains.wrote(history, done),
+            saw: chains.saw(history, done),
+            met: outcome.met.clone(),
         }
     });
     let steps = steps.collect();
@@ -229,6 +242,13 @@ pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
     });
     let transactions = spans.collect();
     let (book, word) = level::name(spec.level);
+    let open = counts.opener.filter(|_| spec.load.is_none()).and_then(|node| {
+        match view.site.machine(node)? {
+            Process::Database(database) => Some(&**database),
+            Process::Replica(replica) => replica.database(),
+            Process::Clients(_) | Process::Terminals(_) => None,
+        }
+    });
     Some(DatabaseFact {
         name: view.spec.name.clone(),
         rules: (book.word(), word),
@@ -239,8 +259,16 @@ pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
         findings: verdict.findings.clone(),
         clients: spec.load.map(|load| (load.clients, counts.busy.committed)),
         machines: machines(view.site),
+        locks: open.map(Database::locks).unwrap_or_default(),
+        watermark: open.and_then(|database| watermark(database, history)),
         is_serializable: !verdict.missed.contains(&"serializable"),
     })
+}
+
+fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
+    let (holder, above) = database.engine.watermark()?;
+    let first = above.iter().filter_map(|id| history.numbered(id.0)?.until).min();
+    Some((database.of(holder), first.unwrap_or(history.steps.len() as u32)))
 }
 
 /// The versions of a history, row by row.
@@ -287,6 +315,12 @@ impl Chains {
         let Came::Rows(rows) = &done.outcome.came else { return Vec::new() };
         let answered = seen.iter().filter(|(name, _)| rows.iter().any(|row| row.name == *name));
         let places = answered.filter_map(|(_, number)| history.seen(by, *number));
+        places.map(|place| self.places[place]).collect()
+    }
+
+    fn saw(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
+        let seen = done.outcome.seen.iter().flatten();
+        let places = seen.filter_map(|(_, number)| history.seen(done.transaction?, *number));
         places.map(|place| self.places[place]).collect()
     }
 

@@ -86,6 +86,8 @@ pub struct History {
     gone: Vec<(u32, usize)>,
     /// How often the database was opened.
     pub opened: u32,
+    /// Which of these times counts now. Transactions and versions are numbered anew in each such epoch.
+    epoch: u32,
     /// What all committed rows hold together.
     pub total: i64,
     /// What they would hold if nothing that clients have committed had got lost.
@@ -130,6 +132,13 @@ impl History {
                 let known = &mut self.versions[last].value;
                 self.total += value.unwrap_or(0) - known.unwrap_or(0);
                 *known = *value;
+            } else if self.opened > 0 {
+                self.total += value.unwrap_or(0);
+                self.add(
+                    self.last(),
+                    &Written { row: row.clone(), version: 0, value: *value },
+                    None,
+                );
             }
         }
     }
@@ -139,7 +148,7 @@ impl History {
         let now = self.last();
         for version in &mut self.versions {
             let is_it = |(row, number): &(Arc<str>, VersionId)| {
-                *row == version.row && version.numbers.contains(&(self.opened, *number))
+                *row == version.row && version.numbers.contains(&(self.epoch, *number))
             };
             if back.versions.iter().any(is_it) {
                 version.back = Some(now);
@@ -162,6 +171,7 @@ impl History {
     /// The database is open, for the first time or again: what was open then is lost.
     fn open(&mut self, rows: &[Written]) -> bool {
         self.opened += 1;
+        self.epoch = self.opened;
         let now = self.last();
         let open = self.transactions.iter_mut().filter(|it| it.fate == Fate::Open);
         for transaction in open {
@@ -170,25 +180,19 @@ impl History {
         for step in self.steps.iter_mut().filter(|step| step.until.is_none()) {
             step.until = Some(now);
         }
-        for at in 0..self.versions.len() {
-            let Version { row, value, .. } = &self.versions[at];
-            let found = rows.iter().find(|it| it.row == *row).and_then(|it| it.value);
-            if self.committed(row) == Some(at) && found != *value && !self.lost.contains(row) {
-                self.lost.push(row.clone());
-            }
-        }
+        self.compare(rows);
         for row in rows {
             // A row that is read back is the version that it was.
             let last = self.committed(&row.row).filter(|at| self.versions[*at].value == row.value);
             match last {
-                Some(last) => self.versions[last].numbers.push((self.opened, row.version)),
+                Some(last) => self.versions[last].numbers.push((self.epoch, row.version)),
                 None => self.add(now, row, None),
             }
         }
         for at in 0..self.versions.len() {
             let Version { row, value, .. } = &self.versions[at];
             if value.is_none() && self.committed(row) == Some(at) {
-                self.gone.push((self.opened, at));
+                self.gone.push((self.epoch, at));
             }
         }
         let total = self.sum();
@@ -200,6 +204,59 @@ impl History {
             self.meant += (self.total - before).max(0);
         }
         true
+    }
+
+    /// Notes as lost the committed rows that are not among these.
+    pub(super) fn compare(&mut self, rows: &[Written]) {
+        for at in 0..self.versions.len() {
+            let Version { row, value, .. } = &self.versions[at];
+            let found = rows.iter().find(|it| it.row == *row).and_then(|it| it.value);
+            if self.committed(row) == Some(at) && found != *value && !self.lost.contains(row) {
+                self.lost.push(row.clone());
+            }
+        }
+    }
+
+    /// A leader that is deposed already opens the database, with older versions; gives its epoch.
+    pub(super) fn open_deposed(&mut self, rows: &[Written]) -> u32 {
+        self.opened += 1;
+        for row in rows {
+            if let Some(known) =
+                self.versions.iter_mut().find(|it| it.row == row.row && it.value == row.value)
+            {
+                known.numbers.push((self.opened, row.version));
+            }
+        }
+        self.opened
+    }
+
+    /// A deposed leader answers a session. The session has seen that answer, though its transaction can never commit.
+    pub(super) fn step_deposed(
+        &mut self,
+        (at, seq): (Time, u32),
+        epoch: u32,
+        outcome: &Arc<Outcome>,
+    ) {
+        // The next leader has found such a commit in the log, and is asked again for a step that waits.
+        if matches!(outcome.came, Came::Ended(true) | Came::Waits(_)) {
+            return;
+        }
+        let (current, known) =
+            (core::mem::replace(&mut self.epoch, epoch), self.transactions.len());
+        self.step(at, seq, outcome);
+        self.epoch = current;
+        let now = self.last();
+        for begun in &mut self.transactions[known..] {
+            begun.fate = Fate::Aborted;
+        }
+        if let Some(own) = self.steps.last().and_then(|step| step.transaction) {
+            self.transactions[own as usize].until = Some(now);
+        }
+    }
+
+    /// The transaction that has that number in the engine that is open.
+    pub(super) fn numbered(&self, number: u32) -> Option<&Transaction> {
+        self.transactions.iter().rfind(|it| it.number == (self.epoch, number))
     }
 
     /// The place of the last version of a row that was committed.
@@ -214,7 +271,7 @@ impl History {
 
     fn add(&mut self, from: u32, written: &Written, by: Option<u32>) {
         let Written { row, version, value } = written.clone();
-        let numbers = Vec::from([(self.opened, version)]);
+        let numbers = Vec::from([(self.epoch, version)]);
         self.versions.push(Version { row, numbers, value, by, from, back: None });
     }
 
@@ -225,18 +282,23 @@ impl History {
 
     fn step(&mut self, at: Time, seq: u32, outcome: &Arc<Outcome>) -> bool {
         // A step that waited goes on where it stands; others are new.
-        let waits = |step: &Done| step.until.is_none() && step.outcome.session == outcome.session;
+        let is_here = |of: u32| self.transactions[of as usize].number.0 == self.epoch;
+        let waits = |step: &Done| {
+            step.until.is_none()
+                && step.outcome.session == outcome.session
+                && step.transaction.is_some_and(is_here)
+        };
         let own = self.steps.iter().rposition(waits);
         let now = if own.is_some() { self.last() } else { self.steps.len() as u32 };
         if let (Some(number), Some(level)) = (outcome.transaction, outcome.begins) {
             let session = outcome.session.clone();
             let before = self.transactions.iter().filter(|it| it.session == session).count();
-            let (turn, number) = (before as u32 + 1, (self.opened, number));
+            let (turn, number) = (before as u32 + 1, (self.epoch, number));
             let (from, until, fate) = (now, None, Fate::Open);
             let begun = Transaction { session, turn, number, level, from, until, fate };
             self.transactions.push(begun);
         }
-        let number = outcome.transaction.map(|number| (self.opened, number));
+        let number = outcome.transaction.map(|number| (self.epoch, number));
         let of = self.transactions.iter().rposition(|it| Some(it.number) == number);
         let transaction = of.map(|of| of as u32);
         for written in &outcome.wrote {
@@ -246,7 +308,7 @@ impl History {
             match self.versions.iter().rposition(own) {
                 Some(at) if outcome.came == Came::Ended(true) => {
                     let mut version = self.versions.remove(at);
-                    version.numbers.push((self.opened, written.version));
+                    version.numbers.push((self.epoch, written.version));
                     self.versions.push(version);
                 }
                 _ => self.add(now, written, transaction),

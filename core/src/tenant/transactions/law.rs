@@ -48,7 +48,11 @@ impl Law {
     #[must_use]
     pub fn idle(self, of: Of<'_>) -> Option<&'static str> {
         if self.is_recovery() {
-            return (of.measures.history.opened < 2).then_some("the database was never off");
+            let why = match of.measures.is_down {
+                true => Some("the database has not opened again since it was off"),
+                false => (of.measures.history.opened < 2).then_some("the database was never off"),
+            };
+            return why.filter(|_| self.holds(of));
         }
         if of.measures.busy.committed > 0 {
             let is_given_up = of.measures.watch.is_given_up() && self.holds(of);

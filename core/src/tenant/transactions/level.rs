@@ -28,6 +28,8 @@ pub enum Book {
     CockroachDb,
     /// Snapshots, on many machines, and who comes second gives up.
     YugabyteDb,
+    /// Snapshots, and the second writer of a row gives up at every level.
+    Memgraph,
 }
 
 /// The words behind `like`.
@@ -41,6 +43,7 @@ pub const BOOKS: &[(Book, Entry)] = &[
     (Book::FoundationDb, ("foundationdb", "nobody waits; who read what others changed is refused")),
     (Book::CockroachDb, ("cockroachdb", "the rules of CockroachDB: each transaction has its time")),
     (Book::YugabyteDb, ("yugabytedb", "the rules of YugabyteDB, where who comes second gives up")),
+    (Book::Memgraph, ("memgraph", "the rules of Memgraph, where nobody waits")),
 ];
 
 const READ_UNCOMMITTED: Entry = ("read-uncommitted", "reads see what nobody has committed yet");
@@ -83,6 +86,9 @@ pub const LEVELS: &[(Book, Level, Entry)] = &[
     (Book::YugabyteDb, Level::YugabyteReadCommitted, READ_COMMITTED),
     (Book::YugabyteDb, Level::YugabyteRepeatableRead, REPEATABLE_READ),
     (Book::YugabyteDb, Level::YugabyteSerializable, SERIALIZABLE),
+    (Book::Memgraph, Level::MemgraphReadUncommitted, READ_UNCOMMITTED),
+    (Book::Memgraph, Level::MemgraphReadCommitted, READ_COMMITTED),
+    (Book::Memgraph, Level::MemgraphSnapshot, SNAPSHOT),
 ];
 
 /// The words for levels, each once.
@@ -109,6 +115,7 @@ impl Book {
             Self::FoundationDb => Level::Optimistic,
             Self::CockroachDb => Level::CockroachSerializable,
             Self::YugabyteDb => Level::YugabyteRepeatableRead,
+            Self::Memgraph => Level::MemgraphSnapshot,
         }
     }
 

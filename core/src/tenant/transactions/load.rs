@@ -10,16 +10,27 @@ use alloc::string::String;
 
 /// A database has at most so many clients.
 pub const CLIENTS_MAX: u64 = 500;
+/// They add at most so many rows; after that they update instead.
+pub const INSERTS_MAX: usize = 1_500;
 
 /// What a transaction does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Deal {
     /// It reads a row, and writes one more than it has read.
+    #[default]
     Increment,
     /// It has the database add one to a row.
     Add,
     /// It reads two rows, and moves an amount from one to the other.
     Transfer,
+    /// It reads a row.
+    Read,
+    /// It reads up to a hundred rows in a row.
+    Scan,
+    /// It asks for the least value of all rows.
+    Least,
+    /// It adds a row.
+    Insert,
 }
 
 impl Deal {
@@ -27,7 +38,7 @@ impl Deal {
     #[must_use]
     pub fn steps(self) -> u32 {
         match self {
-            Self::Add => 2,
+            Self::Add | Self::Read | Self::Scan | Self::Least | Self::Insert => 2,
             Self::Increment => 3,
             Self::Transfer => 5,
         }
@@ -39,7 +50,13 @@ const ADD: Entry = ("add", "have the database add one to a row, without reading 
 const TRANSFER: Entry = ("transfer", "read two rows, and move an amount from one to the other");
 
 /// What transactions of clients can do.
-pub const DEALS: &[Entry] = &[INCREMENT, ADD, TRANSFER];
+pub const DEALS: &[Entry] = &[
+    INCREMENT,
+    ADD,
+    TRANSFER,
+    ("sibench", "half of them look for the least value of all rows, the others add to one row"),
+    ("ycsb", "a workload of YCSB, a to f, each operation as a transaction; a if none is named"),
+];
 
 /// What clients do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +65,8 @@ pub struct Load {
     pub clients: u32,
     /// What each of their transactions does.
     pub deal: Deal,
+    /// What a share of them does instead, in millionths.
+    pub other: Option<(Deal, u32)>,
     /// They lock what they read.
     pub locks: bool,
     /// Which rows.
@@ -62,10 +81,26 @@ impl Load {
         let Some(token) = reader.take() else {
             return reader.refuse(format!("What do they do? Such as: {clients} clients increment"));
         };
-        let deal = match token.raw {
-            "increment" => Deal::Increment,
-            "add" => Deal::Add,
-            "transfer" => Deal::Transfer,
+        let mut choice = Choice::Uniform;
+        let (deal, other) = match token.raw {
+            "increment" => (Deal::Increment, None),
+            "add" => (Deal::Add, None),
+            "transfer" => (Deal::Transfer, None),
+            "sibench" => (Deal::Least, Some((Deal::Add, 500_000))),
+            "ycsb" => {
+                let is_named = !matches!(reader.ahead(), "" | "," | "for");
+                let word = if is_named { reader.word("a to f")? } else { "a" };
+                choice = if word == "d" { Choice::Latest(990) } else { Choice::Zipf(990) };
+                match word {
+                    "a" => (Deal::Read, Some((Deal::Add, 500_000))),
+                    "b" => (Deal::Read, Some((Deal::Add, 50_000))),
+                    "c" => (Deal::Read, None),
+                    "d" => (Deal::Read, Some((Deal::Insert, 50_000))),
+                    "e" => (Deal::Scan, Some((Deal::Insert, 50_000))),
+                    "f" => (Deal::Read, Some((Deal::Increment, 500_000))),
+                    _ => return reader.neither(word, &["a", "b", "c", "d", "e", "f"]),
+                }
+            }
             _ => return reader.unknown("work", token, DEALS),
         };
         let locks = reader.accept("for");
@@ -73,8 +108,8 @@ impl Load {
             reader.take();
             return reader.refuse(String::from("For what? Such as: increment for update"));
         }
-        let (choice, backoff) = (Choice::Uniform, (Span::ZERO, Span::ZERO));
-        Ok(Self { clients, deal, locks, choice, backoff })
+        let backoff = (Span::ZERO, Span::ZERO);
+        Ok(Self { clients, deal, other, locks, choice, backoff })
     }
 
     /// Reads `zipf 0.99` or `backoff 1ms..50ms`; false if neither comes next.

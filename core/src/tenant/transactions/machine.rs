@@ -60,6 +60,10 @@ pub struct Setting {
     pub is_busy: bool,
     /// Who has only read commits through the log, too: the machine might lead no more.
     pub confirms: bool,
+    /// How it deals with deadlocks.
+    pub deadlocks: txn::Deadlocks,
+    /// Timestamps come from a hybrid logical clock.
+    pub hybrid: bool,
 }
 
 /// What is on the disk.

@@ -8,10 +8,11 @@ use super::verdict::{Verdict, judge};
 use super::watch::Watch;
 use super::words::RECOVERED;
 use crate::base::number::Number;
+use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Time};
 use crate::check::isolation::LEVELS;
 use crate::metric::Common;
-use crate::raft::{self, Index};
+use crate::raft::{self, Index, Term};
 use crate::tenant::{Measure, Tried};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -31,12 +32,35 @@ pub struct Measures {
     pub broken: Vec<(&'static str, u32)>,
     last: Option<u32>,
     /// The machine that has opened the database last.
-    opener: Option<NodeId>,
+    pub(super) opener: Option<NodeId>,
+    /// The term in which it did.
+    term: Term,
+    /// Of each machine its term, and the epoch of the history in which it has opened the database last.
+    machines: VecMap<NodeId, (Term, u32)>,
+    /// The machine that had it open has fallen, and none has opened it since.
+    pub(super) is_down: bool,
     /// Up to here it was told what stands in the log.
     told: Index,
 }
 
 impl Measures {
+    /// A machine has stopped.
+    pub(super) fn fell(&mut self, node: NodeId) {
+        self.is_down |= self.opener == Some(node);
+    }
+
+    /// No disk holds anything any more. Replicas without their logs elect no leader, so no note would ever tell.
+    pub(super) fn lose_all(&mut self) {
+        self.history.compare(&[]);
+        self.note_loss(self.last.unwrap_or(0));
+    }
+
+    fn note_loss(&mut self, seq: u32) {
+        if !self.history.lost.is_empty() && !self.broken.iter().any(|(law, _)| *law == RECOVERED) {
+            self.broken.push((RECOVERED, seq));
+        }
+    }
+
     /// How often a thing that a word stands for has happened, to one session or to all.
     fn count(&self, word: &str, session: Option<&str>) -> Option<u64> {
         let meant = |name: &str| session.is_none_or(|session| session == name);
@@ -83,11 +107,22 @@ impl Measure for Measures {
 
     fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Note, common: &mut Common) {
         self.last = Some(seq);
-        self.busy.fold(at, note, common);
+        let (term, epoch) = self.machines.of(node);
         let is_opener = self.opener == Some(node);
         match note {
-            Note::Opened(_) => self.opener = Some(node),
-            Note::Raft(raft::Note::Became { .. }) if is_opener => self.opener = None,
+            // A leader that stood still may open the database after its successor has.
+            Note::Opened(rows) if *term < self.term => {
+                *epoch = self.history.open_deposed(rows);
+                return;
+            }
+            Note::Opened(_) => {
+                (self.opener, self.term, self.is_down) = (Some(node), *term, false);
+                *epoch = self.history.opened + 1;
+            }
+            Note::Raft(raft::Note::Became { term: new, .. }) => {
+                *term = *new;
+                self.opener.take_if(|_| is_opener);
+            }
             // In the same breath it tells all that has waited for this.
             Note::Raft(raft::Note::Committed { upto, .. }) if is_opener => {
                 self.told = self.told.max(*upto);
@@ -95,9 +130,13 @@ impl Measure for Measures {
             Note::Found(index, _) if *index <= self.told => return,
             Note::Found(index, _) => self.told = *index,
             // Of several machines one that led before may say late what the next one has read in the log.
-            Note::Did(_) | Note::Kept(_) | Note::TookBack(_) if !is_opener => return,
+            Note::Kept(_) | Note::TookBack(_) if !is_opener => return,
+            Note::Did(outcome) if !is_opener => {
+                return self.history.step_deposed((at, seq), *epoch, outcome);
+            }
             _ => {}
         }
+        self.busy.fold(at, note, common);
         if let Note::Found(_, commit) = note
             && commit.told.is_none()
             && self.history.opened > 0
@@ -108,9 +147,7 @@ impl Measure for Measures {
         if !self.history.read(at, seq, note) && !has_found {
             return;
         }
-        if !self.history.lost.is_empty() && !self.broken.iter().any(|(law, _)| *law == RECOVERED) {
-            self.broken.push((RECOVERED, seq));
-        }
+        self.note_loss(seq);
         let verdict = self.watch.and(judge(&self.history));
         for level in LEVELS {
             let known = self.broken.iter().any(|(known, _)| *known == level);
@@ -154,7 +191,7 @@ impl Measure for Measures {
         match note {
             Note::Tried(tried) => Some(match tried.end {
                 End::Committed => Tried::Done(tried.took),
-                End::Refused | End::Silent => Tried::Failed,
+                End::Refused | End::Silent | End::Unknown => Tried::Failed,
             }),
             Note::Opened(_)
             | Note::Did(_)

@@ -64,9 +64,15 @@ pub enum Ask {
     Write(Arc<str>, Change),
     /// The end of the transaction, which has made the sum of all rows so much larger if nothing got lost.
     Commit(i64),
+    /// So many rows from one on, in the order of the table.
+    Scan(Arc<str>, u32),
+    /// The least value of all rows.
+    Least,
+    /// A row is to be added.
+    Insert(Arc<str>, i64),
 }
 
-tagged!(Ask { 0 Read(a, b), 1 Write(a, b), 2 Commit(a) });
+tagged!(Ask { 0 Read(a, b), 1 Write(a, b), 2 Commit(a), 3 Scan(a, b), 4 Least, 5 Insert(a, b) });
 
 /// What a client is told.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -84,7 +90,7 @@ pub struct Heard {
 /// What a statement came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Said {
-    /// The row holds this.
+    /// The row holds this; of several rows, this is the least value.
     Row(Option<i64>),
     /// It is done.
     Done,
@@ -104,8 +110,10 @@ pub enum End {
     Committed = 0,
     /// It was refused: nothing of it is kept.
     Refused = 1,
-    /// Nobody has answered.
+    /// A statement got no answer, and the client gave up before its commit.
     Silent = 2,
+    /// The client asked for the commit, and does not know whether it happened.
+    Unknown = 3,
 }
 
 impl From<Asked> for Message {
@@ -220,6 +228,8 @@ pub struct Story {
     pub accesses: Vec<Access>,
     /// Which of them ended, and whether it was committed.
     pub ended: Vec<(TransactionId, bool)>,
+    /// How many reads SSI has tracked since the database was opened.
+    pub tracked: u64,
 }
 
 /// It follows from the messages, which are in the digest of a trace.
@@ -272,6 +282,22 @@ pub struct Outcome {
     pub seen: Option<Vec<(Arc<str>, VersionId)>>,
     /// The versions that it wrote.
     pub wrote: Vec<Written>,
+    /// The conflict for which it was refused.
+    pub met: Met,
+}
+
+/// The conflict for which a step was refused.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Met {
+    /// Which two statements met on which row; nothing if there was no conflict.
+    pub text: Option<Arc<str>>,
+    /// Of a deadlock: the sessions, each with the row on which it waits for the next.
+    pub cycle: Vec<(Arc<str>, Arc<str>)>,
+}
+
+/// It follows from the steps, which are in the digest of a trace.
+impl Hash for Met {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// A row as a session saw it.
@@ -331,6 +357,16 @@ pub enum Trouble {
     Level,
     /// The database was off meanwhile: the session has to connect anew.
     Gone,
+    /// Wound-wait: the older transaction of that session needed its lock.
+    Wounded(Arc<str>),
+    /// Wait-die: it would have had to wait for the older transaction of that session.
+    Died(Arc<str>),
+    /// The transaction is read-only.
+    ReadOnly,
+    /// The snapshot is below the watermark, or in the future.
+    NoSnapshot,
+    /// The database has the other kind of timestamps.
+    Timestamps,
 }
 
 tagged!(Trouble {
@@ -346,4 +382,9 @@ tagged!(Trouble {
     9 Gone,
     10 Level,
     11 NoSavepoint,
+    12 Wounded(a),
+    13 Died(a),
+    14 ReadOnly,
+    15 NoSnapshot,
+    16 Timestamps,
 });

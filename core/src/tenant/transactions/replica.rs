@@ -191,6 +191,7 @@ impl Replica {
         let Some(mut open) = self.open.take() else { return };
         let mut effects = Vec::new();
         let mut inner = Turn::new(turn.id, turn.now, &mut *turn.rng, &mut effects);
+        inner.wall = turn.wall;
         run(&mut open.database, &mut inner);
         let mut waits = false;
         let mut rest: VecDeque<Effect<Process>> = effects.into();
@@ -250,6 +251,7 @@ impl Replica {
         let held = Held { rows: rows.clone(), ran: *ran, ..Held::default() };
         let mut effects = Vec::new();
         let mut inner = Turn::new(turn.id, turn.now, &mut *turn.rng, &mut effects);
+        inner.wall = turn.wall;
         let database = Database::boot(&self.setting, &held, &mut inner);
         let (term, last) = (self.raft().term(), self.log.applied());
         let (held, steps) = (VecDeque::new(), VecMap::new());

@@ -15,6 +15,8 @@ pub(super) struct Served {
     last: (u32, u32),
     /// Its transaction, if that is open.
     pub(super) id: Option<TransactionId>,
+    /// Its first transaction since its last commit: later ones are retries of that.
+    first_try: Option<TransactionId>,
 }
 
 impl Database {
@@ -34,11 +36,17 @@ impl Database {
                 self.engine.abort(open);
                 self.ended(open, false);
             }
-            let id = Some(self.engine.begin(self.level));
-            self.served.insert(who, Served { last: (*tried, 0), id });
+            let id = self.engine.begin(self.level);
+            let first = self.served.get(&who).and_then(|served| served.first_try).unwrap_or(id);
+            self.engine.keep_age(id, first);
+            self.served
+                .insert(who, Served { last: (*tried, 0), id: Some(id), first_try: Some(first) });
         }
+        self.tick(turn);
         let Some(served) = self.served.get_mut(&who).filter(|it| it.last.0 == *tried) else {
-            return self.say(who, (*tried, *step), Said::Ended(End::Refused), turn);
+            // This may be the second copy of a commit that was done before the database was opened.
+            let end = if matches!(ask, Ask::Commit(_)) { End::Unknown } else { End::Refused };
+            return self.say(who, (*tried, *step), Said::Ended(end), turn);
         };
         served.last.1 = *step;
         let Some(id) = served.id else {
@@ -46,6 +54,11 @@ impl Database {
         };
         let statement = match ask {
             Ask::Commit(_) => None,
+            Ask::Least => Some(Statement::Read(Filter::All)),
+            Ask::Scan(row, count) => {
+                self.key(row).map(|key| Statement::Read(Filter::Range(key, *count)))
+            }
+            Ask::Insert(row, value) => self.key(row).map(|key| Statement::Insert(key, *value)),
             Ask::Read(row, false) => self.key(row).map(|key| Statement::Read(Filter::Key(key))),
             Ask::Read(row, true) => {
                 self.key(row).map(|key| Statement::Lock(Filter::Key(key), Busy::Wait))
@@ -81,7 +94,7 @@ impl Database {
         let at = served.last;
         let said = match came {
             Step::Waits(_) => return,
-            Step::Done(Answer::Rows(rows)) => Said::Row(rows.first().map(|(_, value)| *value)),
+            Step::Done(Answer::Rows(rows)) => Said::Row(rows.iter().map(|(_, value)| *value).min()),
             Step::Done(Answer::Changed(_)) => Said::Done,
             Step::Done(Answer::Ended(_) | Answer::Marked) | Step::Failed(_) => {
                 Said::Ended(End::Refused)
@@ -100,6 +113,7 @@ impl Database {
         if let Some(story) = &mut self.story {
             story.accesses.extend(self.engine.accesses());
             story.ended.push((id, is_kept));
+            story.tracked = self.engine.tracked_reads();
         }
     }
 
@@ -107,7 +121,7 @@ impl Database {
     fn commit(&mut self, who: (NodeId, u32), id: TransactionId, by: i64, turn: Out<'_, '_>) {
         let Some(served) = self.served.get_mut(&who) else { return };
         let at = served.last;
-        served.id = None;
+        (served.id, served.first_try) = (None, None);
         let written = self.engine.written(id);
         let kept = written.into_iter().map(|(key, value)| (self.name(key), value));
         let kept: Vec<_> = kept.collect();

@@ -7,7 +7,7 @@ use crate::raft;
 use crate::text::Entry;
 use crate::text::quantity::{Quantity, Unit};
 use crate::text::reader::{Read, Reader, range};
-use crate::txn::Level;
+use crate::txn::{Deadlocks, Level};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -36,6 +36,10 @@ pub struct Spec {
     pub replicas: u32,
     /// How long each of them waits for one that leads.
     pub election: (Span, Span),
+    /// How it deals with deadlocks.
+    pub deadlocks: Deadlocks,
+    /// Timestamps come from a hybrid logical clock instead of an oracle.
+    pub hybrid: bool,
 }
 
 impl Default for Spec {
@@ -47,6 +51,8 @@ impl Default for Spec {
             rows: Vec::new(),
             load: None,
             replicas: 1,
+            deadlocks: Deadlocks::Detect,
+            hybrid: false,
             election: raft::Config::default().election,
         }
     }
@@ -80,6 +86,27 @@ impl Spec {
         Ok(())
     }
 
+    /// Reads `deadlocks wound-wait`, `timestamps hybrid`, or whose rules hold.
+    fn choice(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
+        if reader.accept("deadlocks") {
+            self.deadlocks = match reader.word("detect, wound-wait or wait-die")? {
+                "detect" => Deadlocks::Detect,
+                "wound-wait" => Deadlocks::WoundWait,
+                "wait-die" => Deadlocks::WaitDie,
+                word => return reader.neither(word, &["detect", "wound-wait", "wait-die"]),
+            };
+        } else if reader.accept("timestamps") {
+            self.hybrid = match reader.word("oracle or hybrid")? {
+                "oracle" => false,
+                "hybrid" => true,
+                word => return reader.neither(word, &["oracle", "hybrid"]),
+            };
+        } else {
+            self.rules(reader)?;
+        }
+        Ok(())
+    }
+
     /// Reads a level, or a row.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         if reader.ahead().starts_with(|letter: char| letter.is_ascii_digit()) {
@@ -95,7 +122,7 @@ impl Spec {
         }
         let is_row = reader.peek_second().is_some_and(|token| token.raw == "=");
         if !is_row {
-            return self.rules(reader);
+            return self.choice(reader);
         }
         let name = name(reader)?;
         reader.accept("=");

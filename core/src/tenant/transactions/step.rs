@@ -7,6 +7,7 @@
 //! t1: read x for update nowait       t1: write value = 12 where value = 10
 //! t1: insert z = 30        t1: remove where value % 3 = 0
 //! t1: savepoint a          t1: rollback to a               t1: release a
+//! t1: begin read only      t1: begin serializable read only deferrable      t1: begin as of commit 2
 //! ```
 
 use super::level;
@@ -35,11 +36,28 @@ pub enum Rows {
 
 tagged!(Rows { 0 All, 1 Named(a), 2 Value(a), 3 Multiple(a) });
 
+/// Which snapshot a read-only transaction asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Snapshot {
+    /// The usual one.
+    Now,
+    /// A safe one, for which it may wait.
+    Deferrable,
+    /// That after so many commits since the database was opened, by an oracle's timestamps.
+    AtCommit(u64),
+    /// That of a wall time in microseconds, by hybrid timestamps.
+    AtTime(u64),
+}
+
+tagged!(Snapshot { 0 Now, 1 Deferrable, 2 AtCommit(a), 3 AtTime(a) });
+
 /// What a session does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// It begins a transaction, perhaps under a level of its own.
     Begin(Option<&'static str>),
+    /// It begins a read-only transaction.
+    ReadOnly(Option<&'static str>, Snapshot),
     /// It reads rows, and locks them if it says what to do about those that are locked.
     Read(Rows, Option<Busy>),
     /// It changes rows.
@@ -71,6 +89,7 @@ tagged!(Step {
     7 Savepoint(a),
     8 RollbackTo(a),
     9 Release(a),
+    10 ReadOnly(a, b),
 });
 
 /// A step of a session.
@@ -85,8 +104,7 @@ pub struct Deed {
 /// Reads a step behind its word.
 pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Step> {
     Ok(match word {
-        "begin" if reader.peek().is_none() => Step::Begin(None),
-        "begin" => Step::Begin(Some(level::read(reader)?)),
+        "begin" => begin(reader)?,
         "read" => {
             let rows = rows(reader)?;
             Step::Read(rows, lock(reader)?)
@@ -110,6 +128,26 @@ pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Step> {
         }
         _ => Step::Abort,
     })
+}
+
+/// Reads a level, `read only`, and `deferrable` or `as of`; each may be left out.
+fn begin(reader: &mut Reader<'_, '_>) -> Read<Step> {
+    let is_only = |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|it| it.raw == "only");
+    let has_level = !matches!(reader.ahead(), "" | "as" | "deferrable") && !is_only(reader);
+    let level = if has_level { Some(level::read(reader)?) } else { None };
+    let only = is_only(reader) && reader.accept("read") && reader.accept("only");
+    if reader.accept("deferrable") {
+        return Ok(Step::ReadOnly(level, Snapshot::Deferrable));
+    }
+    if !reader.accept("as") {
+        return Ok(if only { Step::ReadOnly(level, Snapshot::Now) } else { Step::Begin(level) });
+    }
+    reader.accept("of");
+    let snapshot = match reader.accept("commit") {
+        true => Snapshot::AtCommit(reader.count("a number of commits", 0, u32::MAX.into())?),
+        false => Snapshot::AtTime(reader.time("a time, or a commit: as of commit 2")?.0),
+    };
+    Ok(Step::ReadOnly(level, snapshot))
 }
 
 /// Reads the name of a savepoint.
@@ -232,6 +270,18 @@ impl Step {
         match self {
             Self::Begin(None) => String::from("begin"),
             Self::Begin(Some(level)) => format!("begin {level}"),
+            Self::ReadOnly(level, snapshot) => {
+                let begin = Self::Begin(*level).text();
+                match snapshot {
+                    Snapshot::Now => format!("{begin} read only"),
+                    Snapshot::Deferrable => format!("{begin} read only deferrable"),
+                    Snapshot::AtCommit(commits) => format!("{begin} as of commit {commits}"),
+                    Snapshot::AtTime(at) if at % 1_000 == 0 => {
+                        format!("{begin} as of {}ms", at / 1_000)
+                    }
+                    Snapshot::AtTime(at) => format!("{begin} as of {at}us"),
+                }
+            }
             Self::Read(rows, busy) => {
                 let how = match busy {
                     None => "",

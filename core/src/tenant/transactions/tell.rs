@@ -26,6 +26,9 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 Ask::Read(row, true) => format!("read {row} for update"),
                 Ask::Write(row, Change::To(value)) => format!("write {row} = {value}"),
                 Ask::Write(row, Change::By(more)) => format!("write {row} = {row} + {more}"),
+                Ask::Scan(row, count) => format!("read {} from {row}", many(*count, "row")),
+                Ask::Least => String::from("read the least value"),
+                Ask::Insert(row, value) => format!("insert {row} = {value}"),
                 Ask::Commit(_) => String::from("commit"),
             };
             format!("client {}: {what}", client + 1)
@@ -56,6 +59,7 @@ fn ended(end: End) -> &'static str {
         End::Committed => "committed",
         End::Refused => "refused",
         End::Silent => "no answer",
+        End::Unknown => "unknown whether it is committed",
     }
 }
 
@@ -104,6 +108,13 @@ pub fn trouble(trouble: &Trouble) -> String {
         Trouble::Begun => String::from("it is in a transaction already"),
         Trouble::Full => String::from("there are too many names of rows"),
         Trouble::Level => String::from("there is no such level in this database"),
+        Trouble::Wounded(by) => format!("{by} is older, and needed its lock"),
+        Trouble::Died(by) => format!("{by} is older, so it may not wait for it"),
+        Trouble::ReadOnly => String::from("the transaction is read-only"),
+        Trouble::NoSnapshot => String::from("that snapshot is too old, or in the future"),
+        Trouble::Timestamps => {
+            String::from("a time needs \"timestamps hybrid\", a commit \"timestamps oracle\"")
+        }
         Trouble::Gone => String::from("the database was off meanwhile: it has to connect anew"),
     }
 }
@@ -127,7 +138,10 @@ pub fn came(outcome: &Outcome) -> String {
         }
         Came::Changed(count) => format!("writes {}", many(*count, "row")),
         Came::Waits(other) => format!("waits for {other}, to {}", outcome.step.text()),
-        Came::Failed(why) => format!("fails: {}", trouble(why)),
+        Came::Failed(why) => match &outcome.met.text {
+            Some(met) => format!("fails: {}; {met}", trouble(why)),
+            None => format!("fails: {}", trouble(why)),
+        },
         Came::Marked => match &outcome.step {
             Step::Savepoint(name) => format!("sets savepoint {name}"),
             Step::RollbackTo(name) => format!("goes back to savepoint {name}"),
@@ -180,6 +194,9 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
         Note::Found(_, commit) => {
             let by = commit.told.as_ref().map_or("a client", |(outcome, _)| &outcome.session);
             Told::new(Lane::Wire, "found", format!("finds in its log what {by} has committed"))
+        }
+        Note::Kept(left) if left.rows.is_empty() => {
+            Told::new(Lane::Wire, "kept", String::from("a client commits without a change"))
         }
         Note::Kept(left) => {
             let row = |(name, value): &(Arc<str>, Option<i64>)| match value {

@@ -161,11 +161,12 @@ pub fn judge(history: &History) -> Verdict {
 }
 
 /// The rows that a step looks for, if it looks.
-fn looked_for(step: &Step) -> Option<Rows> {
+pub(super) fn looked_for(step: &Step) -> Option<Rows> {
     match step {
         Step::Read(rows, _) | Step::Write(rows, _) | Step::Remove(rows) => Some(rows.clone()),
         Step::Insert(name, _) => Some(Rows::Named(Vec::from([name.clone()]))),
         Step::Begin(_)
+        | Step::ReadOnly(..)
         | Step::Commit
         | Step::Abort
         | Step::Savepoint(_)

@@ -172,7 +172,10 @@ impl Watch {
     fn judge(&mut self) -> bool {
         let (mut words, names) = (Symbols::default(), &self.names);
         let name = |key: Key| usize::try_from(key).ok().and_then(|at| names.get(at));
-        let row = |words: &mut Symbols, key: Key| words.take(name(key).map_or("?", |it| &**it));
+        let row = |words: &mut Symbols, key: Key| match name(key) {
+            Some(name) => words.take(name),
+            None => words.take(&alloc::format!("row {}", key + 1)),
+        };
         let (mut versions, mut looks) = (Vec::new(), Vec::new());
         let mut known: PagedSet<VersionId> = PagedSet::new();
         for (by, ended) in (0..).zip(&self.recent) {

@@ -15,6 +15,8 @@ pub const OPTIONS: &[Entry] = &[
     ),
     ("election", "how long each of these waits for one that leads, on slow links: election 1s..2s"),
     ("clients", "clients that do one transaction after the other: 32 clients increment"),
+    ("deadlocks", "detect them, or prevent them by wound-wait or wait-die: deadlocks wound-wait"),
+    ("timestamps", "from an oracle, or from a hybrid logical clock: timestamps hybrid"),
     ("zipf", "the first rows are asked for most: zipf 0.99"),
     (
         "backoff",
@@ -27,7 +29,10 @@ pub const EXAMPLES: &[Entry] = &[("database", "database a: repeatable-read, x = 
 
 /// What a session can do, each with a step.
 pub const ORDERS: &[Entry] = &[
-    ("begin", "a session begins a transaction, if it wants another level: t1: begin serializable"),
+    (
+        "begin",
+        "a session begins a transaction at a level of its own, read only, deferrable, or as of a commit or time: t1: begin serializable",
+    ),
     ("read", "a session reads rows, and may lock them: t1: read x y"),
     ("write", "a session changes rows that are there: t1: write x = x + 5"),
     ("insert", "a session adds a row: t1: insert z = 30"),
@@ -58,7 +63,15 @@ pub const METRICS: &[Entry] = &[
         "drift",
         "how far the sum of all rows is from what the clients' transactions make together: updates that got lost",
     ),
-    ("abort-rate", "the share of the clients' tries that were refused or got no answer"),
+    (
+        "abort-rate",
+        "the share of the clients' tries that were refused, or given up before their commit",
+    ),
+    ("unknown-commits", "commits that a client asked for without learning whether they happened"),
+    (
+        "tracked-reads",
+        "reads that the database has tracked to keep its clients serializable by SSI",
+    ),
     ("wasted", "the share of the clients' statements that such tries had asked for"),
     ("value", "what a row holds: value(x)"),
     ("seen", "what a session saw last of a row: seen(t1.x)"),

@@ -1,0 +1,38 @@
+//! Sessions that are written side by side, as in the report of an incident.
+//!
+//! ```text
+//! x = 10
+//! alice        | bob
+//! read x       |
+//!              | write x = 11
+//! ```
+//!
+//! Bars or tabs part the columns. A first line without them has the rows; a line of names may follow.
+
+use super::words::ORDERS;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// The rows, and the steps one a line, from left to right and from top to bottom.
+#[must_use]
+pub fn read(text: &str) -> (&str, String) {
+    let is_step = |cell: &str| ORDERS.iter().any(|(word, _)| cell.split(' ').next() == Some(word));
+    let mut lines =
+        text.lines().filter(|line| line.bytes().any(|it| it.is_ascii_alphanumeric())).peekable();
+    let rows = lines.next_if(|line| !line.contains(['|', '\t']) && !is_step(line.trim()));
+    let names = lines.next_if(|line| !cells(line).any(is_step));
+    let mut steps = Vec::new();
+    for (column, step) in lines.flat_map(|line| cells(line).enumerate()) {
+        match names.and_then(|names| cells(names).nth(column)).filter(|name| !name.is_empty()) {
+            _ if step.is_empty() => {}
+            Some(name) => steps.push(format!("{name}: {step}")),
+            None => steps.push(format!("t{}: {step}", column + 1)),
+        }
+    }
+    (rows.map_or("", str::trim), steps.join("\n"))
+}
+
+fn cells(line: &str) -> impl Iterator<Item = &str> {
+    line.split(['|', '\t']).map(|cell| cell.trim().trim_end_matches(';'))
+}
