@@ -1,8 +1,9 @@
 //! `cargo lab check`: histories that others wrote down, judged natively or in a browser.
 
 pub mod hermitage;
-mod isolation;
+pub(crate) mod isolation;
 mod known;
+mod listing;
 mod told;
 
 use std::path::PathBuf;

@@ -1,0 +1,257 @@
+//! The listings of Hermitage's files: statements of SQL, each with its session and a remark on what the product did.
+
+use shardlab::tenant::transactions::hermitage::{reason, scenario};
+use shardlab::tenant::transactions::level::Book;
+use shardlab::tenant::transactions::message::{Came, Trouble};
+use shardlab::txn::Level;
+
+use super::hermitage::played;
+
+/// A step, and what was published of it.
+#[derive(Debug, Default)]
+struct Line {
+    number: usize,
+    session: String,
+    step: String,
+    waits: bool,
+    fails: bool,
+    /// Rows that it shows, perhaps among others; empty if it finds nothing.
+    rows: Option<Vec<String>>,
+}
+
+/// One interleaving at one level.
+#[derive(Debug)]
+pub(super) struct Listing {
+    level: Level,
+    lines: Vec<Line>,
+    /// The sessions that are in a transaction; others commit each statement.
+    open: Vec<String>,
+}
+
+/// What a statement of SQL is as a step.
+fn step(sql: &str) -> Result<String, String> {
+    let words = sql.split_whitespace().map(|it| if it.ends_with(".test") { "test" } else { it });
+    let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
+    let sql = sql.replace("mod(value, ", "value % ").replace(") = 0", " = 0");
+    let sql = sql.as_str();
+    let row = |id: &str| format!("k{}", id.trim());
+    let which = |rest: &str| match rest.trim().strip_prefix("where ") {
+        None => "all".to_owned(),
+        Some(rest) => match (rest.strip_prefix("id = "), rest.strip_prefix("id in (")) {
+            (Some(id), _) => row(id),
+            (_, Some(ids)) => {
+                ids.trim_end_matches(')').split(',').map(row).collect::<Vec<_>>().join(" ")
+            }
+            _ => format!("where {rest}"),
+        },
+    };
+    if matches!(sql, "commit" | "abort" | "rollback") {
+        return Ok(sql.to_owned());
+    }
+    if let Some(rest) = sql.strip_prefix("select * from test") {
+        return Ok(format!("read {}", which(rest)));
+    }
+    if let Some(rest) = sql.strip_prefix("delete from test") {
+        return Ok(format!("remove {}", which(rest)));
+    }
+    if let Some(rest) = sql.strip_prefix("update test set value = ") {
+        let (value, rows) = rest.split_once(" where ").unwrap_or((rest, ""));
+        return Ok(match rows.strip_prefix("id = ") {
+            Some(id) => format!("write {0} = {1}", row(id), value.replace("value", &row(id))),
+            None if rows.is_empty() => format!("write value = {value}"),
+            None => format!("write value = {value} where {rows}"),
+        });
+    }
+    let values = sql.strip_prefix("insert into test (id, value) values").map(str::trim);
+    let pair = values.and_then(|it| it.strip_prefix('(')?.strip_suffix(')')?.split_once(','));
+    match pair {
+        Some((id, value)) => Ok(format!("insert {} = {}", row(id), value.trim())),
+        None => Err(format!("no step for: {sql}")),
+    }
+}
+
+/// The session, the statements and the remark of a line: `sql -- t1 remark`, or `tell 0 "sql" # remark` in a script.
+fn parts(line: &str) -> Option<(String, &str, &str)> {
+    if let Some(rest) = line.strip_prefix("    tell ") {
+        let (number, rest) = rest.split_once(" \"")?;
+        let (sql, remark) = rest.split_once('"')?;
+        return Some((format!("t{}", number.parse::<u8>().ok()? + 1), sql, remark));
+    }
+    let (sql, remark) = line.split_once("-- ")?;
+    let session = words(remark).next().filter(|it| is_session(it) || *it == "either")?;
+    Some((session.to_owned(), sql, remark))
+}
+
+fn words(remark: &str) -> impl Iterator<Item = &str> {
+    remark.split([' ', ',', '.', ':', '"', '(', ')', '-']).filter(|word| !word.is_empty())
+}
+
+fn is_session(word: &str) -> bool {
+    matches!(word.as_bytes(), [b't', b'1'..=b'9'])
+}
+
+/// The listings of a product's file.
+pub(super) fn read(text: &str, book: Book) -> Result<Vec<Listing>, String> {
+    let fresh = || Listing { level: book.usual(), lines: Vec::new(), open: Vec::new() };
+    let (mut all, mut listing) = (Vec::new(), fresh());
+    for (number, line) in (1..).zip(text.to_lowercase().lines()) {
+        if matches!(line.trim(), "```" | ";;") {
+            all.push(std::mem::replace(&mut listing, fresh()));
+        }
+        let Some((session, sql, remark)) = parts(line) else { continue };
+        let is_alone = !listing.open.contains(&session);
+        for sql in sql.split(';').map(str::trim).filter(|sql| !sql.is_empty()) {
+            listing.add(book, number, &session, sql)?;
+        }
+        listing.remark(&session, remark);
+        if is_alone && !listing.open.contains(&session) {
+            listing.add(book, number, &session, "commit")?;
+        }
+    }
+    all.retain(|listing| !listing.lines.is_empty());
+    Ok(all)
+}
+
+impl Listing {
+    fn add(&mut self, book: Book, number: usize, session: &str, sql: &str) -> Result<(), String> {
+        if let Some((_, level)) = sql.split_once("isolation level ") {
+            self.level = book.level(&level.replace(' ', "-")).ok_or(format!("no level {level}"))?;
+        }
+        // SQL Server sets this for a whole database, which the name of the table tells.
+        if sql.contains("_snap1.") && self.level == Level::SqlServerReadCommitted {
+            self.level = Level::SqlServerReadCommittedSnapshot;
+        }
+        if sql.starts_with("begin") || sql.starts_with("set ") {
+            self.open.push(session.to_owned());
+            return Ok(());
+        }
+        if matches!(sql, "commit" | "abort" | "rollback") {
+            self.open.retain(|open| open != session);
+        }
+        self.lines.push(Line {
+            number,
+            session: session.to_owned(),
+            step: step(sql)?,
+            ..Line::default()
+        });
+        Ok(())
+    }
+
+    /// Reads a remark. Each claim is about the last statement of the session that was named last.
+    fn remark(&mut self, session: &str, remark: &str) {
+        let (words, mut about): (Vec<&str>, _) = (words(remark).collect(), session);
+        for at in 0..words.len() {
+            about = if is_session(words[at]) { words[at] } else { about };
+            let Some(line) = self.lines.iter_mut().rfind(|line| line.session == about) else {
+                continue;
+            };
+            match words[at..] {
+                ["blocks", "but", ..] => {}
+                ["blocks", ..] => line.waits = true,
+                ["error" | "ora" | "deadlocked", ..] | ["aborted", "due", ..] => line.fails = true,
+                ["returns", "nothing", ..] | ["delete", "anything", ..] => {
+                    line.rows = Some(Vec::new())
+                }
+                ["newly", "inserted", ..] => line.rows = Some(vec!["k3 = 30".to_owned()]),
+                [key, "=>", value, ..] => {
+                    line.rows.get_or_insert_default().push(format!("k{key} = {value}"))
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The first line at which our engine does something else, and what.
+    pub(super) fn difference(&self) -> Result<Option<(usize, String)>, String> {
+        let steps: Vec<String> =
+            self.lines.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
+        let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
+        let mut fact = played(&text).ok_or(format!("this does not run:\n{text}"))?;
+        for (line, step) in self.lines.iter().zip(steps) {
+            let Some(at) =
+                fact.steps.iter().position(|it| *fact.sessions[it.session] == line.session)
+            else {
+                return Ok(Some((line.number, format!("{step} never runs here"))));
+            };
+            let own = fact.steps.remove(at);
+            let fails = matches!(&own.came, Came::Failed(why) if *why != Trouble::Nothing);
+            let only = |here: bool| if here { "only here" } else { "only there" };
+            let what = match (&own.came, &line.rows) {
+                _ if fails != line.fails => format!("fails {}", only(fails)),
+                _ if own.waited.is_empty() == line.waits => format!("waits {}", only(!line.waits)),
+                (Came::Rows(rows), Some(known)) => {
+                    let rows: Vec<String> =
+                        rows.iter().map(|it| format!("{} = {}", it.name, it.value)).collect();
+                    if rows.is_empty() == known.is_empty()
+                        && known.iter().all(|it| rows.contains(it))
+                    {
+                        continue;
+                    }
+                    format!("shows [{}] here, [{}] there", rows.join(", "), known.join(", "))
+                }
+                (Came::Changed(count), Some(known)) if *count as usize != known.len() => {
+                    format!("changes {count} rows here, {} there", known.len())
+                }
+                _ => continue,
+            };
+            return Ok(Some((line.number, format!("{step} {what}"))));
+        }
+        Ok(None)
+    }
+
+    /// Why a difference is there, if that is known.
+    pub(super) fn reason(&self, what: &str) -> Option<&'static str> {
+        match (self.level, what) {
+            (Level::OracleSerializable, "t2: insert k4 = 42 fails only there") => {
+                Some("the file says that this happened once and could not be reproduced")
+            }
+            (
+                Level::SqlServerSerializable,
+                "t3: read all shows [k1 = 10, k2 = 25] here, [k1 = 10, k2 = 20] there",
+            ) => Some(
+                "probably a slip in the file: by its own remarks t3 waits until t2 has committed 25",
+            ),
+            (Level::Optimistic, "t2: commit fails only here") => Some(
+                "the script has no remark on this commit; each has read what the other wrote over, so only one can commit serializably",
+            ),
+            (
+                Level::YugabyteSerializable,
+                "t2: write k2 = 21 fails only there"
+                | "t1: insert k3 = 30 fails only here"
+                | "t2: write k2 = k2 + 5 fails only here",
+            ) => Some(
+                "YugabyteDB chooses the victim by priorities, which the file sets; here the one that asks second fails",
+            ),
+            (Level::OracleSerializable, "t1: write k1 = 0 fails only there") => {
+                reason(self.level, "G2")
+            }
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LISTING: &str = "```sql\nbegin isolation level repeatable read; -- T1\nbegin; -- T2\n\
+        select * from test where mod(value, 4) = 0; -- T2. Shows 2 => 20\n\
+        update test set value = value + 7 where id = 2; -- T1\ndelete from test where id in (1,2); -- T2, BLOCKS\n\
+        commit; -- T1. T2 gets an ERROR\nselect * from test; -- either. 2 => 27\n```\n";
+
+    #[test]
+    fn each_kind_of_remark_is_compared() {
+        let line = |text: &str| {
+            read(text, Book::Postgres).unwrap()[0].difference().unwrap().map(|it| it.0)
+        };
+        assert_eq!(line(LISTING), None);
+        for (right, wrong, at) in [
+            ("=> 20", "=> 21", 4),
+            (", BLOCKS", "", 6),
+            ("ERROR", "answer", 6),
+            ("2 => 27", "Returns nothing", 8),
+        ] {
+            assert_eq!(line(&LISTING.replace(right, wrong)), Some(at), "{right}");
+        }
+    }
+}
