@@ -114,7 +114,7 @@ enum Order {
     /// Published interleavings of transactions: those of Hermitage under the rules of each product, and those of PostgreSQL's
     /// own isolation tester on sharded tables.
     ///
-    /// The interleavings are those of PostgreSQL's file. Where another product's file has steps of its own, a cell can differ.
+    /// Each listing of each product's file is replayed: waits, failures and rows. A difference with a known reason is no failure.
     /// What the sharded engine does not know is left out, and counted apart. Ends with 0 if all is as published, 1 if something
     /// is not, 2 if a file cannot be read.
     Isolation(Isolation),
@@ -130,11 +130,11 @@ enum Order {
     ///
     /// Ends with 0 if all are as we say, 1 if some are not, 2 if a file cannot be read.
     Tables(Tables),
-    /// A node of Maelstrom's lin-kv workload on standard input and output.
+    /// A node of Maelstrom's lin-kv, txn-list-append and txn-rw-register workloads on standard input and output.
     Node(Node),
-    /// Several nodes of Maelstrom's lin-kv workload on a bad network, driven by clients and judged.
+    /// Several nodes of one of these workloads on a bad network, driven by clients and judged.
     ///
-    /// Ends with 0 if what the clients saw is linearizable, 1 if not or not known, 2 if a node fails.
+    /// Ends with 0 if what the clients saw is linearizable or has the level, 1 if not or not known, 2 if a node fails.
     Route(Route),
     /// Pictures of the page in given states, narrow and wide, light and dark.
     Look(Look),

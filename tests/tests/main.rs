@@ -16,6 +16,7 @@ mod histories;
 mod judge;
 mod leaderless;
 mod links;
+mod maelstrom;
 mod pbs;
 mod placement;
 mod postgres;

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use shardlab::base::{NodeId, Rng, Span, Time};
-use shardlab::client::Reply;
+use shardlab::client::{Note, Noted, Outcome, Reply};
 use shardlab::machine::{Effect, Input, Machine, RequestId, Turn};
 use shardlab::tenant::replicated::{Config, Message, Process, Request, Timer};
 
@@ -15,8 +15,8 @@ type Durable = <Process as Machine>::Durable;
 pub(super) enum Out {
     /// A message for a machine that is elsewhere.
     Send { from: NodeId, to: NodeId, message: Message },
-    /// The answer to a request.
-    Reply { id: RequestId, reply: Reply },
+    /// The answer to a request, and the outcome of each operation in it.
+    Reply { id: RequestId, reply: Reply, each: Vec<Outcome> },
 }
 
 struct Slot {
@@ -134,6 +134,8 @@ impl Host {
     }
 
     fn apply(&mut self, node: NodeId, effects: Vec<Effect<Process>>) {
+        // A client notes the outcomes of all operations of a request just before it replies.
+        let mut outcomes = Vec::new();
         for effect in effects {
             let here = matches!(&effect, Effect::Send { to, .. } if self.has(*to));
             let Some(slot) = self.slots.get_mut(&node) else { return };
@@ -156,7 +158,12 @@ impl Host {
                 }
                 // The process keeps its disk in memory: a write has landed as soon as it is made.
                 Effect::Save(write) => Process::settle(&mut slot.durable, write),
-                Effect::Reply { id, reply } => self.out.push(Out::Reply { id, reply }),
+                Effect::Reply { id, reply } => {
+                    self.out.push(Out::Reply { id, reply, each: std::mem::take(&mut outcomes) })
+                }
+                Effect::Note(Noted::Client(Note::Answered { outcome, .. })) => {
+                    outcomes.push(outcome)
+                }
                 // Nothing is ever on its way to such a disk.
                 Effect::Fence | Effect::Note(_) => {}
                 Effect::Halt => {

@@ -1,4 +1,4 @@
-//! `cargo lab node`: a node of Maelstrom's `lin-kv` workload on standard input and output, running the
+//! `cargo lab node`: a node of Maelstrom's `lin-kv` and `txn` workloads on standard input and output, running the
 //! very replica, log and client that the page runs.
 //!
 //! A node that is asked something hands it to a client machine of its own, which finds the leader,
@@ -6,6 +6,7 @@
 //! answered with an indefinite error; what surely did not happen with a definite one.
 
 mod host;
+mod txn;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -84,6 +85,8 @@ struct Asked {
     client: String,
     number: Json,
     cas: bool,
+    /// The transaction, if it is one.
+    txn: Option<Json>,
 }
 
 struct Talk {
@@ -145,6 +148,7 @@ impl Talk {
                 self.error(&from, &number, UNAVAILABLE, "not initialized");
             }
             "read" | "write" | "cas" => self.operate(&from, &number, body),
+            "txn" => self.transact(&from, &number, &body["txn"]),
             other => {
                 let text = format!("{other} is not supported");
                 self.error(&from, &number, NOT_SUPPORTED, &text);
@@ -218,7 +222,25 @@ impl Talk {
         }
         let node = self.client(from);
         let id = self.host.request(node, Request::Call(Arc::new([act]), None));
-        self.asked.insert(id, Asked { client: from.to_owned(), number: number.clone(), cas });
+        self.asked
+            .insert(id, Asked { client: from.to_owned(), number: number.clone(), cas, txn: None });
+    }
+
+    fn transact(&mut self, from: &str, number: &Json, txn: &Json) {
+        match txn::operations(txn) {
+            None => {
+                self.error(from, number, MALFORMED, "a transaction is a list of [f, key, value]")
+            }
+            Some(all) if all.is_empty() => {
+                self.reply(from, number, json!({ "type": "txn_ok", "txn": [] }))
+            }
+            Some(all) => {
+                let node = self.client(from);
+                let id = self.host.request(node, Request::Call(all.into(), None));
+                let (client, number, txn) = (from.to_owned(), number.clone(), Some(txn.clone()));
+                self.asked.insert(id, Asked { client, number, cas: false, txn });
+            }
+        }
     }
 
     fn speak(&mut self) -> std::io::Result<()> {
@@ -232,7 +254,9 @@ impl Talk {
                         json!({ "type": "inside", "from": from.0, "to": to.0, "what": what });
                     self.say.push(json!({ "src": self.own, "dest": dest, "body": body }));
                 }
-                Out::Reply { id, reply: Reply::Ended(outcome) } => self.answer(id, &outcome),
+                Out::Reply { id, reply: Reply::Ended(outcome), each } => {
+                    self.answer(id, &outcome, &each)
+                }
                 Out::Reply { .. } => {}
             }
         }
@@ -243,8 +267,12 @@ impl Talk {
         out.flush()
     }
 
-    fn answer(&mut self, id: RequestId, outcome: &Outcome) {
-        let Some(Asked { client, number, cas }) = self.asked.remove(&id) else { return };
+    fn answer(&mut self, id: RequestId, outcome: &Outcome, each: &[Outcome]) {
+        let Some(Asked { client, number, cas, txn }) = self.asked.remove(&id) else { return };
+        if let Some(txn) = txn.filter(|_| !matches!(outcome, Outcome::Refused | Outcome::Unknown)) {
+            let body = json!({ "type": "txn_ok", "txn": txn::completed(txn, each) });
+            return self.reply(&client, &number, body);
+        }
         match outcome {
             Outcome::Found(item) => {
                 let Value::Text(text) = &item.value else { return };

@@ -6,6 +6,20 @@ use serde_json::{Value as Json, json};
 use shardlab::base::Rng;
 use shardlab::check::{History, Input, Output, Record};
 
+/// A workload of Maelstrom.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Workload {
+    /// Reads, writes and compare-and-set of single keys.
+    LinKv,
+    /// Transactions that read lists and append to them.
+    TxnListAppend,
+    /// Transactions that read and write registers.
+    TxnRwRegister,
+}
+
+/// After so many writes the oldest key makes way for a new one, so that lists stay short.
+const WRITES_PER_KEY: u64 = 32;
+
 /// What clients do.
 #[derive(Clone, Copy)]
 pub(super) struct Wanted {
@@ -13,6 +27,7 @@ pub(super) struct Wanted {
     pub rate: f64,
     /// How many keys.
     pub keys: u32,
+    pub workload: Workload,
 }
 
 /// A client waits for so long.
@@ -37,6 +52,8 @@ pub(super) struct Clients {
     moment: u32,
     lines: Vec<String>,
     counts: [u64; 3],
+    /// How many values transactions have written; each is written once.
+    written: u64,
 }
 
 impl Clients {
@@ -58,6 +75,7 @@ impl Clients {
             moment: 0,
             lines: Vec::new(),
             counts: [0; 3],
+            written: 0,
         }
     }
 
@@ -90,7 +108,11 @@ impl Clients {
             }
             let spread = 0.5 + self.rng.below(1_000) as f64 / 1_000.0;
             self.clients[at].next = now + Duration::from_secs_f64((every * spread).min(3_600.0));
-            messages.push(self.ask(at, now));
+            messages.push(match self.wanted.workload {
+                Workload::LinKv => self.ask(at, now),
+                Workload::TxnListAppend => self.transact(at, now, "append"),
+                Workload::TxnRwRegister => self.transact(at, now, "w"),
+            });
         }
         messages
     }
@@ -130,6 +152,32 @@ impl Clients {
         json!({ "src": name, "dest": node, "body": body })
     }
 
+    /// Asks for a transaction of one to four operations.
+    fn transact(&mut self, at: usize, now: Instant, write: &str) -> Json {
+        let parts = (0..self.rng.between(1, 4)).map(|_| {
+            let key = self.written / WRITES_PER_KEY + self.rng.below(self.wanted.keys.into());
+            if self.rng.chance(500_000) {
+                return json!(["r", key, null]);
+            }
+            self.written += 1;
+            json!([write, key, self.written])
+        });
+        let txn: Json = parts.collect();
+        let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
+        let client = &mut self.clients[at];
+        client.count += 1;
+        client.waits = Some((client.count, now, false));
+        let body = json!({ "type": "txn", "msg_id": client.count, "txn": txn });
+        let (name, process) = (client.name.clone(), format!("{}.{}", client.name, client.life));
+        self.line(&process, "invoke", &body);
+        json!({ "src": name, "dest": node, "body": body })
+    }
+
+    /// How many were answered with success.
+    pub(super) fn answered(&self) -> u64 {
+        self.counts[0]
+    }
+
     /// An answer has come.
     pub(super) fn hear(&mut self, message: &Json) {
         let body = &message["body"];
@@ -141,7 +189,7 @@ impl Clients {
         }
         let output = match body["type"].as_str().unwrap_or_default() {
             "read_ok" => Output::Found(self.record.word(&body["value"].to_string())),
-            "write_ok" | "cas_ok" => Output::Done,
+            "write_ok" | "cas_ok" | "txn_ok" => Output::Done,
             _ => match body["code"].as_u64() {
                 Some(20) if read => Output::Found(shardlab::check::ABSENT),
                 // What was compared differed: that tells something of the state.
@@ -178,14 +226,20 @@ impl Clients {
         self.counts[place] += 1;
         self.moment += 1;
         // An answer of the wrong kind tells nothing.
-        if self.record.back(&process, output, self.moment).is_err() {
+        if self.wanted.workload == Workload::LinKv
+            && self.record.back(&process, output, self.moment).is_err()
+        {
             let _ = self.record.back(&process, Output::Unknown, self.moment);
         }
         self.line(&process, kind, body);
     }
 
     fn line(&mut self, process: &str, kind: &str, body: &Json) {
-        let line = json!({ "process": process, "type": kind, "body": body });
+        let line = match self.wanted.workload {
+            Workload::LinKv => json!({ "process": process, "type": kind, "body": body }),
+            // As Elle reads it.
+            _ => json!({ "process": process, "type": kind, "value": body["txn"] }),
+        };
         self.lines.push(line.to_string());
     }
 

@@ -9,12 +9,14 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use client::{Clients, Wanted};
+use client::{Clients, Wanted, Workload};
 use process::{Line, Nodes};
 use serde_json::{Value as Json, json};
 use shardlab::base::Rng;
+use shardlab::check::isolation::LEVELS;
 use shardlab::check::{Budget, Judgement, Object, Verdict};
 
+use crate::check::isolation::judged;
 use crate::say;
 
 /// What to run, and on what kind of network.
@@ -25,6 +27,12 @@ pub struct Route {
     /// Arguments for the program.
     #[arg(last = true)]
     arguments: Vec<String>,
+    /// What clients do.
+    #[arg(long, value_enum, default_value_t = Workload::LinKv)]
+    workload: Workload,
+    /// The level of isolation that transactions must have.
+    #[arg(long, default_value = "strict-serializable", value_parser = LEVELS)]
+    level: String,
     /// How many nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=25))]
     nodes: u32,
@@ -133,7 +141,8 @@ pub fn route(wish: &Route) -> Result<bool, String> {
         let body = json!({ "type": "init", "msg_id": 1, "node_id": name, "node_ids": names });
         wire.send(json!({ "src": "c0", "dest": name, "body": body }));
     }
-    let wanted = Wanted { rate: wish.rate.clamp(0.1, 10_000.0), keys: wish.keys };
+    let wanted =
+        Wanted { rate: wish.rate.clamp(0.1, 10_000.0), keys: wish.keys, workload: wish.workload };
     let mut clients = Clients::new(wish.clients, &names, wanted, wish.seed);
     let began = Instant::now();
     let end = began + Duration::from_secs_f64(wish.seconds.clamp(1.0, 3_600.0));
@@ -194,7 +203,15 @@ pub fn route(wish: &Route) -> Result<bool, String> {
         std::fs::write(path, clients.lines().join("\n") + "\n")
             .map_err(|error| format!("{}: {error}", path.display()))?;
     }
-    judge(clients, &wire)
+    if wish.workload == Workload::LinKv {
+        return judge(clients, &wire);
+    }
+    let list = wish.workload == Workload::TxnListAppend;
+    let report = judged("history".to_owned(), clients.lines().join("\n").as_bytes(), list)?;
+    println!("{} transactions: {}", clients.ended(), clients.counts());
+    println!("{} messages, {} of them lost or cut off", wire.sent, wire.lost);
+    print!("{}", report.shown(true));
+    Ok(clients.answered() > 0 && report.allows(&wish.level) == Some(true))
 }
 
 /// Some nodes, but never none and never all.

@@ -1,0 +1,31 @@
+//! Node processes answer Maelstrom's transactions, and the router judges them.
+
+use std::process::Command;
+
+/// The exit code of a short run, and what it printed.
+fn route(arguments: &str) -> (Option<i32>, String) {
+    let all = format!("route --seconds 2 --rate 300 --cuts 0 {arguments}");
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_lab")).args(all.split(' ')).output().expect("it runs");
+    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+#[test]
+fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_not() {
+    std::thread::scope(|scope| {
+        for workload in ["txn-list-append", "txn-rw-register"] {
+            scope.spawn(move || {
+                let (code, told) = route(&format!("--workload {workload}"));
+                assert_eq!(code, Some(0), "{told}");
+            });
+        }
+        // The clock is real, so a short run may have no stale read.
+        let is_caught = |_| {
+            let (code, told) = route(
+                "--workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
+            );
+            code == Some(1) && told.contains("G-single-item-")
+        };
+        assert!((0..5).any(is_caught));
+    });
+}
