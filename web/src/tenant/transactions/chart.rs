@@ -42,12 +42,17 @@ pub fn chart(fact: &DatabaseFact) -> View {
     let chains = fact.rows.iter().enumerate();
     let chains = chains.map(|(at, row)| chain(fact, row, sessions + at, now));
     let steps = fact.steps.iter().enumerate().map(|(at, step)| mark(fact, step, at as u32, now));
+    let watermark = fact.watermark.as_ref().map(|(_, step)| {
+        let line = format!("M{} {}V{height}", x(*step) - STEP / 2, sessions as u32 * LANE);
+        view! { <path class="watermark" data-role="watermark" d=line></path> }
+    });
     view! {
         <div class="versions" tabindex="0" role="group" aria-label="Transactions and versions">
             <svg width=width height=height role="img" aria-label=label data-role="versions">
                 {names.collect_view()}
                 {spans.collect_view()}
                 {chains.collect_view()}
+                {watermark}
                 {steps.collect_view()}
             </svg>
         </div>
@@ -55,7 +60,7 @@ pub fn chart(fact: &DatabaseFact) -> View {
 }
 
 /// The color of a session.
-fn hue(session: usize) -> String {
+pub(super) fn hue(session: usize) -> String {
     format!("--hue:var(--node-{})", session % 8 + 1)
 }
 

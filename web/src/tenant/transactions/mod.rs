@@ -2,6 +2,8 @@
 //! by side.
 
 pub mod chart;
+pub mod cycle;
+pub mod levels;
 pub mod orders;
 pub mod table;
 pub mod word;
@@ -12,7 +14,6 @@ use crate::layout::beside::By;
 use crate::player::fact::Session;
 use crate::player::fact::tenant::transactions;
 use crate::player::fact::tenant::transactions::fact::{DatabaseFact, MachineFact, Role, database};
-use crate::player::fact::tenant::transactions::verdict::Finding;
 use crate::player::{Chosen, Player};
 use crate::tenant::Bench;
 
@@ -37,6 +38,7 @@ fn sheet(player: Player, party: usize, small: bool) -> View {
     let at = player
         .read(|session| session.of::<transactions::Process>().iter().position(|it| *it == party))
         .unwrap_or_default();
+    let is_last = player.read(|session| session.of::<transactions::Process>().len() == at + 1);
     let busy = player.read(|session| databases(session).iter().any(|it| it.clients.is_some()));
     let fact = player.watch(move |session| databases(session).into_iter().nth(at));
     view! {
@@ -45,6 +47,7 @@ fn sheet(player: Player, party: usize, small: bool) -> View {
         <section class="sheet database" data-sheet="database">
             {move || fact.with(|fact| fact.as_ref().map(|fact| one(player, fact, small)))}
         </section>
+        {(is_last && !small && !busy).then(levels::levels)}
     }
 }
 
@@ -55,7 +58,9 @@ fn one(player: Player, fact: &DatabaseFact, small: bool) -> View {
         <p class=format!("state {class}") data-role="database-verdict">{said}</p>
         {(!fact.machines.is_empty()).then(|| machines(player, &fact.machines))}
         {fact.clients.is_none().then(|| chart::chart(fact))}
-        {(!small).then(|| fact.findings.iter().map(|finding| why(fact, finding)).collect_view())}
+        {(!small && fact.clients.is_none()).then(|| held(fact))}
+        {(!small).then(|| cycle::graphs(fact))}
+        {(!small).then(|| fact.findings.iter().map(|finding| cycle::finding(fact, finding)).collect_view())}
     }
 }
 
@@ -81,13 +86,14 @@ fn machines(player: Player, all: &[MachineFact]) -> View {
     view! { <ul class="machines" aria-label="Machines">{all.iter().map(one).collect_view()}</ul> }
 }
 
-/// Which transaction has to come before which, so that they go in a circle.
-fn why(fact: &DatabaseFact, finding: &Finding) -> View {
-    let lines = finding.links.iter().map(|link| view! { <li>{word::link(fact, link)}</li> });
-    view! {
-        <details class="finding" data-role="finding">
-            <summary>{finding.text()}<small>{finding.name}</small></summary>
-            <ul>{lines.collect_view()}</ul>
-        </details>
-    }
+/// The locks that sessions hold and wait for, and who holds the watermark.
+fn held(fact: &DatabaseFact) -> View {
+    let locks = fact.locks.iter().map(|lock| {
+let (class, verb) = if lock.granted { ("", "holds") } else { ("waiting", "waits for") };
+view! { <li class=class>{format!("{} {verb} {}", lock.session, lock.on)}<small>{lock.mode}</small></li> }
+});
+    let watermark = fact.watermark.as_ref().map(|(session, _)| {
+view! { <li>{format!("{session} holds the watermark")}<small>"versions that end before the line can go"</small></li> }
+});
+    view! { <ul class="machines" aria-label="Locks and watermark" data-role="locks">{locks.collect_view()}{watermark}</ul> }
 }

@@ -3,6 +3,7 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use shardlab_view::prelude::*;
 
@@ -27,20 +28,26 @@ struct Found {
     total: u64,
     /// What became of them in each database, by its name.
     databases: Vec<(String, Tally)>,
+    /// The link to each order, and the ink of its outcome in each database.
+    map: Vec<Arc<(String, Vec<&'static str>)>>,
 }
 
 impl Found {
     /// Runs the next order.
     fn next(&mut self, all: &Interleavings) {
-        let mut session = Session::open(&all.text(self.run, self.most < self.total));
+        let (text, mut inks) = (all.text(self.run, self.most < self.total), Vec::new());
+        let mut session = Session::open(&text);
         while !session.compute(10_000) {}
         session.seek(session.end());
         for (at, fact) in databases(&session).iter().enumerate() {
             if self.databases.len() == at {
                 self.databases.push((super::word::title(fact), Tally::default()));
             }
-            self.databases[at].1.add(Outcome::of(fact), self.run);
+            let outcome = Outcome::of(fact);
+            inks.push(ink(&outcome));
+            self.databases[at].1.add(outcome, self.run);
         }
+        self.map.push(Arc::new((format!("#{}", link_of(&text)), inks)));
         self.run += 1;
     }
 }
@@ -108,15 +115,11 @@ pub fn orders(player: Player) -> View {
 /// What became of them, each with a link to the first order of its kind.
 fn lines(found: &Found) -> View {
     let all = Interleavings::of(&found.text);
-    let each = found.databases.iter().map(|(name, tally)| {
+    let each = found.databases.iter().enumerate().map(|(at, (name, tally))| {
         let line = |(outcome, count, first): &(Outcome, u64, u64)| {
             let text = all.as_ref().map(|all| all.text(*first, found.most < found.total));
             let href = format!("#{}", link_of(&text.unwrap_or_default()));
-            let class = match (outcome.is_plain(), outcome.anomalies.is_empty()) {
-                (true, _) => "good",
-                (false, true) => "waiting",
-                (false, false) => "fault",
-            };
+            let class = ink(outcome);
             let (said, count) = (outcome.text(), count.to_string());
             view! { <tr><td class=class><a href=href target="_blank">{said}</a></td><td>{count}</td></tr> }
         };
@@ -124,7 +127,33 @@ fn lines(found: &Found) -> View {
         view! {
             <tr><th scope="rowgroup" colspan="2">{name}</th></tr>
             {tally.lines.iter().map(line).collect_view()}
+            {(found.run == found.most).then(|| map(found, at))}
         }
     });
     each.collect_view()
+}
+
+/// The class of an outcome's ink.
+pub(super) fn ink(outcome: &Outcome) -> &'static str {
+    match (outcome.is_plain(), outcome.anomalies.is_empty()) {
+        (true, _) => "good",
+        (false, true) => "waiting",
+        (false, false) => "fault",
+    }
+}
+
+/// A cell for each order in one database. It is folded, so that the keyboard can pass it.
+fn map(found: &Found, database: usize) -> View {
+    let cells = (1..).zip(&found.map).map(|(number, order): (u32, _)| {
+let (href, inks) = &**order;
+let class = inks.get(database).copied().unwrap_or_default();
+let (sign, said) = match class { "good" => ("✓", "all committed"), "fault" => ("✕", "an anomaly"), _ => ("·", "not all committed") };
+view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Order {number}: {said}")>{sign}</a> }
+});
+    view! {
+        <tr><td colspan="2"><details>
+            <summary>"Map of the orders"</summary>
+            <div class="order-map" data-role="order-map">{cells.collect_view()}</div>
+        </details></td></tr>
+    }
 }

@@ -55,7 +55,8 @@ fn row(player: Player, all: &[DatabaseFact], line: &LineFact) -> View {
             player.seek(at);
             player.chosen.set(vec![Chosen::Event(seq)]);
         };
-        view! { <td class=class><button type="button" class="link" on:click=go>{said}</button></td> }
+        let met = step.met.text.as_ref().map(|met| view! { <div><small>{met.to_string()}</small></div> });
+view! { <td class=class><button type="button" class="link" on:click=go>{said}</button>{met}</td> }
     });
     view! {
         <tr data-role="step">

@@ -102,6 +102,11 @@ fn trouble(why: &Trouble) -> String {
         Trouble::Begun => "has begun already".to_owned(),
         Trouble::Full => "too many rows".to_owned(),
         Trouble::Level => "no such level".to_owned(),
+        Trouble::Wounded(by) => format!("refused: wounded by {by}"),
+        Trouble::Died(by) => format!("refused: younger than {by}"),
+        Trouble::ReadOnly => "refused: read-only".to_owned(),
+        Trouble::NoSnapshot => "no such snapshot".to_owned(),
+        Trouble::Timestamps => "not with these timestamps".to_owned(),
         Trouble::Gone => "connection lost".to_owned(),
     }
 }
@@ -143,6 +148,8 @@ mod tests {
             until: Some(0),
             read: Vec::new(),
             wrote: Vec::new(),
+            saw: Vec::new(),
+            met: Default::default(),
         }
     }
 
@@ -175,6 +182,8 @@ mod tests {
             is_serializable: true,
             clients: None,
             machines: Vec::new(),
+            locks: Vec::new(),
+            watermark: None,
         };
         assert_eq!(price(&fact), "t1 waited, t1 refused");
         fact.steps = vec![failed(Trouble::Aborted)];
