@@ -175,7 +175,7 @@ impl Play<'_> {
             (Step::Done(Answer::Ended(true)), _) => self.committed.push(self.scripts[at].clone()),
             (Step::Done(answer), Some((_, last))) => *last = Some(answer.clone()),
             (Step::Failed(Failure::Dependencies | Failure::Updated(_) | Failure::Deadlock), _) => {
-                self.refused = true
+                self.refused = true;
             }
             _ => {}
         }

@@ -150,11 +150,11 @@ impl Listing {
                 ["blocks", ..] => line.waits = true,
                 ["error" | "ora" | "deadlocked", ..] | ["aborted", "due", ..] => line.fails = true,
                 ["returns", "nothing", ..] | ["delete", "anything", ..] => {
-                    line.rows = Some(Vec::new())
+                    line.rows = Some(Vec::new());
                 }
                 ["newly", "inserted", ..] => line.rows = Some(vec!["k3 = 30".to_owned()]),
                 [key, "=>", value, ..] => {
-                    line.rows.get_or_insert_default().push(format!("k{key} = {value}"))
+                    line.rows.get_or_insert_default().push(format!("k{key} = {value}"));
                 }
                 _ => {}
             }

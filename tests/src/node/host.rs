@@ -159,10 +159,10 @@ impl Host {
                 // The process keeps its disk in memory: a write has landed as soon as it is made.
                 Effect::Save(write) => Process::settle(&mut slot.durable, write),
                 Effect::Reply { id, reply } => {
-                    self.out.push(Out::Reply { id, reply, each: std::mem::take(&mut outcomes) })
+                    self.out.push(Out::Reply { id, reply, each: std::mem::take(&mut outcomes) });
                 }
                 Effect::Note(Noted::Client(Note::Answered { outcome, .. })) => {
-                    outcomes.push(outcome)
+                    outcomes.push(outcome);
                 }
                 // Nothing is ever on its way to such a disk.
                 Effect::Fence | Effect::Note(_) => {}

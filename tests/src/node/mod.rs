@@ -229,10 +229,10 @@ impl Talk {
     fn transact(&mut self, from: &str, number: &Json, txn: &Json) {
         match txn::operations(txn) {
             None => {
-                self.error(from, number, MALFORMED, "a transaction is a list of [f, key, value]")
+                self.error(from, number, MALFORMED, "a transaction is a list of [f, key, value]");
             }
             Some(all) if all.is_empty() => {
-                self.reply(from, number, json!({ "type": "txn_ok", "txn": [] }))
+                self.reply(from, number, json!({ "type": "txn_ok", "txn": [] }));
             }
             Some(all) => {
                 let node = self.client(from);
@@ -255,7 +255,7 @@ impl Talk {
                     self.say.push(json!({ "src": self.own, "dest": dest, "body": body }));
                 }
                 Out::Reply { id, reply: Reply::Ended(outcome), each } => {
-                    self.answer(id, &outcome, &each)
+                    self.answer(id, &outcome, &each);
                 }
                 Out::Reply { .. } => {}
             }
