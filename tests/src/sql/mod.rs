@@ -24,6 +24,8 @@ pub enum Placement {
     Key,
     /// By the last column.
     Last,
+    /// By consistent hashing of the same column as `key`.
+    Ring,
     /// By ranges of the first column.
     Range,
     /// By lists of values of the first column.
@@ -37,6 +39,7 @@ impl Placement {
         match self {
             Self::Key => Spread::Key,
             Self::Last => Spread::Last,
+            Self::Ring => Spread::Ring,
             Self::Range => Spread::Range,
             Self::List => Spread::List,
             Self::Reference => Spread::Reference,
@@ -79,7 +82,7 @@ pub struct Sql {
     #[arg(long, value_enum, default_value_t = Engine::Postgresql)]
     pub engine: Engine,
     /// How tables are spread that do not say it with SHARD BY.
-    #[arg(long, value_enum, default_value_t = Placement::Key)]
+    #[arg(long, visible_alias = "strategy", value_enum, default_value_t = Placement::Key)]
     pub placement: Placement,
     /// Prints a schema as a scenario of the lab, and runs nothing.
     #[arg(long)]

@@ -3,6 +3,7 @@
 use super::kind::Held;
 use super::lexer::Token;
 use super::reader::Path;
+use crate::sql::shard::Product;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -73,6 +74,8 @@ pub(super) enum Spread {
     Open,
     /// By the digest of a column.
     Hash(String),
+    /// The same, as a product does it.
+    Product(String, Product),
     /// By bounds; the pieces have them.
     Range(String),
     /// By lists; the pieces have them.

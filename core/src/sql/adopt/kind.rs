@@ -52,10 +52,12 @@ fn nearest(word: &str) -> Option<(&'static str, bool)> {
         "bytea" | "bytes" | "blob" | "tinyblob" | "mediumblob" | "longblob" | "binary"
         | "varbinary" => ("bytea", false),
         "money" => ("numeric", true),
-        "uuid" | "json" | "jsonb" | "xml" | "inet" | "cidr" | "macaddr" | "tsvector" | "bit"
-        | "varbit" | "hstore" | "point" | "geometry" | "geography" | "regclass" | "oid"
-        | "tsrange" | "tstzrange" | "daterange" | "int4range" | "int8range" | "numrange"
-        | "vector" => ("text", true),
+        "uuid" => ("uuid", false),
+        "json" | "jsonb" | "xml" | "inet" | "cidr" | "macaddr" | "tsvector" | "bit" | "varbit"
+        | "hstore" | "point" | "geometry" | "geography" | "regclass" | "oid" | "tsrange"
+        | "tstzrange" | "daterange" | "int4range" | "int8range" | "numrange" | "vector" => {
+            ("text", true)
+        }
         _ => return None,
     })
 }

@@ -5,6 +5,7 @@ use super::draft::{Column, Draft, Piece, Spread};
 use super::kind::Held;
 use super::lexer::{Kind, Token};
 use super::reader::{Path, Reader, listed};
+use crate::sql::shard::Product;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -170,6 +171,10 @@ impl Schema {
                 Piece::List(values.iter().map(first).collect())
             }
         } else if reader.takes(&["with"]) {
+            // Only PostgreSQL says WITH (MODULUS …).
+            if let Spread::Hash(column) = &draft.spread {
+                draft.spread = Spread::Product(column.clone(), Product::Postgres);
+            }
             Piece::Hash
         } else {
             Piece::Rest
@@ -232,7 +237,7 @@ impl Schema {
                 );
             }
             match text(1) {
-                Some(column) => Spread::Hash(column.trim_matches('"').into()),
+                Some(column) => Spread::Product(column.trim_matches('"').into(), Product::Citus),
                 None => Spread::Open,
             }
         };

@@ -5,6 +5,7 @@ use super::draft::{Column, Draft, Spread};
 use super::kind::Held;
 use super::lexer::{Kind, Token};
 use super::reader::{Path, Reader, listed};
+use crate::sql::shard::Product;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -94,9 +95,17 @@ impl Schema {
                 self.leave(line, &format!("{name}.{column}"), why);
                 continue;
             }
+            let is_it = |it: &&(&str, Product)| it.0.strip_prefix("vitess_") == Some(how);
+            if let Some((_, product)) = Product::ALL.iter().find(is_it) {
+                self.spread(at, Spread::Product(column.into(), *product));
+                continue;
+            }
             if how.starts_with("region") {
                 let why = "no row is bound to a region: it is spread by HASH";
                 self.leave(line, &format!("{name}.{column}"), why);
+            } else {
+                let why = format!("there is no vindex {how}: rows lie on other shards than there");
+                self.leave(line, &format!("{name}.{column}"), &why);
             }
             self.spread(at, Spread::Hash(column.into()));
         }

@@ -4,7 +4,8 @@ use super::draft::{Column, Draft, Foreign, Piece, Spread};
 use super::expression::{bare, name, names};
 use super::{Adopted, Schema};
 use crate::base::order;
-use crate::sql::{Cluster, Settings, Value};
+use crate::sql::value::Type;
+use crate::sql::{Cluster, Dialect, Settings, Value};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -231,6 +232,17 @@ impl Schema {
             Spread::Open => String::new(),
             Spread::Reference => " shard by reference".to_string(),
             Spread::Hash(column) => format!(" shard by hash ({})", name(column)),
+            Spread::Product(column, product) => {
+                let held = draft.columns.iter().find(|it| it.name == *column).map(|it| &it.kind);
+                let held = held.filter(|it| it.lost.is_none() && it.values.is_empty());
+                let kind = held.and_then(|it| Type::named(&it.word, Dialect::Postgres));
+                if kind.and_then(|it| product.key_type(it)).is_some() {
+                    return format!(" shard by hash ({}) using {}", name(column), product.word());
+                }
+                let why = "its key has another hash here: rows lie on other shards than there";
+                self.leave(draft.line, &draft.name, why);
+                format!(" shard by hash ({})", name(column))
+            }
             Spread::List(column) => {
                 let lists = draft.pieces.iter().filter_map(|it| match it {
                     Piece::List(values) => Some(format!("({})", self.values_of(values))),

@@ -14,7 +14,7 @@ use crate::sql::parse::statement::{
 use crate::sql::plan::shown;
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::rule::plain;
-use crate::sql::shard::{Request, Rule, Sharding};
+use crate::sql::shard::{Product, Request, Rule, Sharding};
 use crate::sql::value::{Row, Type, Value, cast};
 use alloc::boxed::Box;
 use alloc::format;
@@ -25,6 +25,15 @@ use alloc::vec::Vec;
 
 fn done(what: &str) -> State {
     State::Done(Reply { done: what.into(), ..Reply::default() })
+}
+
+/// What a word stands for among some choices.
+pub(super) fn chosen<T: Copy>(word: &Name, choices: &[(&str, T)]) -> Outcome<T> {
+    choices.iter().find(|it| it.0 == word.text).map(|it| it.1).ok_or_else(|| {
+        let words: Vec<&str> = choices.iter().map(|it| it.0).collect();
+        Problem::at(word.span, format!("{} is not known here", word.text))
+            .hint(format!("there are {}", words.join(", ")))
+    })
 }
 
 impl Gateway {
@@ -191,6 +200,18 @@ impl Gateway {
             return Ok(match &by.how {
                 ShardHow::Reference => Sharding { column: 0, rule: Rule::Reference },
                 ShardHow::Hash(name) => Sharding { column: place(table, name)?, rule: Rule::Hash },
+                ShardHow::Ring(name) => {
+                    Sharding { column: place(table, name)?, rule: Rule::ring(self.settings.shards) }
+                }
+                ShardHow::Product(name, word) => {
+                    let (column, product) = (place(table, name)?, chosen(word, &Product::ALL)?);
+                    let kind = table.columns[column].kind;
+                    let Some(kind) = product.key_type(kind) else {
+                        let message = format!("{} hashes no {} here", word.text, kind.word());
+                        return Err(Problem::at(name.span, message));
+                    };
+                    Sharding { column, rule: Rule::Product(product, kind) }
+                }
                 ShardHow::Range(name, bounds) => {
                     let column = place(table, name)?;
                     let bounds = values(column, bounds)?;
@@ -216,6 +237,7 @@ impl Gateway {
         Ok(match self.settings.spread {
             Spread::Key => Sharding { column: first, rule: Rule::Hash },
             Spread::Last => Sharding { column: table.columns.len() - 1, rule: Rule::Hash },
+            Spread::Ring => Sharding { column: first, rule: Rule::ring(self.settings.shards) },
             Spread::Range => {
                 let bounds = numbers(&[3, 10, 40, 75, 110, 150, 200, 500, 5_000, 50_000]);
                 Sharding { column: first, rule: Rule::Range(bounds) }

@@ -26,6 +26,8 @@ pub enum Spread {
     Key,
     /// By the digest of the last column.
     Last,
+    /// By consistent hashing of the same column as `Key`.
+    Ring,
     /// By ranges of the first column, with bounds that suit small numbers.
     Range,
     /// By lists of small numbers in the first column.
@@ -48,9 +50,10 @@ impl Default for Settings {
 
 impl Spread {
     /// All ways, each with its word.
-    pub const ALL: [(&'static str, Self); 5] = [
+    pub const ALL: [(&'static str, Self); 6] = [
         ("key", Self::Key),
         ("last", Self::Last),
+        ("ring", Self::Ring),
         ("range", Self::Range),
         ("list", Self::List),
         ("reference", Self::Reference),

@@ -159,6 +159,10 @@ pub struct ShardBy {
 pub enum ShardHow {
     /// By the digest of a column.
     Hash(Name),
+    /// The same, as the product of this name does it.
+    Product(Name, Name),
+    /// By consistent hashing.
+    Ring(Name),
     /// By where a value lies between bounds.
     Range(Name, Vec<Expr>),
     /// By lists of values.

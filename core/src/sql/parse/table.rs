@@ -230,7 +230,7 @@ impl Parser<'_> {
         self.primary()
     }
 
-    /// SHARD BY HASH (c), RANGE (c) AT (10, 20), LIST (c) IN (('a', 'b'), ('c')), or REFERENCE.
+    /// SHARD BY HASH (c) USING citus, RING (c), RANGE (c) AT (10, 20), LIST (c) IN (('a', 'b'), ('c')), or REFERENCE.
     fn shard_by(&mut self) -> Outcome<ShardBy> {
         let from = self.peek().span;
         self.needs("shard")?;
@@ -248,7 +248,14 @@ impl Parser<'_> {
         let how = if self.takes("reference") {
             ShardHow::Reference
         } else if self.takes("hash") {
-            ShardHow::Hash(one(self)?)
+            let column = one(self)?;
+            if self.takes("using") {
+                ShardHow::Product(column, self.name("a product")?)
+            } else {
+                ShardHow::Hash(column)
+            }
+        } else if self.takes("ring") {
+            ShardHow::Ring(one(self)?)
         } else if self.takes("range") {
             let column = one(self)?;
             self.needs("at")?;
@@ -261,7 +268,7 @@ impl Parser<'_> {
             self.needs_sign(")")?;
             ShardHow::List(column, lists)
         } else {
-            return Err(self.unexpected("HASH, RANGE, LIST or REFERENCE"));
+            return Err(self.unexpected("HASH, RING, RANGE, LIST or REFERENCE"));
         };
         Ok(ShardBy { span: from.upto(self.last()), how })
     }

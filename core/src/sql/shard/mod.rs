@@ -5,6 +5,7 @@
 
 mod chunk;
 mod open;
+mod product;
 mod sharding;
 mod sight;
 mod store;
@@ -12,6 +13,7 @@ mod wire;
 
 pub use chunk::{Chunk, Column};
 pub use open::{LOST, Open};
+pub use product::Product;
 pub use sharding::{Rule, Sharding};
 pub use sight::{Rows, Sight};
 pub use store::{Part, Store};

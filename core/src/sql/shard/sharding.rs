@@ -1,7 +1,10 @@
 //! Which shard a row lies on.
 
-use crate::base::hash::Fold;
-use crate::sql::value::Value;
+use super::Product;
+use crate::base::hash::{Fold, mix};
+use crate::base::order;
+use crate::sql::value::{Type, Value};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Which shard the rows of a table lie on.
@@ -18,6 +21,10 @@ pub struct Sharding {
 pub enum Rule {
     /// By its digest.
     Hash,
+    /// As a product hashes keys of this type.
+    Product(Product, Type),
+    /// By consistent hashing: the points of a ring in order, each with its shard.
+    Ring(Arc<[(u64, u64)]>),
     /// By how many of these bounds are not above it. NULL lies below all.
     Range(Vec<Value>),
     /// By the list that it is in; what is in none goes to the shard behind the lists.
@@ -26,7 +33,19 @@ pub enum Rule {
     Reference,
 }
 
+/// How many points each shard has on a ring.
+const POINTS: u64 = 128;
+
 impl Rule {
+    /// A ring for so many shards. One shard more takes keys from the others and moves none between them.
+    #[must_use]
+    pub fn ring(shards: usize) -> Self {
+        let points = (0..shards as u64 * POINTS).map(|at| (mix(!at), at / POINTS));
+        let mut points: Vec<(u64, u64)> = points.collect();
+        order::sort(&mut points);
+        Self::Ring(points.into())
+    }
+
     /// The shard of a value; 0 for a reference table.
     #[must_use]
     pub fn shard(&self, value: &Value, shards: usize) -> usize {
@@ -35,6 +54,12 @@ impl Rule {
             Self::Hash => {
                 let place = (u128::from(Fold::of(value)) * shards as u128) >> 64;
                 place as usize
+            }
+            Self::Product(product, kind) => product.shard(*kind, value, shards as u64) as usize,
+            Self::Ring(points) => {
+                let hash = Fold::of(value);
+                let next = points.get(points.partition_point(|it| it.0 < hash));
+                next.or(points.first()).map_or(0, |it| it.1 as usize % shards)
             }
             Self::Range(_) => self.piece(value) % shards,
             Self::List(lists) => {
@@ -64,11 +89,19 @@ impl Rule {
         (0..shards).filter(|shard| found[*shard]).collect()
     }
 
+    /// The shards of all values below one. The range that begins with it has none of them.
+    #[must_use]
+    pub fn below(&self, value: &Value, shards: usize) -> Vec<usize> {
+        let Self::Range(bounds) = self else { return (0..shards).collect() };
+        (0..=bounds.partition_point(|bound| bound < value)).take(shards).collect()
+    }
+
     /// As it is written behind SHARD BY.
     #[must_use]
     pub fn word(&self) -> &'static str {
         match self {
-            Self::Hash => "HASH",
+            Self::Hash | Self::Product(..) => "HASH",
+            Self::Ring(_) => "RING",
             Self::Range(_) => "RANGE",
             Self::List(_) => "LIST",
             Self::Reference => "REFERENCE",

@@ -49,9 +49,8 @@ impl Planner<'_> {
                 match how {
                     Comparison::Equal => Some(of(value)),
                     Comparison::NotEqual => None,
-                    Comparison::Less | Comparison::LessEqual => {
-                        Some(rule.between(None, Some(value), self.shards))
-                    }
+                    Comparison::Less => Some(rule.below(value, self.shards)),
+                    Comparison::LessEqual => Some(rule.between(None, Some(value), self.shards)),
                     _ => Some(rule.between(Some(value), None, self.shards)),
                 }
             }

@@ -23,6 +23,10 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
             Value::Boolean(truth) => Value::text(if *truth { "true" } else { "false" }),
             value => Value::Text(value.shown(dialect).into()),
         }),
+        Type::Uuid => match value {
+            Value::Text(text) => uuid(text).ok_or_else(|| no_such(value, to, dialect)),
+            _ => Err(no_such(value, to, dialect)),
+        },
         Type::Boolean => match value {
             Value::Boolean(_) => Ok(value.clone()),
             Value::Integer(number) => Ok(Value::Boolean(*number != 0)),
@@ -100,6 +104,18 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
             number => number,
         }),
     }
+}
+
+/// A UUID in its canonical form. As in PostgreSQL, it may have braces, and a hyphen after any four digits.
+fn uuid(text: &str) -> Option<Value> {
+    let text = text.strip_prefix('{').and_then(|it| it.strip_suffix('}')).unwrap_or(text);
+    let mut digits = text.replace('-', "").to_ascii_lowercase();
+    let is_grouped = text.split('-').all(|it| !it.is_empty() && it.len() % 4 == 0);
+    if !is_grouped || digits.len() != 32 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+        return None;
+    }
+    [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
+    Some(Value::text(&digits))
 }
 
 /// The bytes that hexadecimal digits mean, two each.

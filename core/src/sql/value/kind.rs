@@ -23,6 +23,8 @@ pub enum Type {
     Decimal(Option<(u16, i16)>),
     /// A text.
     Text,
+    /// A UUID, held as its canonical text, which sorts as its bytes do.
+    Uuid,
     /// Bytes that are no text.
     Bytes,
     /// A day.
@@ -53,6 +55,8 @@ impl Type {
             "real" | "float" | "float4" | "float8" | "double" => Self::Real,
             "text" | "varchar" | "char" | "character" | "bpchar" | "clob" | "nvarchar"
             | "string" => Self::Text,
+            "json" | "jsonb" => Self::Text,
+            "uuid" if !dialect.is_sqlite() => Self::Uuid,
             "blob" => Self::Any,
             "bytea" => Self::Bytes,
             "numeric" | "decimal" | "dec" if dialect.is_sqlite() => Self::Numeric,
@@ -147,6 +151,7 @@ impl Type {
             Self::Real => "double precision",
             Self::Numeric | Self::Decimal(_) => "numeric",
             Self::Text => "text",
+            Self::Uuid => "uuid",
             Self::Bytes => "bytea",
             Self::Date => "date",
             Self::Timestamp => "timestamp",

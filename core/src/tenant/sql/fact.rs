@@ -5,7 +5,7 @@ use super::machine::{Config, Held};
 use super::measure::Ended;
 use crate::base::number::many;
 use crate::base::{NodeId, NodeTable, Role};
-use crate::sql::shard::Store;
+use crate::sql::shard::{Rule, Store};
 use crate::tenant::View;
 use alloc::format;
 use alloc::string::String;
@@ -129,9 +129,10 @@ pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
     let catalog = machine.map(|it| it.engine().catalog());
     let tables = catalog.into_iter().flat_map(|catalog| catalog.tables.values()).map(|table| {
         let column = table.columns.get(table.sharding.column).map_or("", |column| &column.name);
-        let spread = match table.sharding.rule.word() {
-            "REFERENCE" => String::from("whole on every shard"),
-            word => format!("by {} of {column}", word.to_lowercase()),
+        let spread = match &table.sharding.rule {
+            Rule::Reference => String::from("whole on every shard"),
+            Rule::Product(product, _) => format!("by hash of {column}, using {}", product.word()),
+            rule => format!("by {} of {column}", rule.word().to_lowercase()),
         };
         let rows: Vec<u64> = shards.iter().map(|shard| held(view, *shard, &table.name)).collect();
         let all = rows.iter().take(rows.len() / replicas.max(1) as usize);
