@@ -44,6 +44,19 @@ impl HyperLogLog {
         true
     }
 
+    /// The registers, to be sent elsewhere.
+    #[must_use]
+    pub fn registers(&self) -> &[u8] {
+        &self.registers
+    }
+
+    /// Merges one register of another sketch of the same precision.
+    pub fn raise(&mut self, register: usize, run: u8) {
+        if let Some(mine) = self.registers.get_mut(register) {
+            *mine = run.min(64).max(*mine);
+        }
+    }
+
     /// About how many different keys were seen.
     #[must_use]
     pub fn count(&self) -> u64 {

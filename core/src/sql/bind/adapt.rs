@@ -102,8 +102,8 @@ impl Binder<'_> {
         argument: Option<&PlanExpr>,
     ) -> Option<Type> {
         match function {
-            Aggregate::Count => Some(Type::BigInt),
-            Aggregate::Avg if !self.dialect.is_sqlite() => {
+            Aggregate::Count | Aggregate::ApproxDistinct => Some(Type::BigInt),
+            Aggregate::Avg | Aggregate::Variance { .. } if !self.dialect.is_sqlite() => {
                 argument.and_then(|it| self.kind(it)).map(|kind| match kind {
                     Type::Real | Type::Interval => kind,
                     _ => Type::Decimal(None),

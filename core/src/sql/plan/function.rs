@@ -147,6 +147,15 @@ pub enum Aggregate {
     Some,
     /// The value of one row of the group: for a column that is no key.
     First,
+    /// About how many different values, by HyperLogLog.
+    ApproxDistinct,
+    /// The variance.
+    Variance {
+        /// Of a sample, not of the population.
+        sample: bool,
+        /// Its root: the standard deviation.
+        root: bool,
+    },
 }
 
 /// A function that looks at the rows round a row.
@@ -202,7 +211,7 @@ impl WindowFunction {
 }
 
 /// Names of aggregates, and whether SQLite and PostgreSQL have them.
-const AGGREGATES: [(&str, Aggregate, bool, bool); 11] = [
+const AGGREGATES: [(&str, Aggregate, bool, bool); 18] = [
     ("count", Aggregate::Count, true, true),
     ("sum", Aggregate::Sum, true, true),
     ("total", Aggregate::Total, true, false),
@@ -214,6 +223,13 @@ const AGGREGATES: [(&str, Aggregate, bool, bool); 11] = [
     ("bool_and", Aggregate::Every, false, true),
     ("every", Aggregate::Every, false, true),
     ("bool_or", Aggregate::Some, false, true),
+    ("approx_count_distinct", Aggregate::ApproxDistinct, true, true),
+    ("stddev", Aggregate::Variance { sample: true, root: true }, false, true),
+    ("stddev_samp", Aggregate::Variance { sample: true, root: true }, false, true),
+    ("stddev_pop", Aggregate::Variance { sample: false, root: true }, false, true),
+    ("variance", Aggregate::Variance { sample: true, root: false }, false, true),
+    ("var_samp", Aggregate::Variance { sample: true, root: false }, false, true),
+    ("var_pop", Aggregate::Variance { sample: false, root: false }, false, true),
 ];
 
 impl Aggregate {
@@ -240,6 +256,10 @@ impl Aggregate {
     /// How many values carry what a shard has done.
     #[must_use]
     pub fn width(self) -> usize {
-        if matches!(self, Self::Avg | Self::First | Self::Total) { 2 } else { 1 }
+        match self {
+            Self::Variance { .. } => 3,
+            Self::Avg | Self::First | Self::Total => 2,
+            _ => 1,
+        }
     }
 }

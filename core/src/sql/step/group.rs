@@ -1,11 +1,14 @@
 //! One row of all that are equal in some keys, with what was counted and summed over them.
 
+use super::sketch::{self, Sketch};
+use super::variance::Moments;
 use super::{Code, Go, Keys, Run, See, Seen, Step};
 use crate::sql::dialect::Dialect;
 use crate::sql::operator::Infix;
 use crate::sql::plan::Aggregate;
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::value::{Decimal, Interval, Type, Value, cast, number_of};
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -64,6 +67,10 @@ pub(super) enum State {
     One(Option<Value>),
     /// Texts one after the other.
     Text(Option<String>),
+    /// About which values there were.
+    Sketch(Box<Sketch>),
+    /// What a variance is made of.
+    Moments(Box<Moments>),
 }
 
 /// Groups on their way.
@@ -94,7 +101,8 @@ impl Groups {
     pub(super) fn enter(&mut self, run: &Run<'_>, group: &Group, key: &[Value]) -> Outcome<usize> {
         let (number, is_new) = self.keys.enter(key);
         if is_new {
-            run.holds(key.len() + group.calls.len())?;
+            let sketches = group.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
+            run.holds(key.len() + group.calls.len() + sketches.count() * sketch::HELD)?;
             self.begin(group);
         }
         Ok(number)
@@ -234,6 +242,8 @@ impl State {
                 Self::Sum(0, 0, None)
             }
             Aggregate::Join => Self::Text(None),
+            Aggregate::ApproxDistinct => Self::Sketch(Sketch::new().into()),
+            Aggregate::Variance { .. } => Self::Moments(Moments::new().into()),
             _ => Self::One(None),
         }
     }
@@ -253,6 +263,8 @@ impl State {
         }
         match self {
             Self::Count(count) => *count += 1,
+            Self::Sketch(sketch) => sketch.add(&value),
+            Self::Moments(moments) => moments.add(value)?,
             Self::Exact(count, all) => {
                 let exact = cast(&value, Type::Decimal(None), dialect)?;
                 let Value::Numeric(number) = exact else { return Ok(()) };
@@ -334,6 +346,8 @@ impl State {
                 row.push(one.clone().unwrap_or(Value::Null));
             }
             Self::Text(_) => row.push(Value::Null),
+            Self::Sketch(sketch) => row.push(sketch.part()),
+            Self::Moments(moments) => row.extend(moments.part()),
         }
     }
 
@@ -355,6 +369,8 @@ impl State {
         match self {
             // A shard without rows sends NULL.
             Self::Span(..) | Self::Exact(..) => {}
+            Self::Sketch(sketch) => sketch.merge(last),
+            Self::Moments(moments) => moments.merge(part)?,
             Self::Count(count) => {
                 if let Value::Integer(more) = first {
                     *count += more;
@@ -387,6 +403,11 @@ impl State {
     pub(super) fn result(&self, function: Aggregate, dialect: Dialect) -> Outcome<Value> {
         Ok(match self {
             Self::Count(count) => Value::Integer(*count),
+            Self::Sketch(sketch) => sketch.result(),
+            Self::Moments(moments) => match function {
+                Aggregate::Variance { sample, root } => moments.result(sample, root)?,
+                _ => Value::Null,
+            },
             Self::Sum(count, whole, real) => {
                 let all = real.unwrap_or(0.0) + *whole as f64;
                 match function {

@@ -16,7 +16,9 @@ mod lane;
 mod lateral;
 mod pairs;
 mod set;
+mod sketch;
 mod sort;
+mod variance;
 mod window;
 
 pub use batch::scanned;
