@@ -319,7 +319,9 @@ fn lent(value: &Value, kind: Type) -> Value {
 
 pub(super) fn filtered(plan: Plan, condition: PlanExpr) -> Plan {
     let columns = plan.columns.clone();
-    Plan { operation: Operation::Filter(plan.into(), vec![condition]), columns }
+    // Each term by itself may lead to an index or be the key of a join.
+    let terms = if let PlanExpr::All(terms) = condition { terms } else { vec![condition] };
+    Plan { operation: Operation::Filter(plan.into(), terms), columns }
 }
 
 pub(super) fn number(value: &Value) -> i64 {

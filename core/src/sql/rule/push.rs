@@ -1,5 +1,7 @@
 //! Conditions move down to the rows that they are about, so that fewer rows go up.
 
+use super::factor::factor;
+use super::transitive::transitive;
 use crate::sql::plan::{
     ColumnId, Expr, Group, Ids, Lateral, Operation, Outer, Plan, PlanExpr, Recursive, Turn,
 };
@@ -92,7 +94,9 @@ pub fn has_query(expr: &PlanExpr) -> bool {
 }
 
 /// Conditions that name the columns of one source alone go to it.
-fn below_inner(inputs: Vec<Plan>, on: Vec<PlanExpr>) -> Operation {
+fn below_inner(inputs: Vec<Plan>, mut on: Vec<PlanExpr>) -> Operation {
+    factor(&mut on);
+    transitive(&mut on);
     let mut down: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
     let mut stay = Vec::new();
     for condition in on {

@@ -22,7 +22,7 @@ use super::dialect::Dialect;
 use super::plan::{ColumnId, Expr, Ids, Known, Operation, Plan, PlanExpr};
 use super::problem::Outcome;
 use super::shard::Rule;
-use super::step::{Code, Slot, Step};
+use super::step::{Code, Probe, Slot, Step};
 use crate::base::vec_map::VecMap;
 use alloc::format;
 use alloc::string::String;
@@ -258,6 +258,11 @@ impl<'p> Planner<'p> {
             let mut codes = Vec::with_capacity(conditions.len());
             for condition in &conditions {
                 codes.push(self.code_at(condition, &mut placed)?);
+            }
+            if let Some(probe) = Probe::of(&placed.step, &codes) {
+                placed.step = Step::Probe(probe.into());
+                placed.note =
+                    self.note(|| "look up in a hash table, built once".into(), vec![placed.note]);
             }
             placed.rows = conditions.iter().fold(placed.rows, |rows, it| self.after(rows, it));
             let text = || {

@@ -37,6 +37,7 @@ pub struct Join {
 }
 
 /// The right side, and for each row the next with the same key.
+#[derive(Debug)]
 pub(super) struct Kept {
     pub(super) rows: Vec<Row>,
     pub(super) keys: Keys,
@@ -110,20 +111,25 @@ impl Run<'_> {
     }
 
     pub(super) fn keep(&self, join: &Join) -> Outcome<Kept> {
-        let rows = self.all(&join.right)?;
+        self.hashed(&join.right, &join.keys)
+    }
+
+    /// The rows of a source by the second code of each key.
+    pub(super) fn hashed(&self, source: &Step, keys: &[(Code, Code)]) -> Outcome<Kept> {
+        let rows = self.all(source)?;
         let mut kept =
             Kept { next: vec![END; rows.len()], rows, keys: Keys::default(), first: Vec::new() };
-        if join.keys.is_empty() {
+        if keys.is_empty() {
             for at in 1..kept.rows.len() {
                 kept.next[at - 1] = at as u32;
             }
             return Ok(kept);
         }
-        let mut key = Vec::with_capacity(join.keys.len());
+        let mut key = Vec::with_capacity(keys.len());
         let mut last: Vec<u32> = Vec::new();
         for (at, row) in kept.rows.iter().enumerate() {
             key.clear();
-            for (_, code) in &join.keys {
+            for (_, code) in keys {
                 key.push(self.evaluate(code, row)?);
             }
             // NULL is equal to nothing.

@@ -15,6 +15,7 @@ mod keys;
 mod lane;
 mod lateral;
 mod pairs;
+mod probe;
 mod set;
 mod sketch;
 mod sort;
@@ -27,6 +28,7 @@ pub use given::Given;
 pub use group::{Call, Group, Phase};
 pub use join::{Join, Keeps};
 pub use keys::Keys;
+pub use probe::Probe;
 pub use sort::Key;
 pub use window::Window;
 
@@ -42,7 +44,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::cell::Cell;
+use core::cell::{Cell, RefCell};
 
 /// Where a value stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +76,8 @@ pub enum Step {
     Scan(String, Access),
     /// Gives the rows of an earlier stage.
     Given(usize),
+    /// Gives the rows that match the outer row of a correlated subquery.
+    Probe(Arc<Probe>),
     /// Leaves rows out.
     Filter(Box<Self>, Vec<Code>),
     /// Makes a value for each column.
@@ -163,19 +167,25 @@ pub struct Meter {
     most: u64,
     /// How many values it holds.
     held: Cell<u64>,
+    built: RefCell<probe::Built>,
 }
 
 impl Meter {
     /// A node that may go through so many rows.
     #[must_use]
     pub fn new(most: u64) -> Self {
-        Self { left: Cell::new(most), most, held: Cell::new(0) }
+        Self::after(most, 0, 0)
     }
 
     /// A node that goes on with what others have done: so many rows they went through, and so many values are held.
     #[must_use]
     pub fn after(most: u64, done: u64, held: u64) -> Self {
-        Self { left: Cell::new(most.saturating_sub(done)), most, held: Cell::new(held) }
+        Self {
+            left: Cell::new(most.saturating_sub(done)),
+            most,
+            held: Cell::new(held),
+            built: RefCell::default(),
+        }
     }
 
     /// How many values are held.
@@ -283,6 +293,7 @@ impl Run<'_> {
                     see(Seen::passing(&made))
                 })
             }
+            Step::Probe(probe) => self.probe(probe, see),
             Step::Join(join) => self.join(join, see),
             Step::Group(group) => self.group(group, see),
             Step::Window(input, windows) => self.windows(input, windows, see),
