@@ -2,11 +2,11 @@
 
 use super::dialect::Dialect;
 use super::parse::ast::{Name, Named, Query};
-use super::parse::statement::Orphan;
-use super::problem::Problem;
+use super::parse::statement::{IndexScope, Orphan};
+use super::problem::{Outcome, Problem};
 use super::shard::Sharding;
-use super::step::Code;
-use super::value::{Type, Value};
+use super::step::{Code, Keys};
+use super::value::{Row, Type, Value};
 use crate::base::vec_map::VecMap;
 use alloc::format;
 use alloc::string::String;
@@ -84,6 +84,18 @@ pub struct Index {
     pub unique: bool,
     /// Whether it is the primary key.
     pub primary: bool,
+    /// Whether it is local or global.
+    pub scope: IndexScope,
+    /// The table of its entries, if they lie apart from their rows.
+    pub entries: Option<Arc<Table>>,
+}
+
+impl Index {
+    /// Whether each shard refuses equal keys among its own rows. Of a global index the entries decide.
+    #[must_use]
+    pub fn is_checked_locally(&self) -> bool {
+        self.unique && self.entries.is_none()
+    }
 }
 
 /// A view.
@@ -112,6 +124,27 @@ impl Table {
         Problem::new(format!("{} has a row with {names} = {values} already", self.name))
     }
 
+    /// Refuses rows that are equal in a unique index.
+    pub fn refuse_twins(&self, index: &Index, rows: &[Row]) -> Outcome<()> {
+        let mut keys = Keys::default();
+        for row in rows.iter().filter(|_| index.unique) {
+            let key: Vec<Value> = index.columns.iter().map(|at| row[*at].clone()).collect();
+            if !key.iter().any(Value::is_null) && !keys.enter(&key).1 {
+                return Err(Problem::new(format!(
+                    "more than one row: {}",
+                    self.taken(index, &key).message
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether it has a global index with entries of its own.
+    #[must_use]
+    pub fn has_entries(&self) -> bool {
+        self.indexes.iter().any(|it| it.entries.is_some())
+    }
+
     /// Whether no two rows are equal in one column.
     #[must_use]
     pub fn is_unique(&self, column: usize) -> bool {
@@ -125,6 +158,12 @@ impl Catalog {
     #[must_use]
     pub fn indexed(&self, index: &str) -> Option<&Arc<Table>> {
         self.tables.values().find(|it| it.indexes.iter().any(|it| it.name == index))
+    }
+
+    /// The index of a name.
+    #[must_use]
+    pub fn index(&self, name: &str) -> Option<&Index> {
+        self.tables.values().flat_map(|it| &it.indexes).find(|it| it.name == name)
     }
 
     /// The names of tables and views.

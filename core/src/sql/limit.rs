@@ -32,3 +32,6 @@ pub const ROUNDS: u64 = 100_000;
 
 /// How many values a node may hold for one statement at a time.
 pub const HELD: u64 = 100_000_000;
+
+/// How many global indexes a table may have: each is one more round for every change.
+pub const GLOBAL_INDEXES: usize = 20;

@@ -11,12 +11,14 @@
 //! A `step` does one thing with rows, on whatever node. `shard` keeps rows, and `gateway` leads a statement from one round
 //! of messages to the next. `adopt` makes statements of ours out of another database's schema.
 //!
-//! **Invariant:** the answer does not depend on how many shards there are, nor on how tables are spread over them. No
+//! **Invariant:** the answer does not depend on how many shards there are, nor on how tables are spread over them (but for
+//! an index that was told to lag). No
 //! statement brings a node down: what is too much is refused with the limit that it broke (`limit`).
 
 pub mod adopt;
 pub mod bind;
 pub mod catalog;
+pub mod csv;
 pub mod dialect;
 pub mod gateway;
 pub mod limit;

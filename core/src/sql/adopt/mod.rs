@@ -92,11 +92,12 @@ pub fn is_foreign(text: &str) -> bool {
     // Few texts have one of these, and only those are looked at closely.
     let tokens = lexer::tokens(text);
     let mut is_foreign = false;
-    let mut has_tables = false;
+    let (mut has_tables, mut alters) = (false, false);
     statements(&tokens, |statement| {
         let reader = Reader::new(statement);
         let creates = reader.is(&["create", "table"]);
         has_tables |= creates;
+        alters |= reader.is(&["alter", "table"]);
         let is_call = reader.is(&["select"])
             && statement.iter().any(|it| {
                 matches!(
@@ -105,8 +106,7 @@ pub fn is_foreign(text: &str) -> bool {
                 )
             });
         let begins = [
-            &["alter", "table"][..],
-            &["comment", "on"],
+            &["comment", "on"][..],
             &["lock", "tables"],
             &["create", "type"],
             &["create", "schema"],
@@ -122,6 +122,8 @@ pub fn is_foreign(text: &str) -> bool {
         };
         is_foreign |= is_call || is_cut || begins.iter().any(|words| reader.is(words));
     });
+    // Dumps alter tables in more ways than we do.
+    is_foreign |= alters && parse(text, Dialect::Postgres).is_err();
     if is_foreign || !has_tables {
         return is_foreign;
     }

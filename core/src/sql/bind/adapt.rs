@@ -66,6 +66,8 @@ impl Binder<'_> {
                 | Function::Sign
                 | Function::Mod => self.number_kind(*function, given),
                 Function::DateTrunc => Some(Type::Timestamp),
+                Function::Uniform => self.widest(given.iter().skip(1)),
+                Function::Zipf => given.get(1).and_then(|it| self.kind(it)),
                 Function::MakeDate => Some(Type::Date),
                 Function::NullIf => given.first().and_then(|it| self.kind(it)),
                 _ => self.widest(given.iter()),

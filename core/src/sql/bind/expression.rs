@@ -1,6 +1,7 @@
 //! Expressions: names become columns and functions.
 
 use super::{Binder, Scope, With, rows};
+use crate::sql::dialect::Dialect;
 use crate::sql::operator::Infix;
 use crate::sql::parse::ast::{self, Call, ExprKind, Name, Query, Window};
 use crate::sql::plan::{
@@ -13,7 +14,9 @@ use crate::sql::value::{Type, Value};
 use crate::text::nearest;
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
+use core::mem::{Discriminant, discriminant};
 
 /// Aggregates that an expression calls.
 #[derive(Debug)]
@@ -395,8 +398,7 @@ impl Binder<'_> {
         let made = AggregateCall { function, argument, separator, distinct: call.distinct, filter };
         // What is asked for twice is counted once.
         // 1.0 and 1.00 are equal, but what is made of them is not written alike.
-        let is_same =
-            |known: &AggregateCall| *known == made && format!("{known:?}") == format!("{made:?}");
+        let is_same = |known: &AggregateCall| *known == made && literals(known) == literals(&made);
         if let Some((_, id)) = calls.found.iter().find(|(known, _)| is_same(known)) {
             return Ok(Expr::Column(*id));
         }
@@ -417,4 +419,26 @@ impl Binder<'_> {
             _ => Err(Problem::at(expr.span, "a number of rows is expected here, 0 or more")),
         }
     }
+}
+
+/// The literals of a call with their types, as they are shown.
+fn literals(call: &AggregateCall) -> Vec<(Discriminant<Value>, String)> {
+    fn of_plan(plan: &Plan, found: &mut Vec<(Discriminant<Value>, String)>) {
+        plan.expressions(&mut |it| of(it, found));
+        plan.inputs(&mut |it| of_plan(it, found));
+    }
+    fn of(expr: &PlanExpr, found: &mut Vec<(Discriminant<Value>, String)>) {
+        if let Some(value) = expr.literal() {
+            found.push((discriminant(value), value.shown(Dialect::Postgres)));
+        }
+        if let Some(query) = expr.own_query() {
+            of_plan(query, found);
+        }
+        expr.parts(&mut |it| of(it, found));
+    }
+    let mut found = Vec::new();
+    for expr in [&call.argument, &call.separator, &call.filter].into_iter().flatten() {
+        of(expr, &mut found);
+    }
+    found
 }

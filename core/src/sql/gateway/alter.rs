@@ -1,11 +1,11 @@
 //! UPDATE and DELETE: which rows they mean, and what becomes of them.
 
-use super::change::{Then, filtered, place, told};
+use super::change::{Then, filtered, place};
 use super::job::State;
 use super::write::Wish;
 use super::{Gateway, default};
 use crate::sql::bind::Binder;
-use crate::sql::parse::statement::{Conflict, Delete, Update};
+use crate::sql::parse::statement::{Conflict, Delete, Explain, Update};
 use crate::sql::plan::{ColumnId, Expr, Known, Operation, Plan, PlanExpr};
 use crate::sql::problem::{Outcome, Problem};
 use alloc::format;
@@ -21,7 +21,7 @@ fn once(plan: Plan, number: ColumnId, is_alone: bool) -> Plan {
 }
 
 impl Gateway {
-    pub(super) fn update(&mut self, update: &Update, explains: bool) -> Outcome<State> {
+    pub(super) fn update(&mut self, update: &Update, explain: Option<Explain>) -> Outcome<State> {
         let table = self.table(&update.table)?;
         if let (Some(from), true) = (update.from.first(), update.conflict != Conflict::Fail) {
             let message = "UPDATE OR … takes no FROM yet";
@@ -57,21 +57,21 @@ impl Gateway {
             columns.extend(beside);
         }
         let plan = Plan { operation: Operation::Project(plan.into(), exprs), columns };
-        let (read, lines) = self.read(plan, &binder.columns, explains)?;
-        if explains {
-            return Ok(State::Done(told(lines)));
+        let read = self.read(plan, &binder.columns, explain.is_some())?;
+        if let Some(explain) = explain {
+            return Ok(State::Done(read.explained(explain, None)));
         }
         Ok(State::Read(read.into(), Then::Update(table, places, wish)))
     }
 
-    pub(super) fn delete(&mut self, delete: &Delete, explains: bool) -> Outcome<State> {
+    pub(super) fn delete(&mut self, delete: &Delete, explain: Option<Explain>) -> Outcome<State> {
         let table = self.table(&delete.table)?;
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (mut plan, scope) = binder.target(&table, delete.alias.as_ref(), &delete.from)?;
         let all = plan.columns.clone();
         let returning = binder.returning(&scope, &all, &delete.returning)?;
         let is_linked = self.is_watched() || self.catalog.is_linked(&table.name);
-        let whole = returning.is_some() || is_linked;
+        let whole = returning.is_some() || is_linked || table.has_entries();
         let wish = Wish { returning, whole, ..Wish::default() };
         if let Some(filter) = &delete.filter {
             plan = filtered(plan, binder.condition(filter, &scope)?);
@@ -83,9 +83,9 @@ impl Gateway {
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
             plan = Plan { operation: Operation::Project(plan.into(), exprs), columns };
         }
-        let (read, lines) = self.read(plan, &binder.columns, explains)?;
-        if explains {
-            return Ok(State::Done(told(lines)));
+        let read = self.read(plan, &binder.columns, explain.is_some())?;
+        if let Some(explain) = explain {
+            return Ok(State::Done(read.explained(explain, None)));
         }
         Ok(State::Read(read.into(), Then::Delete(table, wish)))
     }

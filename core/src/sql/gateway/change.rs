@@ -4,13 +4,15 @@ use super::control::Lock;
 use super::hold::{Hold, renews};
 use super::job::State;
 use super::read::Read;
+use super::reshape::Reshape;
 use super::serial::looks;
 use super::write::{Change, Wish, Write};
-use super::{Gateway, Reply, Traffic, default};
+use super::{Gateway, Reply, default};
 use crate::sql::bind::Binder;
 use crate::sql::catalog::Table;
+use crate::sql::csv;
 use crate::sql::parse::ast::{Name, Part, Query};
-use crate::sql::parse::statement::{Explain, Insert};
+use crate::sql::parse::statement::{Csv, Explain, Insert};
 use crate::sql::plan::{Known, Operation, Plan, PlanExpr};
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::rule::push;
@@ -30,7 +32,9 @@ pub(super) enum Then {
     /// They are the answer, under these names.
     Show(Vec<String>),
     /// The plan is, with what was measured.
-    Tell(Vec<String>),
+    Tell(Explain),
+    /// They are all rows of a table that is altered.
+    Reshape(Box<Reshape>),
     /// They are the answer, and are locked if there is a transaction.
     Lock(Box<Lock>),
     /// They are locked first.
@@ -43,29 +47,25 @@ pub(super) enum Then {
     Delete(Arc<Table>, Wish),
     /// A change goes on with them.
     Write(Box<Write>),
-    /// If there are any, two rows are equal that must not be; if not, the table gets its new index.
+    /// If there are any, two rows are equal that must not be; if not, the table gets its new index. For a global index they
+    /// are all rows.
     Index(Arc<Table>, String),
 }
 
 impl Gateway {
-    /// A plan on its way, and the lines that tell of it if anybody asks.
-    pub(super) fn read(
-        &self,
-        plan: Plan,
-        known: &[Known],
-        explains: bool,
-    ) -> Outcome<(Read, Vec<String>)> {
+    /// A plan on its way; it keeps its notes if anybody asks.
+    pub(super) fn read(&self, plan: Plan, known: &[Known], explains: bool) -> Outcome<Read> {
         let plan = push(plan, Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
         let is_told = explains || self.settings.explains;
-        let planner = Planner::new(shards, &self.sizes, known, dialect, is_told);
+        let mut planner = Planner::new(shards, &self.sizes, known, dialect, is_told);
+        planner.forced = self.options().join;
         let schedule = planner.schedule(&plan)?;
-        let lines = if explains { schedule.note.lines() } else { Vec::new() };
         let mut read = Read::new(schedule, self.settings);
         if self.is_watched() {
             read.looks = looks(&plan);
         }
-        Ok((read, lines))
+        Ok(read)
     }
 
     pub(super) fn query(&mut self, query: &Query, explain: Option<Explain>) -> Outcome<State> {
@@ -83,14 +83,16 @@ impl Gateway {
         }
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let bound = binder.bind(query)?;
-        let (read, lines) = self.read(bound.plan, &binder.columns, explain.is_some())?;
+        let read = self.read(bound.plan, &binder.columns, explain.is_some())?;
         if explain.is_none() {
             self.remember(query, &read, &bound.names);
         }
         Ok(match explain {
             None => State::Read(read.into(), Then::Show(bound.names)),
-            Some(Explain::Plan) => State::Done(told(lines)),
-            Some(Explain::Analyze) => State::Read(read.into(), Then::Tell(lines)),
+            Some(explain) if explain.analyze => {
+                State::Read(read.analyzed().into(), Then::Tell(explain))
+            }
+            Some(explain) => State::Done(read.explained(explain, None)),
         })
     }
 
@@ -129,7 +131,10 @@ impl Gateway {
                 .collect::<Outcome<Vec<usize>>>()?
         };
         let Some(rows) = &insert.rows else {
-            let come = vec![self.stored(&table, &[], &[])?];
+            let come = match &insert.csv {
+                Some(csv) => self.copied(&table, &places, csv)?,
+                None => vec![self.stored(&table, &[], &[])?],
+            };
             let change = Change { come, renews: true, ..Change::default() };
             return Ok(State::Write(Write::new(table, change, wish, "INSERT").into()));
         };
@@ -144,40 +149,45 @@ impl Gateway {
                 format!("{wanted} values are wanted for {}, but {given} are given", table.name);
             return Err(Problem::at(insert.table.span, message));
         }
-        let (read, _) = self.read(bound.plan, &binder.columns, false)?;
+        let read = self.read(bound.plan, &binder.columns, false)?;
         Ok(State::Read(read.into(), Then::Insert(table, places, wish)))
     }
 
+    /// The rows of a COPY.
+    fn copied(&mut self, table: &Table, places: &[usize], given: &Csv) -> Outcome<Vec<Row>> {
+        let (mut rows, mut skips) = (Vec::new(), given.header);
+        csv::read(&given.text, &mut |cells| {
+            if cells.len() != places.len() {
+                return Err(Problem::new(format!(
+                    "{} values are wanted, not {}",
+                    places.len(),
+                    cells.len()
+                )));
+            }
+            if !core::mem::take(&mut skips) {
+                rows.push(self.stored(table, places, cells)?);
+            }
+            Ok(())
+        })?;
+        Ok(rows)
+    }
+
     /// Does what is to be done with rows that were read.
-    pub(super) fn go_on(
-        &mut self,
-        then: Then,
-        rows: Vec<Row>,
-        traffic: &Traffic,
-    ) -> Outcome<State> {
+    pub(super) fn go_on(&mut self, then: Then, rows: Vec<Row>) -> Outcome<State> {
         let mut change = Change::default();
         let (table, wish, verb) = match then {
             Then::Show(columns) => {
                 let done = format!("SELECT {}", rows.len());
                 return Ok(State::Done(Reply { columns, rows, done, ..Reply::default() }));
             }
-            Then::Tell(mut lines) => {
-                lines.push(format!(
-                    "measured: {} rows in the end; {}",
-                    rows.len(),
-                    traffic.shown()
-                ));
-                return Ok(State::Done(told(lines)));
-            }
+            Then::Tell(_) => return Err(Problem::new("the plan was not kept")),
+            Then::Reshape(reshape) => return self.reshape(*reshape, rows),
             Then::Lock(lock) => {
                 let (shown, skip) = (lock.names.len(), lock.skip as usize);
                 let most = lock.most.map_or(usize::MAX, |most| most as usize);
                 let rows = rows.into_iter().skip(skip).take(most);
-                return self.go_on(
-                    Then::Show(lock.names),
-                    rows.map(|row| row[..shown].into()).collect(),
-                    traffic,
-                );
+                return self
+                    .go_on(Then::Show(lock.names), rows.map(|row| row[..shown].into()).collect());
             }
             Then::Hold(mut hold) => {
                 hold.take(rows);
@@ -197,7 +207,8 @@ impl Gateway {
             }
             Then::Update(table, places, wish) => {
                 let width = table.columns.len();
-                let is_known = self.is_watched() || self.catalog.is_linked(&table.name);
+                let is_known =
+                    self.is_watched() || self.catalog.is_linked(&table.name) || table.has_entries();
                 for row in &rows {
                     change.renews |= renews(&table, &places, row);
                     change.gone.push((

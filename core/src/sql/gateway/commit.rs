@@ -36,7 +36,8 @@ impl Gateway {
     /// All have done it: everybody may see it, and its locks are free.
     pub(super) fn settle(&mut self) {
         let Some(number) = self.current.take() else { return };
-        for (_, table, more) in self.transactions.settle(number) {
+        for (_, table, more, queued) in self.transactions.settle(number) {
+            self.enqueue(queued);
             let sizes = self.sizes.at(table, || vec![0; more.len()]);
             for (size, more) in sizes.iter_mut().zip(more) {
                 *size = size.saturating_add_signed(more);

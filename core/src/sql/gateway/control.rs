@@ -172,7 +172,7 @@ impl Gateway {
         let shown = bound.names.len() - targets.len();
         bound.names.truncate(shown);
         targets.iter_mut().zip(shown..).for_each(|(target, at)| target.at = at);
-        let (read, _) = self.read(bound.plan, &binder.columns, false)?;
+        let read = self.read(bound.plan, &binder.columns, false)?;
         let lock =
             Lock { targets, busy, names: bound.names, skip, most, sorts: query.order.is_empty() };
         Ok(State::Read(read.into(), Then::Lock(lock.into())))

@@ -1,6 +1,7 @@
 //! CREATE and DROP.
 
 use super::change::{Then, place};
+use super::global::tell;
 use super::job::State;
 use super::write::Wish;
 use super::{Gateway, Reply, Spread};
@@ -9,7 +10,7 @@ use crate::sql::catalog::{Column, Index, Table, View};
 use crate::sql::limit;
 use crate::sql::parse::ast::Name;
 use crate::sql::parse::statement::{
-    CreateIndex, CreateTable, CreateView, Drop, Dropped, ShardHow, Statement,
+    CreateIndex, CreateTable, CreateView, Drop, Dropped, IndexScope, ShardBy, ShardHow, Statement,
 };
 use crate::sql::plan::shown;
 use crate::sql::problem::{Outcome, Problem};
@@ -23,7 +24,7 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-fn done(what: &str) -> State {
+pub(super) fn done(what: &str) -> State {
     State::Done(Reply { done: what.into(), ..Reply::default() })
 }
 
@@ -37,7 +38,7 @@ pub(super) fn chosen<T: Copy>(word: &Name, choices: &[(&str, T)]) -> Outcome<T> 
 }
 
 impl Gateway {
-    fn to_all(&self, request: &Request) -> Vec<(usize, Request)> {
+    pub(super) fn to_all(&self, request: &Request) -> Vec<(usize, Request)> {
         (0..self.settings.shards).map(|shard| (shard, request.clone())).collect()
     }
 
@@ -47,6 +48,8 @@ impl Gateway {
             "table"
         } else if self.catalog.views.contains_key(&name.text) {
             "view"
+        } else if self.catalog.index(&name.text).is_some_and(|it| it.scope != IndexScope::Local) {
+            "global index"
         } else {
             return Ok(false);
         };
@@ -77,7 +80,7 @@ impl Gateway {
         }
         let dialect = self.settings.dialect;
         let mut source = None;
-        let mut columns = self.columns(create)?;
+        let mut columns = self.columns(Vec::new(), create)?;
         if let Some(query) = &create.query {
             let mut binder = Binder::new(&self.catalog, dialect);
             let bound = binder.bind(query)?;
@@ -99,7 +102,7 @@ impl Gateway {
                     format!("the query gives {} columns, not {}", bound.names.len(), columns.len());
                 return Err(Problem::at(create.name.span, message));
             }
-            source = Some(self.read(bound.plan, &binder.columns, false)?.0);
+            source = Some(self.read(bound.plan, &binder.columns, false)?);
         }
         if columns.len() > limit::COLUMNS {
             let message = format!("{} columns are more than {}", columns.len(), limit::COLUMNS);
@@ -118,7 +121,7 @@ impl Gateway {
             self.add_key(&mut table, create, names, *primary)?;
         }
         table.foreign = self.foreign(&table, create)?;
-        table.sharding = self.sharding(&table, create)?;
+        table.sharding = self.sharding(&table, create.sharding.as_ref())?;
         let table = self.with_checks(table, create)?;
         self.sizes.insert(table.name.clone(), vec![0; self.settings.shards]);
         self.numbers.insert(table.name.clone(), 1);
@@ -133,8 +136,12 @@ impl Gateway {
         Ok(State::Tell(self.to_all(&Request::Define(table)), Box::new(then)))
     }
 
-    fn columns(&self, create: &CreateTable) -> Outcome<Vec<Column>> {
-        let mut columns: Vec<Column> = Vec::with_capacity(create.columns.len());
+    /// Adds the columns of a statement to those that are there.
+    pub(super) fn columns(
+        &self,
+        mut columns: Vec<Column>,
+        create: &CreateTable,
+    ) -> Outcome<Vec<Column>> {
         for spec in &create.columns {
             if columns.iter().any(|it| it.name == spec.name.text) {
                 let message = format!("there are two columns {}", spec.name.text);
@@ -177,15 +184,22 @@ impl Gateway {
             format!("{}_{}_key", table.name, joined.join("_"))
         };
         if !table.indexes.iter().any(|it| it.name == name) {
-            table.indexes.push(Index { name, columns, unique: true, primary });
+            table.indexes.push(Index {
+                name,
+                columns,
+                unique: true,
+                primary,
+                scope: IndexScope::Local,
+                entries: None,
+            });
         }
         Ok(())
     }
 
     /// How the rows of a new table are spread: as it says, or as is usual here.
-    fn sharding(&self, table: &Table, create: &CreateTable) -> Outcome<Sharding> {
+    pub(super) fn sharding(&self, table: &Table, by: Option<&ShardBy>) -> Outcome<Sharding> {
         let dialect = self.settings.dialect;
-        if let Some(by) = &create.sharding {
+        if let Some(by) = by {
             let values =
                 |column: usize, exprs: &[crate::sql::parse::ast::Expr]| -> Outcome<Vec<Value>> {
                     let mut binder = Binder::new(&self.catalog, dialect);
@@ -255,7 +269,11 @@ impl Gateway {
     }
 
     /// The table with its checks, which name its columns.
-    fn with_checks(&self, mut table: Table, create: &CreateTable) -> Outcome<Arc<Table>> {
+    pub(super) fn with_checks(
+        &self,
+        mut table: Table,
+        create: &CreateTable,
+    ) -> Outcome<Arc<Table>> {
         let plain_table = Arc::new(table.clone());
         for check in &create.checks {
             let mut binder = Binder::new(&self.catalog, self.settings.dialect);
@@ -282,12 +300,33 @@ impl Gateway {
             create.columns.iter().map(|it| place(&table, it)).collect::<Outcome<Vec<usize>>>()?;
         let name = create.name.text.clone();
         let mut new = (*table).clone();
-        new.indexes.push(Index {
+        let mut index = Index {
             name: name.clone(),
             columns,
             unique: create.unique,
             primary: false,
-        });
+            scope: create.scope,
+            entries: None,
+        };
+        if create.scope != IndexScope::Local {
+            // Its entries are a table under its name.
+            self.is_taken(&create.name, false)?;
+            let others = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
+            if others.count() >= limit::GLOBAL_INDEXES {
+                let message =
+                    format!("a table has at most {} global indexes", limit::GLOBAL_INDEXES);
+                return Err(Problem::at(create.name.span, message));
+            }
+        }
+        index.entries = self.entries(&table, &index);
+        let has_entries = index.entries.is_some();
+        new.indexes.push(index);
+        if has_entries {
+            return Ok(State::Read(
+                self.read_all(&table)?.into(),
+                Then::Index(Arc::new(new), name),
+            ));
+        }
         if !create.unique {
             return self.index_checked(Arc::new(new), &name, &[]);
         }
@@ -307,7 +346,7 @@ impl Gateway {
         };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let plan = binder.bind(query)?.plan;
-        let (read, _) = self.read(plan, &binder.columns, false)?;
+        let read = self.read(plan, &binder.columns, false)?;
         Ok(State::Read(read.into(), Then::Index(Arc::new(new), name)))
     }
 
@@ -316,15 +355,19 @@ impl Gateway {
         &mut self,
         table: Arc<Table>,
         name: &str,
-        equal: &[Row],
+        rows: &[Row],
     ) -> Outcome<State> {
         let index = table.indexes.iter().find(|it| it.name == name);
-        if let (Some(row), Some(index)) = (equal.first(), index) {
+        let mut rounds = vec![self.to_all(&Request::Define(Arc::clone(&table)))];
+        if let Some(index) = index.filter(|it| it.entries.is_some()) {
+            table.refuse_twins(index, rows)?;
+            rounds.append(&mut self.backfill(&table, index, rows));
+        } else if let (Some(row), Some(index)) = (rows.first(), index) {
             let problem = table.taken(index, row);
             return Err(Problem::new(format!("more than one row: {}", problem.message)));
         }
-        self.catalog.tables.insert(table.name.clone(), Arc::clone(&table));
-        Ok(State::Tell(self.to_all(&Request::Define(table)), done("CREATE INDEX").into()))
+        self.catalog.tables.insert(table.name.clone(), table);
+        Ok(tell(rounds, "CREATE INDEX"))
     }
 
     pub(super) fn reindex(&self, name: Option<&Name>) -> Outcome<State> {
@@ -343,11 +386,12 @@ impl Gateway {
         let (word, other) = match drop.what {
             Dropped::Table => {
                 self.needs_no(&drop.name)?;
-                if self.catalog.tables.remove(name).is_some() {
+                if let Some(table) = self.catalog.tables.remove(name) {
                     self.sizes.remove(name);
                     self.numbers.remove(name);
-                    let requests = self.to_all(&Request::Forget(name.clone()));
-                    return Ok(State::Tell(requests, done("DROP TABLE").into()));
+                    let mut rounds = vec![self.to_all(&Request::Forget(name.clone()))];
+                    rounds.extend(table.indexes.iter().filter_map(|it| self.forget(it)));
+                    return Ok(tell(rounds, "DROP TABLE"));
                 }
                 ("table", self.catalog.views.contains_key(name).then_some("view"))
             }
@@ -366,13 +410,13 @@ impl Gateway {
                             "the primary key stays with its table",
                         ));
                     }
+                    let dropped = new.indexes.iter().filter(|it| it.name == *name);
+                    let mut rounds: Vec<_> = dropped.filter_map(|it| self.forget(it)).collect();
                     new.indexes.retain(|it| it.name != *name);
                     let new = Arc::new(new);
                     self.catalog.tables.insert(new.name.clone(), Arc::clone(&new));
-                    return Ok(State::Tell(
-                        self.to_all(&Request::Define(new)),
-                        done("DROP INDEX").into(),
-                    ));
+                    rounds.push(self.to_all(&Request::Define(new)));
+                    return Ok(tell(rounds, "DROP INDEX"));
                 }
                 ("index", None)
             }

@@ -6,7 +6,7 @@ use super::hold::{Held, Hold};
 use super::read::{Next, Read};
 use super::write::{Write, Wrote};
 use super::{Gateway, Reply, Traffic};
-use crate::sql::parse::statement::{Explain, Modes, Statement};
+use crate::sql::parse::statement::{Modes, Statement};
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::shard::{Answer, Newest, Request};
 use crate::sql::spread::Note;
@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 pub struct Job {
     state: State,
     traffic: Traffic,
+    session: u32,
     /// The transaction that it belongs to.
     own: Option<Own>,
     /// Rows that are read as they are now.
@@ -80,7 +81,15 @@ impl Job {
 
     /// A statement of a session that begins.
     pub fn of(gateway: &mut Gateway, session: u32, statement: &Statement) -> Outcome<Self> {
+        gateway.session = session;
+        let mut job = Self::begin(gateway, session, statement)?;
+        job.traffic.scatters = gateway.scatters(&job.state);
+        Ok(job)
+    }
+
+    fn begin(gateway: &mut Gateway, session: u32, statement: &Statement) -> Outcome<Self> {
         let job = |state, own| Self {
+            session,
             state,
             traffic: Traffic::default(),
             own,
@@ -95,7 +104,8 @@ impl Job {
         }
         let open = gateway.transactions.sessions.get(&session).copied();
         if open.is_none() && gateway.transactions.is_idle() && !gateway.is_linked(statement) {
-            return Ok(job(gateway.begin(statement)?, None));
+            let state = gateway.begin(statement)?;
+            return Ok(job(gateway.allowed(state)?, None));
         }
         let own = match open {
             Some(number) => Own { number, alone: false },
@@ -114,7 +124,7 @@ impl Job {
             }
             gateway.transactions.look(own.number);
             gateway.current = Some(own.number);
-            let mut begun = gateway.begin(statement);
+            let mut begun = gateway.begin(statement).and_then(|it| gateway.allowed(it));
             gateway.current = None;
             if let Ok(State::Read(read, _)) = &mut begun {
                 let looks = core::mem::take(&mut read.looks);
@@ -170,7 +180,7 @@ impl Job {
     /// Goes on with the answers to what was asked last; at first there are none.
     pub fn turn(&mut self, gateway: &mut Gateway, answers: Vec<Answer>) -> Outcome<Turn> {
         self.traffic.answered(&answers);
-        gateway.current = self.transaction();
+        (gateway.current, gateway.session) = (self.transaction(), self.session);
         let turn = self.go_on(gateway, answers);
         gateway.current = None;
         if turn.is_err() {
@@ -191,7 +201,12 @@ impl Job {
                     }
                     Next::Rows(rows) => {
                         self.newest = None;
-                        self.state = gateway.go_on(then, rows, &self.traffic)?;
+                        self.state = match then {
+                            Then::Tell(explain) => State::Done(
+                                read.explained(explain, Some((rows.len(), &self.traffic))),
+                            ),
+                            then => gateway.go_on(then, rows)?,
+                        };
                         continue;
                     }
                 },
@@ -202,11 +217,11 @@ impl Job {
                             return Ok(Turn::Wait);
                         }
                         Held::Again(newest) => {
-                            self.newest = newest;
+                            self.newest = gateway.with_entries(newest);
                             self.state = State::Read(hold.read(), Then::Hold(hold));
                         }
                         Held::Done(rows) => {
-                            self.state = gateway.go_on(hold.then, rows, &self.traffic)?;
+                            self.state = gateway.go_on(hold.then, rows)?;
                         }
                     }
                     continue;
@@ -314,6 +329,8 @@ fn defines(statement: &Statement) -> bool {
             | Statement::CreateIndex(_)
             | Statement::CreateView(_)
             | Statement::Drop(_)
+            | Statement::Alter(..)
+            | Statement::Refresh(_)
     )
 }
 
@@ -323,11 +340,11 @@ impl Gateway {
             Statement::Query(query) => self.query(query, None),
             Statement::Explain(explain, statement) => match &**statement {
                 Statement::Query(query) => self.query(query, Some(*explain)),
-                _ if *explain == Explain::Analyze => Err(Problem::new(
+                _ if explain.analyze => Err(Problem::new(
                     "EXPLAIN ANALYZE runs queries alone, nothing that changes rows",
                 )),
-                Statement::Update(it) => self.with(&it.with, |own| own.update(it, true)),
-                Statement::Delete(it) => self.with(&it.with, |own| own.delete(it, true)),
+                Statement::Update(it) => self.with(&it.with, |own| own.update(it, Some(*explain))),
+                Statement::Delete(it) => self.with(&it.with, |own| own.delete(it, Some(*explain))),
                 _ => Err(Problem::new("EXPLAIN tells of queries, UPDATE and DELETE")),
             },
             Statement::CreateTable(create) => self.create_table(create),
@@ -335,9 +352,12 @@ impl Gateway {
             Statement::CreateView(create) => self.create_view(create),
             Statement::Drop(drop) => self.drop(drop),
             Statement::Insert(it) => self.with(&it.with, |own| own.insert(it)),
-            Statement::Update(it) => self.with(&it.with, |own| own.update(it, false)),
-            Statement::Delete(it) => self.with(&it.with, |own| own.delete(it, false)),
+            Statement::Update(it) => self.with(&it.with, |own| own.update(it, None)),
+            Statement::Delete(it) => self.with(&it.with, |own| own.delete(it, None)),
             Statement::Reindex(name) => self.reindex(name.as_ref()),
+            Statement::Alter(name, alteration) => self.alter(name, alteration),
+            Statement::Refresh(name) => self.refresh(name),
+            Statement::Set(name, value) => self.set(name, value.as_ref()),
             Statement::Control(_) => Err(Problem::new("this stands alone")),
         }
     }

@@ -63,7 +63,7 @@ impl Gateway {
 
     /// Works expressions out for rows at hand.
     pub(super) fn over(&self, over: &Over, rows: &[Row]) -> Outcome<Read> {
-        self.read(over.plan(rows), &over.known, false).map(|(read, _)| read)
+        self.read(over.plan(rows), &over.known, false)
     }
 }
 

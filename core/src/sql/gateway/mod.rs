@@ -12,14 +12,18 @@ mod commit;
 mod control;
 mod default;
 mod define;
+mod explain;
 mod foreign;
+mod global;
 mod hold;
 mod job;
 mod known;
 mod lock;
 mod merge;
+mod options;
 mod read;
 mod reply;
+mod reshape;
 mod rounds;
 mod serial;
 mod settings;
@@ -29,6 +33,7 @@ mod write;
 
 pub use cluster::{Cluster, Progress};
 pub use job::{Job, Turn};
+pub use options::SCATTERS;
 pub use reply::{Reply, Traffic};
 pub use settings::{Settings, Spread};
 pub use transaction::Transactions;
@@ -54,6 +59,12 @@ pub struct Gateway {
     pub transactions: Transactions,
     /// The one whose statement is being done.
     current: Option<u64>,
+    /// The session whose statement is being done.
+    session: u32,
+    /// What sessions have set.
+    options: VecMap<u32, options::Options>,
+    /// Committed changes that ASYNC indexes do not have yet.
+    outbox: VecMap<String, global::Delta>,
 }
 
 impl Gateway {

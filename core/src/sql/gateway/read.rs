@@ -1,6 +1,7 @@
 //! A query on its way: one stage after the other, those together that do not need each other.
 
 use super::Settings;
+use super::explain::Actual;
 use super::rounds::Rounds;
 use super::serial::Look;
 use crate::sql::problem::{Outcome, Problem};
@@ -11,6 +12,7 @@ use crate::sql::value::{Row, Value};
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
+use smallvec::SmallVec;
 
 /// A query on its way.
 #[derive(Clone, Debug)]
@@ -20,6 +22,10 @@ pub(super) struct Read {
     given: Vec<Option<Arc<Given>>>,
     /// The stages that are being answered: from, to.
     asked: (usize, usize),
+    /// The stage and the shard of each request that was made for them.
+    sent: SmallVec<[(usize, usize); 1]>,
+    /// What shards have sent, if anybody wants to know.
+    pub(super) actual: Option<Vec<Actual>>,
     /// Recursive queries on their way, each with its last stage.
     open: Vec<(usize, Rounds)>,
     settings: Settings,
@@ -38,7 +44,16 @@ pub(super) enum Next {
 impl Read {
     pub(super) fn new(schedule: Schedule, settings: Settings) -> Self {
         let given = vec![None; schedule.stages.len()];
-        Self { schedule, given, asked: (0, 0), open: Vec::new(), settings, looks: Vec::new() }
+        Self {
+            schedule,
+            given,
+            asked: (0, 0),
+            sent: SmallVec::new(),
+            actual: None,
+            open: Vec::new(),
+            settings,
+            looks: Vec::new(),
+        }
     }
 
     /// What is done.
@@ -53,13 +68,12 @@ impl Read {
 
     /// The stage of each request that was made last.
     pub(super) fn stages(&self) -> Vec<usize> {
-        let mut stages = Vec::new();
-        for at in self.asked.0..self.asked.1 {
-            if let Work::Ask { shards, .. } = &self.schedule.stages[at].work {
-                stages.extend(shards.iter().map(|_| at));
-            }
-        }
-        stages
+        self.sent.iter().map(|(stage, _)| *stage).collect()
+    }
+
+    /// Keeps count of what each shard sends, for EXPLAIN ANALYZE.
+    pub(super) fn analyzed(self) -> Self {
+        Self { actual: Some(Vec::new()), ..self }
     }
 
     /// Goes on until shards must be asked, or all is known.
@@ -87,7 +101,13 @@ impl Read {
                     let next = stages[at + 1..].iter().zip(&self.given[at + 1..]);
                     let count = 1 + next.take_while(is_free).count();
                     self.asked = (at, at + count);
-                    return Ok(Next::Ask(self.requests()));
+                    let requests = self.requests();
+                    if !requests.is_empty() {
+                        return Ok(Next::Ask(requests));
+                    }
+                    // No shard gets a key.
+                    self.take(Vec::new())?;
+                    at += count;
                 }
             }
         }
@@ -134,12 +154,17 @@ impl Read {
     }
 
     fn take(&mut self, answers: Vec<Answer>) -> Outcome<()> {
+        let sent = core::mem::take(&mut self.sent);
+        if let Some(actual) = &mut self.actual {
+            for (&(stage, shard), answer) in sent.iter().zip(&answers) {
+                actual.push(Actual { stage, shard, rows: answer.rows(), bytes: answer.bytes() });
+            }
+        }
         let mut answers = answers.into_iter();
         for at in self.asked.0..self.asked.1 {
             let stage = &self.schedule.stages[at];
-            let Work::Ask { shards, .. } = &stage.work else { continue };
             let mut rows = Vec::new();
-            for _ in shards {
+            for _ in sent.iter().filter(|it| it.0 == at) {
                 match answers.next() {
                     Some(Answer::Rows(mut more)) if rows.is_empty() => {
                         core::mem::swap(&mut rows, &mut more);
@@ -156,13 +181,21 @@ impl Read {
         Ok(())
     }
 
-    fn requests(&self) -> Vec<(usize, Request)> {
+    fn requests(&mut self) -> Vec<(usize, Request)> {
         let mut requests = Vec::new();
-        for stage in &self.schedule.stages[self.asked.0..self.asked.1] {
+        for at in self.asked.0..self.asked.1 {
+            let stage = &self.schedule.stages[at];
             let Work::Ask { step, shards, ships } = &stage.work else { continue };
             let pieces: Vec<_> = ships.iter().map(|ship| self.pieces(ship)).collect();
             for shard in shards {
                 let given = ships.iter().zip(&pieces);
+                let is_empty = |pieces: &[Arc<Given>]| {
+                    pieces.get(*shard).is_some_and(|it| it.rows().is_empty())
+                };
+                if given.clone().any(|(ship, pieces)| is_empty(pieces) && ship.routes(step)) {
+                    continue;
+                }
+                self.sent.push((at, *shard));
                 let given = given.map(|(ship, pieces)| {
                     (ship.stage, Arc::clone(&pieces[if pieces.len() == 1 { 0 } else { *shard }]))
                 });

@@ -30,6 +30,8 @@ pub struct Traffic {
     pub rows: u64,
     /// How many bytes they had.
     pub bytes: u64,
+    /// Whether its plan reads from all of several shards.
+    pub scatters: bool,
 }
 
 impl Traffic {
@@ -51,7 +53,7 @@ impl Traffic {
     /// In one line.
     #[must_use]
     pub fn shown(&self) -> String {
-        let Self { rounds, messages, rows, bytes } = self;
+        let Self { rounds, messages, rows, bytes, .. } = self;
         format!(
             "{rounds} rounds, {messages} messages, {rows} rows and {bytes} bytes between gateway and shards"
         )

@@ -1,5 +1,6 @@
 //! Transactions that are open at a gateway: what they see, what they have changed, and what they hold.
 
+use super::global::Queued;
 use super::lock::Locks;
 use super::serial::Serial;
 use crate::base::paged::PagedMap;
@@ -33,7 +34,7 @@ pub(super) struct Transaction {
     /// Rows that it changed: by which change, and whether they are gone.
     touched: Vec<(u32, Arc<str>, i64, bool)>,
     /// How many rows shards have more.
-    sizes: Vec<(u32, String, Vec<i64>)>,
+    sizes: Vec<(u32, String, Vec<i64>, Queued)>,
     pub(super) points: Vec<Point>,
     /// A statement has failed, so that nothing else is done.
     pub(super) failed: bool,
@@ -92,8 +93,8 @@ impl Transaction {
     }
 
     /// Remembers how many rows the last change brought to each shard.
-    pub(super) fn grow(&mut self, table: String, more: Vec<i64>) {
-        self.sizes.push((self.next.saturating_sub(1), table, more));
+    pub(super) fn grow(&mut self, table: String, more: Vec<i64>, queued: Queued) {
+        self.sizes.push((self.next.saturating_sub(1), table, more, queued));
     }
 }
 
@@ -298,7 +299,7 @@ impl Transactions {
     }
 
     /// All shards have confirmed it. Gives back how many rows of which tables shards have more.
-    pub(super) fn settle(&mut self, number: u64) -> Vec<(u32, String, Vec<i64>)> {
+    pub(super) fn settle(&mut self, number: u64) -> Vec<(u32, String, Vec<i64>, Queued)> {
         let at = self.deciding.iter().position(|it| it.0 == number);
         let commit = at.map(|at| self.deciding.remove(at).1);
         if let Some(commit) = commit {

@@ -2,12 +2,13 @@
 //! either all of them change or none.
 
 use super::foreign::Follow;
+use super::global::{Queued, Round, delta, round};
 use super::merge::Merge;
 use super::read::Read;
 use super::{Gateway, Reply};
 use crate::sql::bind::Over;
 use crate::sql::catalog::{Index, Table};
-use crate::sql::parse::statement::Conflict;
+use crate::sql::parse::statement::{Conflict, IndexScope};
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::shard::{Answer, Request, Rule};
 use crate::sql::step::Keys;
@@ -31,6 +32,8 @@ pub(super) struct Change {
     pub(super) was: Vec<Row>,
     /// Those that change as they were, if somebody has to know.
     pub(super) old: Vec<Row>,
+    /// Those that REPLACE has pushed out.
+    pub(super) replaced: Vec<Row>,
     /// Some have new values in what must be unique.
     pub(super) renews: bool,
 }
@@ -90,8 +93,8 @@ pub(super) enum Phase {
     Return,
     /// These shards look for rows by these indexes.
     Find(Vec<(usize, usize)>),
-    /// Shards change: how many rows each has more.
-    Change(Vec<i64>),
+    /// Shards change: how many rows each has more, and what follows for global indexes, now and later.
+    Change(Vec<i64>, Vec<Round>, Queued),
 }
 
 pub(super) fn key(index: &Index, row: &Row) -> Vec<Value> {
@@ -173,16 +176,21 @@ impl Write {
             }
             Phase::Merge(_) => Err(Problem::new("rows that meet were not worked out")),
             Phase::Return => Ok(Wrote::Ask(self.changes(gateway))),
-            Phase::Change(more) => {
+            Phase::Change(more, mut rounds, queued) => {
                 for answer in answers {
                     if let Answer::Failed(problem) = answer {
                         return Err(problem);
                     }
                 }
+                if let Some(requests) = rounds.pop() {
+                    self.phase = Phase::Change(more, rounds, queued);
+                    return Ok(Wrote::Ask(requests));
+                }
                 if let Some(own) = gateway.own() {
-                    own.grow(self.table.name.clone(), more);
+                    own.grow(self.table.name.clone(), more, queued);
                     return Ok(Wrote::Done);
                 }
+                gateway.enqueue(queued);
                 let sizes = gateway.sizes.at(self.table.name.clone(), || vec![0; more.len()]);
                 for (size, more) in sizes.iter_mut().zip(more) {
                     *size = size.saturating_add_signed(more);
@@ -235,7 +243,7 @@ impl Write {
     fn is_local(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
             || self.is_reference()
-            || index.columns.contains(&self.table.sharding.column)
+            || index.entries.is_none() && index.columns.contains(&self.table.sharding.column)
     }
 
     /// Whether one shard alone, or each for itself with the same outcome, can say if all rows are unique.
@@ -266,6 +274,10 @@ impl Write {
         let (mut requests, mut asked) = (Vec::new(), Vec::new());
         for at in indexes.iter().copied() {
             let index = &self.table.indexes[at];
+            // An entry says that a key is taken. To change or replace that row, one needs all of it.
+            let needs_rows = self.wish.conflict == Conflict::Replace
+                || self.wish.merge.as_ref().is_some_and(|it| it.changes());
+            let entries = index.entries.as_ref().filter(|_| !needs_rows);
             let mut wanted: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
             for row in &self.change.come {
                 let key: Row = key(index, row).into();
@@ -273,7 +285,9 @@ impl Write {
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
-                if self.is_local(gateway, index) {
+                if let Some(entries) = entries {
+                    wanted[gateway.shard(entries, &key[0])].push(key);
+                } else if self.is_local(gateway, index) {
                     wanted[self.shard(gateway, row)].push(key);
                 } else {
                     wanted.iter_mut().for_each(|it| it.push(Arc::clone(&key)));
@@ -281,7 +295,8 @@ impl Write {
             }
             for (shard, keys) in wanted.into_iter().enumerate().filter(|(_, it)| !it.is_empty()) {
                 asked.push((shard, at));
-                requests.push((shard, Request::Find(self.table.name.clone(), at, keys)));
+                let (table, at) = entries.map_or((&self.table, at), |it| (it, 0));
+                requests.push((shard, Request::Find(table.name.clone(), at, keys)));
             }
         }
         (requests, asked)
@@ -312,6 +327,7 @@ impl Write {
                     going.enter(number);
                     if let Value::Integer(number) = row[last] {
                         self.change.gone.push((*shard, number));
+                        self.change.replaced.push(row);
                     }
                 } else {
                     taken[*at].enter(&key(&table.indexes[*at], &row));
@@ -371,6 +387,17 @@ impl Write {
         }
         let mut each: Vec<(Vec<i64>, Vec<Row>)> = vec![Default::default(); shards];
         let change = core::mem::take(&mut self.change);
+        let (mut rounds, mut queued) = (Vec::new(), Vec::new());
+        for index in &self.table.indexes {
+            let Some(entries) = &index.entries else { continue };
+            let delta = delta(&self.table, index, &change);
+            if index.scope == IndexScope::Async {
+                queued.push((index.name.clone(), delta));
+            } else {
+                rounds.push(gateway.apply(entries, &delta));
+            }
+        }
+        rounds.retain(|it| !it.is_empty());
         if self.is_reference() {
             let gone: Vec<i64> = change.gone.iter().map(|it| it.1).collect();
             each = vec![(gone, change.come); shards];
@@ -383,12 +410,7 @@ impl Write {
             }
         }
         let more = each.iter().map(|(gone, come)| come.len() as i64 - gone.len() as i64).collect();
-        self.phase = Phase::Change(more);
-        let each = each.into_iter().enumerate();
-        let each = each.filter(|(_, (gone, come))| !gone.is_empty() || !come.is_empty());
-        each.map(|(shard, (gone, come))| {
-            (shard, Request::Change(self.table.name.clone(), gone, come))
-        })
-        .collect()
+        self.phase = Phase::Change(more, rounds, queued);
+        round(&self.table, each)
     }
 }

@@ -38,6 +38,7 @@ impl Parser<'_> {
         }
         let returning = self.returning()?;
         Ok(Statement::Insert(Insert {
+            csv: None,
             with: Vec::new(),
             table,
             alias,

@@ -11,6 +11,7 @@ mod query;
 mod source;
 pub mod statement;
 mod table;
+mod utility;
 mod window;
 
 use super::dialect::Dialect;
@@ -23,7 +24,7 @@ use alloc::vec::Vec;
 use ast::Name;
 use lexer::{Kind, Token};
 pub use plain::without_quotes;
-use statement::{Explain, Statement};
+use statement::Statement;
 
 /// The statements of a text, each with its place; they end with semicolons.
 pub fn parse(text: &str, dialect: Dialect) -> Outcome<Vec<(Statement, Span)>> {
@@ -118,7 +119,7 @@ const RESERVED: [&str; 56] = [
 ];
 
 /// Words with which a statement can begin.
-const BEGINNINGS: [&str; 19] = [
+const BEGINNINGS: [&str; 23] = [
     "select",
     "values",
     "with",
@@ -138,6 +139,10 @@ const BEGINNINGS: [&str; 19] = [
     "abort",
     "savepoint",
     "release",
+    "alter",
+    "copy",
+    "refresh",
+    "reset",
 ];
 
 impl<'t> Parser<'t> {
@@ -148,21 +153,24 @@ impl<'t> Parser<'t> {
 
     fn statement(&mut self) -> Outcome<Statement> {
         if self.takes("explain") {
-            let analyze = self.takes("analyze");
-            // SQLite's words for the same.
-            if !analyze && self.takes("query") {
-                self.needs("plan")?;
-            }
+            let what = self.explain()?;
             if self.is("explain") {
                 return Err(self.unexpected("a statement"));
             }
-            let what = if analyze { Explain::Analyze } else { Explain::Plan };
             return Ok(Statement::Explain(what, self.statement()?.into()));
         }
         let word = self.word().to_ascii_lowercase();
         match word.as_str() {
             "create" => self.create(),
             "drop" => self.drop(),
+            "alter" => self.alter(),
+            "copy" => self.copy(),
+            "set" | "reset" if !self.is_ahead(1, "transaction") => self.set_option(),
+            "refresh" => {
+                self.at += 1;
+                self.needs("index")?;
+                Ok(Statement::Refresh(self.name("an index")?))
+            }
             "insert" | "replace" => self.insert(),
             "update" => self.update(),
             "delete" => self.delete(),

@@ -4,6 +4,7 @@ use super::ast::{Expr, From, Item, Name, Named, Query};
 use crate::sql::problem::Span;
 use crate::sql::value::Type;
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// A statement.
@@ -31,6 +32,43 @@ pub enum Statement {
     Reindex(Option<Name>),
     /// BEGIN, COMMIT and their like.
     Control(Control),
+    /// ALTER TABLE.
+    Alter(Name, Alteration),
+    /// REFRESH INDEX: an ASYNC index catches up.
+    Refresh(Name),
+    /// SET of a session's option; without a value, RESET.
+    Set(Name, Option<Name>),
+}
+
+/// What ALTER TABLE does.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Alteration {
+    /// ADD COLUMN: the column with its checks, as a table that has nothing else.
+    Add(Box<CreateTable>),
+    /// DROP COLUMN.
+    Drop(Name),
+    /// SHARD BY.
+    Shard(ShardBy),
+}
+
+/// Where the entries of an index lie.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IndexScope {
+    /// With their rows: a lookup without the shard key asks all shards.
+    Local,
+    /// GLOBAL: on the shard of their own key, written with their rows.
+    Global,
+    /// GLOBAL ASYNC: the same, but written later.
+    Async,
+}
+
+/// The rows of COPY.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Csv {
+    /// The records.
+    pub text: String,
+    /// HEADER: the first one is skipped.
+    pub header: bool,
 }
 
 /// What begins and ends transactions, and marks places in them.
@@ -75,11 +113,11 @@ pub enum Level {
 
 /// What EXPLAIN is to say.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Explain {
-    /// The plan.
-    Plan,
+pub struct Explain {
+    /// FORMAT JSON.
+    pub json: bool,
     /// ANALYZE: the statement is run, and the plan has what was measured.
-    Analyze,
+    pub analyze: bool,
 }
 
 /// CREATE TABLE.
@@ -101,6 +139,23 @@ pub struct CreateTable {
     pub sharding: Option<ShardBy>,
     /// AS SELECT.
     pub query: Option<Box<Query>>,
+}
+
+impl CreateTable {
+    /// A table of which only the name is known so far.
+    #[must_use]
+    pub fn named(name: Name) -> Self {
+        Self {
+            name,
+            unless_exists: false,
+            columns: Vec::new(),
+            keys: Vec::new(),
+            checks: Vec::new(),
+            foreign: Vec::new(),
+            sharding: None,
+            query: None,
+        }
+    }
 }
 
 /// Columns that name a row of another table.
@@ -180,6 +235,8 @@ pub struct CreateIndex {
     pub unless_exists: bool,
     /// UNIQUE.
     pub unique: bool,
+    /// LOCAL, GLOBAL or GLOBAL ASYNC.
+    pub scope: IndexScope,
     /// The table.
     pub table: Name,
     /// The columns.
@@ -236,12 +293,32 @@ pub struct Insert {
     pub columns: Vec<Name>,
     /// The rows; none for DEFAULT VALUES.
     pub rows: Option<Query>,
+    /// The rows, if it is a COPY.
+    pub csv: Option<Csv>,
     /// What happens if a row is there already.
     pub conflict: Conflict,
     /// ON CONFLICT, if it says more than that.
     pub merge: Option<Box<Merge>>,
     /// RETURNING.
     pub returning: Vec<Item>,
+}
+
+impl Insert {
+    /// COPY into some columns of a table; none means all.
+    #[must_use]
+    pub fn copy(table: Name, columns: Vec<Name>, csv: Csv) -> Self {
+        Self {
+            with: Vec::new(),
+            table,
+            alias: None,
+            columns,
+            rows: None,
+            csv: Some(csv),
+            conflict: Conflict::Fail,
+            merge: None,
+            returning: Vec::new(),
+        }
+    }
 }
 
 /// A column and what it becomes.

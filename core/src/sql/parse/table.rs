@@ -1,10 +1,10 @@
-//! CREATE and DROP.
+//! CREATE, ALTER and DROP.
 
 use super::Parser;
 use super::ast::Name;
 use super::statement::{
-    ColumnSpec, CreateIndex, CreateTable, CreateView, Drop, Dropped, ForeignKey, Orphan, ShardBy,
-    ShardHow, Statement,
+    Alteration, ColumnSpec, CreateIndex, CreateTable, CreateView, Drop, Dropped, ForeignKey,
+    IndexScope, Orphan, ShardBy, ShardHow, Statement,
 };
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::value::Type;
@@ -75,22 +75,26 @@ impl Parser<'_> {
         if self.is("where") {
             return Err(Problem::at(self.peek().span, "an index has no WHERE yet"));
         }
-        Ok(Statement::CreateIndex(CreateIndex { name, unless_exists, unique, table, columns }))
+        let scope = if self.takes("global") {
+            if self.takes("async") { IndexScope::Async } else { IndexScope::Global }
+        } else {
+            self.takes("local");
+            IndexScope::Local
+        };
+        Ok(Statement::CreateIndex(CreateIndex {
+            name,
+            unless_exists,
+            unique,
+            scope,
+            table,
+            columns,
+        }))
     }
 
     fn create_table(&mut self) -> Outcome<Statement> {
         let unless_exists = self.unless_exists()?;
         let name = self.name("the table")?;
-        let mut table = CreateTable {
-            name,
-            unless_exists,
-            columns: Vec::new(),
-            keys: Vec::new(),
-            checks: Vec::new(),
-            foreign: Vec::new(),
-            sharding: None,
-            query: None,
-        };
+        let mut table = CreateTable { unless_exists, ..CreateTable::named(name) };
         if self.takes_sign("(") {
             self.listed(|parser| parser.table_part(&mut table))?;
             self.needs_sign(")")?;
@@ -278,6 +282,31 @@ impl Parser<'_> {
         let values = self.listed(Self::expression)?;
         self.needs_sign(")")?;
         Ok(values)
+    }
+
+    /// ALTER TABLE.
+    pub(super) fn alter(&mut self) -> Outcome<Statement> {
+        self.needs("alter")?;
+        self.needs("table")?;
+        let name = self.name("a table")?;
+        let alteration = if self.takes("add") {
+            self.takes("column");
+            let mut part = CreateTable::named(name.clone());
+            self.column(&mut part)?;
+            if !part.keys.is_empty() || !part.foreign.is_empty() {
+                let problem = Problem::at(self.last(), "a new column cannot be a key yet");
+                return Err(problem.hint("CREATE UNIQUE INDEX makes it unique"));
+            }
+            Alteration::Add(part.into())
+        } else if self.takes("drop") {
+            self.takes("column");
+            Alteration::Drop(self.name("a column")?)
+        } else if self.is("shard") {
+            Alteration::Shard(self.shard_by()?)
+        } else {
+            return Err(self.unexpected("ADD COLUMN, DROP COLUMN or SHARD BY"));
+        };
+        Ok(Statement::Alter(name, alteration))
     }
 
     /// DROP.

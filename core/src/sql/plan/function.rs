@@ -57,10 +57,14 @@ pub enum Function {
     DateTrunc,
     /// The date of a year, a month and a day.
     MakeDate,
+    /// A seeded draw from a range.
+    Uniform,
+    /// A seeded draw of a rank, the first ones most often.
+    Zipf,
 }
 
 /// Names, whether SQLite and PostgreSQL have them, and how many values they take.
-const FUNCTIONS: [(&str, Function, bool, bool, usize, usize); 34] = [
+const FUNCTIONS: [(&str, Function, bool, bool, usize, usize); 36] = [
     ("abs", Function::Abs, true, true, 1, 1),
     ("coalesce", Function::Coalesce, true, true, 1, usize::MAX),
     ("ifnull", Function::Coalesce, true, false, 2, 2),
@@ -94,6 +98,8 @@ const FUNCTIONS: [(&str, Function, bool, bool, usize, usize); 34] = [
     ("extract", Function::Extract, false, true, 2, 2),
     ("date_part", Function::DatePart, false, true, 2, 2),
     ("date_trunc", Function::DateTrunc, false, true, 2, 2),
+    ("uniform", Function::Uniform, true, true, 3, 3),
+    ("zipf", Function::Zipf, true, true, 3, 3),
     ("make_date", Function::MakeDate, false, true, 3, 3),
 ];
 

@@ -29,6 +29,15 @@ pub enum Access {
     All,
     /// By an index: which one, and which parts of it.
     Index(usize, Vec<Reach>),
+    /// By an index, for a batch of keys that an earlier stage gave.
+    Batch {
+        /// Which index.
+        index: usize,
+        /// Which stage.
+        stage: usize,
+        /// Where the first columns of the index stand in its rows.
+        places: Vec<usize>,
+    },
 }
 
 /// A part of an index: some columns are equal to values, and the next one lies between two.

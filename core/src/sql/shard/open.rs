@@ -232,7 +232,9 @@ impl Store {
         }
         let mut covers = Covers::default();
         covers.lay(&table, &others);
-        for (at, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.unique) {
+        for (at, index) in
+            table.indexes.iter().enumerate().filter(|(_, index)| index.is_checked_locally())
+        {
             for row in come {
                 let key: Row = index.columns.iter().map(|at| row[*at].clone()).collect();
                 // NULL is equal to nothing.

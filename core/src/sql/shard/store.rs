@@ -312,7 +312,9 @@ impl Part {
             let message = format!("there is a row {} in {} already", number(row), self.table.name);
             return Err(Problem::new(message));
         }
-        for (at, index) in self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {
+        for (at, index) in
+            self.table.indexes.iter().enumerate().filter(|(_, it)| it.is_checked_locally())
+        {
             let mut key = key(index, row);
             key.pop();
             // NULL is equal to nothing, so there may be many.

@@ -2,7 +2,7 @@
 
 use super::order::pair;
 use super::{By, Place, Placed, Planner, Ship, Stage, Work};
-use crate::sql::plan::{Expr, Ids, Outer, PlanExpr, shown};
+use crate::sql::plan::{ColumnId, Expr, Ids, Outer, PlanExpr, shown};
 use crate::sql::problem::Outcome;
 use crate::sql::shard::Rule;
 use crate::sql::step::{Join, Keeps, Step};
@@ -28,7 +28,46 @@ enum Way {
     SplitBoth(usize),
 }
 
+/// A kind of join that a session can force: `SET join_strategy = broadcast`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinStrategy {
+    /// Both sides go to the gateway.
+    Gateway,
+    /// One side goes to all shards of the other.
+    Broadcast,
+    /// Each row of one side goes to the shard of its partners.
+    Repartition,
+    /// Each row of both sides goes to a shard by the key.
+    DualRepartition,
+    /// One side is sent, and the other looks its keys up in an index.
+    Lookup,
+}
+
+impl JoinStrategy {
+    /// All choices, each with its word.
+    pub const ALL: [(&'static str, Option<Self>); 6] = [
+        ("auto", None),
+        ("gateway", Some(Self::Gateway)),
+        ("broadcast", Some(Self::Broadcast)),
+        ("repartition", Some(Self::Repartition)),
+        ("dual_repartition", Some(Self::DualRepartition)),
+        ("lookup", Some(Self::Lookup)),
+    ];
+}
+
+/// Looking a key up costs about as much as reading so many rows in order.
+const LOOKUP_COST: u64 = 16;
+
 impl Way {
+    fn strategy(self) -> JoinStrategy {
+        match self {
+            Self::Gather => JoinStrategy::Gateway,
+            Self::SendRight | Self::SendLeft => JoinStrategy::Broadcast,
+            Self::SplitRight(_) | Self::SplitLeft(_) => JoinStrategy::Repartition,
+            Self::SplitBoth(_) => JoinStrategy::DualRepartition,
+        }
+    }
+
     fn word(self) -> &'static str {
         match self {
             Self::Gather => "join at the gateway",
@@ -70,7 +109,15 @@ impl Planner<'_> {
             Some(place) if self.is_joined_there(&left, &right, &place, on) => place,
             _ => {
                 let way = self.choose(&left, &right, &pairs, keeps, rows, on, &mut choices);
+                let lookup = self.lookup(&left, &right, &pairs, keeps, way);
                 (left, right) = self.bring(left, right, &pairs, way, &wanted);
+                match (lookup, way) {
+                    (Some(by), Way::SendLeft | Way::SplitLeft(_)) => {
+                        self.look_up(&mut right, &left, by)
+                    }
+                    (Some(by), _) => self.look_up(&mut left, &right, by),
+                    (None, _) => {}
+                }
                 self.together(&left, &right, &pairs, keeps).unwrap_or(Place::Gateway)
             }
         };
@@ -108,6 +155,29 @@ impl Planner<'_> {
         Ok(Placed { step: Step::Join(join.into()), columns, place, rows, ships, note })
     }
 
+    /// The index and the key by which the side that stays looks up partners, if it can and that pays.
+    fn lookup(
+        &self,
+        left: &Placed,
+        right: &Placed,
+        pairs: &Pairs<'_>,
+        keeps: Keeps,
+        way: Way,
+    ) -> Option<(usize, ColumnId)> {
+        // A side that keeps rows without a partner has to read them all.
+        let (sent, stays, found) = match (way, keeps) {
+            (Way::SendLeft | Way::SplitLeft(_), Keeps::None | Keeps::Left) => {
+                (left, right, pairs.iter().find_map(|it| self.lookup_index(right, it.1, it.0)))
+            }
+            (Way::SendRight | Way::SplitRight(_), Keeps::None) => {
+                (right, left, pairs.iter().find_map(|it| self.lookup_index(left, it.0, it.1)))
+            }
+            _ => return None,
+        };
+        let pays = sent.rows < stays.rows / LOOKUP_COST;
+        found.filter(|_| self.forced.map_or(pays, |it| it == JoinStrategy::Lookup))
+    }
+
     fn join_text(&self, place: &Place, on: &[&PlanExpr], keeps: Keeps, rows: u64) -> String {
         let kind = match keeps {
             Keeps::None => "join",
@@ -134,6 +204,8 @@ impl Planner<'_> {
         for (at, condition) in on.iter().enumerate() {
             rows = if at == 0 { self.matches(left.rows, right.rows, condition) } else { rows / 3 };
         }
+        // Costs are sums of such estimates, times the number of shards.
+        let rows = rows.min(1 << 40);
         match keeps {
             Keeps::None => rows.max(1),
             Keeps::Left => rows.max(left.rows),
@@ -287,8 +359,19 @@ impl Planner<'_> {
             let cost = from_left + from_right + left.rows + right.rows + rows;
             ways.push((Way::SplitBoth(at), cost));
         }
-        let best = ways.iter().min_by_key(|(_, cost)| *cost).copied().unwrap_or((Way::Gather, 0));
+        let is_forced = |way: Way| match self.forced {
+            Some(JoinStrategy::Lookup) => self.lookup(left, right, pairs, keeps, way).is_some(),
+            forced => forced == Some(way.strategy()),
+        };
+        let best = ways.iter().min_by_key(|(way, cost)| (!is_forced(*way), *cost));
+        let best = best.copied().unwrap_or((Way::Gather, 0));
         if self.explains {
+            if self.forced.is_some() {
+                let how = if is_forced(best.0) { "forces" } else { "does not fit this join, so" };
+                told.push(
+                    self.note(|| format!("join_strategy {how}: {}", best.0.word()), Vec::new()),
+                );
+            }
             let others = ways.iter().filter(|(way, _)| *way != best.0);
             let line = |(way, cost): &(Way, u64)| super::Note {
                 stage: None,

@@ -6,6 +6,7 @@
 mod group;
 mod join;
 mod lateral;
+mod lookup;
 mod note;
 mod order;
 mod prune;
@@ -15,6 +16,7 @@ mod rows;
 mod scan;
 mod window;
 
+pub use join::JoinStrategy;
 pub use note::Note;
 pub use scan::SMALL;
 
@@ -143,6 +145,8 @@ pub struct Planner<'p> {
     pub dialect: Dialect,
     /// Whether anybody wants to read the plan.
     pub explains: bool,
+    /// The way that joins take where they can, whatever it costs.
+    pub forced: Option<JoinStrategy>,
     stages: Vec<Stage>,
     /// The plans of queries in expressions.
     queries: Vec<Note>,
@@ -169,6 +173,7 @@ impl<'p> Planner<'p> {
             known,
             dialect,
             explains,
+            forced: None,
             stages: Vec::new(),
             queries: Vec::new(),
             frames: Vec::new(),
@@ -347,6 +352,9 @@ impl<'p> Planner<'p> {
             placed.columns.iter().copied().filter(|it| needed.has(*it)).collect();
         let placed = Self::aligned(placed, &kept);
         let text = || {
+            if placed.ships.iter().any(|it| it.routes(&placed.step)) {
+                return format!("gather about {} rows from the shards that get a key", placed.rows);
+            }
             let (some, all) = (shards.len(), self.shards);
             let which = match some {
                 0 => "no shard".into(),

@@ -61,12 +61,18 @@ impl Planner<'_> {
                 note,
             });
         }
-        let access =
-            if all > SMALL { self.access(table, columns, conditions)? } else { Access::All };
+        // The entries of a global index are not counted.
+        let access = if all > SMALL || sizes.is_none() {
+            self.access(table, columns, conditions)?
+        } else {
+            Access::All
+        };
         let text = || {
             let how = match &access {
                 Access::All => "row by row".into(),
-                Access::Index(at, _) => format!("by index {}", table.indexes[*at].name),
+                Access::Index(at, _) | Access::Batch { index: at, .. } => {
+                    format!("by index {}", table.indexes[*at].name)
+                }
             };
             let word = rule.word();
             let key = table.columns.get(table.sharding.column).map_or("", |it| it.name.as_str());
@@ -76,7 +82,15 @@ impl Planner<'_> {
         };
         let note = self.note(text, Vec::new());
         let step = Step::Scan(table.name.clone(), access);
-        Ok(Placed { step, columns: columns.to_vec(), place, rows, ships: Vec::new(), note })
+        let mut scan =
+            Placed { step, columns: columns.to_vec(), place, rows, ships: Vec::new(), note };
+        self.by_global_index(table, conditions, &mut scan)?;
+        Ok(scan)
+    }
+
+    /// Whether some condition lists the values that a column may have.
+    pub(super) fn is_listed(&self, column: ColumnId, conditions: &[PlanExpr]) -> bool {
+        conditions.iter().any(|it| matches!(self.bounds(column, &[], it), Some(Bounds::Equal(_))))
     }
 
     /// The index that says most about these conditions.

@@ -43,6 +43,8 @@ pub(super) fn call(function: Function, given: &[Value], dialect: Dialect) -> Out
             _ => first.clone(),
         },
         Function::Coalesce => given.iter().find(|it| !it.is_null()).cloned().unwrap_or(Value::Null),
+        Function::Uniform => super::draw::uniform(given)?,
+        Function::Zipf => super::draw::zipf(given)?,
         Function::Length => Value::Integer(text(0).chars().count() as i64),
         Function::Lower => Value::Text(text(0).to_lowercase().into()),
         Function::Upper => Value::Text(text(0).to_uppercase().into()),

@@ -5,6 +5,7 @@
 
 mod batch;
 mod bulk;
+mod draw;
 mod evaluate;
 mod frame;
 mod function;
@@ -384,6 +385,18 @@ impl Run<'_> {
             self.works(1)?;
             see(Seen::kept(row))
         };
+        if let Access::Batch { index, stage, places } = access {
+            let mut seen = Keys::default();
+            for row in self.given(*stage)?.rows() {
+                let key: Vec<Value> = places.iter().map(|at| row[*at].clone()).collect();
+                if seen.enter(&key).1
+                    && part.reach(*index, &key, None, None, &mut show)? == Go::Stop
+                {
+                    return Ok(Go::Stop);
+                }
+            }
+            return Ok(Go::On);
+        }
         let Access::Index(index, reaches) = access else {
             return part.all(&mut show);
         };

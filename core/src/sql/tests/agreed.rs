@@ -113,3 +113,13 @@ fn numbers_end_where_their_types_do() {
 fn a_change_has_queries_with_names() {
     check("with", include_str!("agreed/with.sql"));
 }
+
+#[test]
+fn columns_come_and_go() {
+    check("alter", include_str!("agreed/alter.sql"));
+}
+
+#[test]
+fn variances_are_merged_exactly() {
+    check("variance", include_str!("agreed/variance.sql"));
+}

@@ -2,6 +2,7 @@
 
 use super::law::Laws;
 use super::message::{Came, Outcome};
+use crate::sql::gateway::SCATTERS;
 use crate::sql::parse::parse;
 use crate::sql::parse::statement::{Control, Modes, Statement};
 use crate::sql::shard::LOST;
@@ -63,7 +64,7 @@ impl Laws {
         let failed = match came {
             Came::Open(_) | Came::Part(..) => return None,
             Came::Silent(_) => true,
-            Came::Refused(problem) => problem.message == LOST,
+            Came::Refused(problem) => problem.message == LOST || problem.message == SCATTERS,
             Came::Done(_) => false,
         };
         if failed {

@@ -5,6 +5,7 @@ use super::machine::{Config, Held};
 use super::measure::Ended;
 use crate::base::number::many;
 use crate::base::{NodeId, NodeTable, Role};
+use crate::sql::catalog::Table;
 use crate::sql::shard::{Rule, Store};
 use crate::tenant::View;
 use alloc::format;
@@ -127,7 +128,7 @@ pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
         _ => None,
     };
     let catalog = machine.map(|it| it.engine().catalog());
-    let tables = catalog.into_iter().flat_map(|catalog| catalog.tables.values()).map(|table| {
+    let fact = |table: &Arc<Table>| {
         let column = table.columns.get(table.sharding.column).map_or("", |column| &column.name);
         let spread = match &table.sharding.rule {
             Rule::Reference => String::from("whole on every shard"),
@@ -140,8 +141,17 @@ pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
         let count = if is_whole { all.max().copied().unwrap_or(0) } else { all.sum() };
         let columns: Vec<&str> = table.columns.iter().map(|it| it.name.as_str()).collect();
         TableFact { name: table.name.clone(), columns: columns.join(", "), spread, rows, count }
-    });
-    let tables = tables.collect();
+    };
+    let tables = catalog.into_iter().flat_map(|catalog| catalog.tables.values()).map(fact);
+    let mut tables: Vec<TableFact> = tables.collect();
+    for table in catalog.into_iter().flat_map(|catalog| catalog.tables.values()) {
+        for entries in table.indexes.iter().filter_map(|it| it.entries.as_ref()) {
+            tables.push(TableFact {
+                columns: format!("a global index of {}", table.name),
+                ..fact(entries)
+            });
+        }
+    }
     let name = |node| view.site.table().name(node);
     let shard = |node: &NodeId| {
         let machine = view.site.machine(*node);

@@ -10,6 +10,7 @@ use crate::machine::Turn;
 use crate::metric::Histogram;
 use crate::sql::gateway::{Gateway as Engine, Job, Turn as Next};
 use crate::sql::parse::parse;
+use crate::sql::parse::statement::Statement;
 use crate::sql::shard::Answer;
 use crate::sql::{Dialect, Settings};
 use alloc::boxed::Box;
@@ -213,7 +214,8 @@ impl Gateway {
                 && !(wish.is_control() && way.wish.is_hasty())
                 && !self.is_strict_beside(wish, way)
         };
-        let defines = wish.is_change() && !wish.locks() && !wish.is_control();
+        let sets = matches!(*wish.statement, Statement::Set(..));
+        let defines = wish.is_change() && !sets && !wish.locks() && !wish.is_control();
         let is_free = !defines || transactions.is_open(wish.session);
         gate(is_free && self.ways.iter().all(is_other), Gate::Own)
     }

@@ -16,6 +16,7 @@ use crate::base::number::many;
 use crate::base::order;
 use crate::base::vec_map::VecMap;
 use crate::metric::Common;
+use crate::sql::gateway::SCATTERS;
 use crate::sql::value::Row;
 use crate::sql::{Cluster, Problem, Reply, Settings, Value};
 use crate::tenant::{Known, Moment, Seen, Site, Watched};
@@ -112,6 +113,8 @@ impl Laws {
         let Outcome { text, came, .. } = outcome;
         let wanted = match came {
             Came::Silent(_) | Came::Open(_) => return None,
+            // One machine never scatters.
+            Came::Refused(problem) if problem.message == SCATTERS => return None,
             Came::Part(..) => {
                 self.partial += 1;
                 return None;

@@ -53,6 +53,8 @@ struct Had {
     unanswered: u64,
     /// Answers without the rows of silent shards.
     partial: u64,
+    /// Answered statements that read from all shards.
+    scatters: u64,
     /// Questions to shards, those that went to another replica, too, and those that it answered first.
     questions: (u64, u64, u64),
 }
@@ -65,6 +67,7 @@ impl Had {
             self.queries.add(outcome.took);
         }
         self.partial += u64::from(matches!(outcome.came, Came::Part(..)));
+        self.scatters += u64::from(outcome.came.reply().is_some_and(|it| it.traffic.scatters));
         let (questions, hedges, won) = &mut self.questions;
         *questions += u64::from(outcome.hedged.questions);
         *hedges += outcome.hedged.shards.len() as u64;
@@ -77,6 +80,7 @@ impl Had {
         match word {
             "unanswered" | "failed" => Some(Number::count(self.unanswered)),
             "incomplete" => Some(Number::count(self.partial)),
+            "scatters" => Some(Number::count(self.scatters)),
             "questions" => Some(Number::count(self.questions.0)),
             "hedges" => Some(Number::count(self.questions.1)),
             "hedges-won" => Some(Number::count(self.questions.2)),

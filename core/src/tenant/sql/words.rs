@@ -44,6 +44,7 @@ pub const METRICS: &[Entry] = &[
     ("query-time", "how long the last statement took, of all or of one person"),
     ("answer", "the first value of the last answer, if it is a number: answer(ann)"),
     ("questions", "questions of queries to shards, of all or of one person"),
+    ("scatters", "statements that read from all shards, of all or of one person"),
     ("hedges", "questions that went to another replica, too, of all or of one person"),
     ("hedges-won", "questions that the other replica answered first, of all or of one person"),
     ("incomplete", "answers without the rows of silent shards, of all or of one person"),
