@@ -126,6 +126,10 @@ enum Order {
     ///
     /// Ends with 0 if all are as they should be, 1 if some are not, 2 if a file cannot be read.
     Slt(Slt),
+    /// TPC-H's 22 queries on shards: what each moves under a shard key, and its answer and time beside DuckDB's.
+    ///
+    /// Ends with 1 if an answer differs.
+    Tpch(sql::tpch::Tpch),
     /// Datadriven tables on majorities and members, put to the core.
     ///
     /// Ends with 0 if all are as we say, 1 if some are not, 2 if a file cannot be read.
@@ -179,6 +183,7 @@ fn main() -> ExitCode {
         Order::Check(wish) => check::check(&wish),
         Order::Isolation(wish) => sql::isolation::isolation(&wish),
         Order::Sql(wish) => sql::sql(&wish),
+        Order::Tpch(wish) => sql::tpch::tpch(&wish),
         Order::Slt(wish) => sql::slt(&wish),
         Order::Tables(wish) => table::tables(&wish),
         Order::Node(wish) => node::node(&wish),

@@ -187,8 +187,9 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64, is_linked: bool
     let children = CHILDREN.replace("RULES", RULES[rng.below(4) as usize]);
     let tables = if is_linked { format!("{TABLE} {children}") } else { TABLE.to_owned() };
     control.ask(&format!("drop table if exists child; drop table if exists test; {tables}"));
-    let (shards, spread) = (rng.between(1, 5) as usize, Spread::ALL[rng.below(5) as usize]);
+    let (shards, spread) = (rng.between(1, 5) as usize, Spread::ALL[rng.below(6) as usize]);
     let mut cluster = Cluster::new(Settings { shards, spread: spread.1, ..Settings::default() });
+    let tables = if seed % 5 < 2 { with_global_indexes(&tables) } else { tables };
     cluster.run(&tables).expect("tables");
     let count = rng.between(2, 3) as usize;
     let clients = &mut clients[..count];
@@ -243,6 +244,12 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64, is_linked: bool
         while client.hear(&mut told, Duration::from_millis(100)) {}
     }
     (end.unwrap_or(End::Same), told.join("\n"))
+}
+
+/// The same tables with global indexes, which must change no answer.
+pub(crate) fn with_global_indexes(tables: &str) -> String {
+    let indexes = "code int); create unique index by_code on test (code) global; create index by_value on test (value) global;";
+    tables.replace("code int unique);", indexes)
 }
 
 #[test]

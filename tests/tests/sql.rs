@@ -1,16 +1,44 @@
 //! The SQL engine beside others: records of our own, SQLite as an oracle, and texts that are no SQL.
+//!
+//! `SQL_SEEDS=667` puts 100,000 queries to SQLite, `GARBAGE=500000` tries a million broken ones.
 
 use harness::place;
 use harness::sql::{file, oracle, random, slt};
 use shardlab::base::Rng;
-use shardlab::sql::{Cluster, Dialect, Settings, Spread};
+use shardlab::sql::spread::JoinStrategy;
+use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread, Value};
 
 /// Numbers of shards and ways to spread tables; what is asked has the same answer with all of them.
 fn everywhere(dialect: Dialect) -> Vec<Settings> {
     let with = |(shards, spread)| Settings { shards, spread, dialect, ..Settings::default() };
     let keyed = [1, 2, 3, 8].map(|shards| (shards, Spread::Key));
-    let others = [Spread::Last, Spread::Range, Spread::List, Spread::Reference].map(|it| (3, it));
+    let others = [Spread::Ring, Spread::Last, Spread::Range, Spread::List, Spread::Reference]
+        .map(|it| (3, it));
     keyed.into_iter().chain(others).map(with).collect()
+}
+
+/// How often something is tried: as the variable of this name says, or as usual.
+pub(crate) fn tries(name: &str, usual: u64) -> u64 {
+    std::env::var(name).ok().and_then(|it| it.parse().ok()).unwrap_or(usual)
+}
+
+/// So many shards after some statements.
+pub(crate) fn cluster(shards: usize, text: &str) -> Cluster {
+    let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
+    reply(&mut cluster, text);
+    cluster
+}
+
+/// What the last statement of a text comes to.
+pub(crate) fn reply(cluster: &mut Cluster, text: &str) -> Reply {
+    cluster.run(text).unwrap_or_else(|it| panic!("{}", it.shown(text))).pop().unwrap_or_default()
+}
+
+/// Its rows as psql prints them.
+pub(crate) fn rows(cluster: &mut Cluster, text: &str) -> Vec<String> {
+    let cells =
+        |row: &[Value]| row.iter().map(|it| it.shown(Dialect::Postgres)).collect::<Vec<_>>();
+    reply(cluster, text).rows.iter().map(|row| cells(row).join("|")).collect()
 }
 
 #[test]
@@ -37,7 +65,7 @@ fn sqlite_says_the_same() {
         eprintln!("skipped: python3 has no SQLite of 3.39 or later here");
         return;
     }
-    for seed in 1..=8 {
+    for seed in 1..=tries("SQL_SEEDS", 8) {
         let mut questions = random::Questions::new(seed);
         let mut sqlite = oracle::Oracle::new().expect("it was there just now");
         let mut clusters: Vec<Cluster> =
@@ -48,6 +76,21 @@ fn sqlite_says_the_same() {
                 assert_eq!(cluster.run(&statement).err(), None, "{statement}");
             }
         }
+        // Every forced plan, with indexes to look keys up in.
+        for (at, (word, _)) in JoinStrategy::ALL.iter().enumerate() {
+            let mut forced = clusters[2 + at % 2].clone();
+            let scope = if (seed + at as u64).is_multiple_of(2) { "global" } else { "local" };
+            for (name, table) in clusters[0].gateway().catalog().tables.iter() {
+                for column in table.columns.iter().map(|it| &it.name) {
+                    reply(
+                        &mut forced,
+                        &format!("create index by_{name}_{column} on {name} ({column}) {scope}"),
+                    );
+                }
+            }
+            reply(&mut forced, &format!("set join_strategy = {word}"));
+            clusters.push(forced);
+        }
         for _ in 0..150 {
             let question = questions.question();
             let sorted = |mut rows: Vec<String>| {
@@ -57,12 +100,16 @@ fn sqlite_says_the_same() {
                 rows
             };
             let expected = sqlite.ask(&question.sql).map(sorted);
-            for cluster in &mut clusters {
+            for (at, cluster) in clusters.iter_mut().enumerate() {
                 let replies = cluster.run(&question.sql);
                 let rows = replies.map(|it| sorted(oracle::said(&it[0].rows)));
                 let rows = rows.map_err(|problem| problem.shown(&question.sql));
                 let settings = cluster.gateway().settings;
-                assert_eq!(rows, expected, "seed {seed}, {settings:?}: {}", question.sql);
+                assert_eq!(
+                    rows, expected,
+                    "seed {seed}, cluster {at}, {settings:?}: {}",
+                    question.sql
+                );
             }
         }
     }
@@ -125,7 +172,7 @@ fn garbage_brings_nothing_down() {
         }
     }
     let (mut done, mut refused) = (0, 0);
-    for _ in 0..4_000 {
+    for _ in 0..tries("GARBAGE", 4_000) {
         let question = questions.question().sql;
         let mut pieces: Vec<&str> = question.split_inclusive([' ', '(', ',']).collect();
         let is_operand =

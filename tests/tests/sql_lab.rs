@@ -241,6 +241,32 @@ fn answers_are_right_on_bad_days() {
     println!("{days} days: {answered} statements answered, {silent} of one person not");
 }
 
+/// What happens besides on a day with global indexes: they are used and rebuilt, and the gateway falls too.
+const RESHAPING: &str = "\
+at 300ms ann: run \"create index by_id on a (id) global; create index by_k on b (k) global\"
+every 60ms  from 500ms until 11s fay: run \"select * from a where id in (50, 100); select count(*) from b where k = 3\"
+every 150ms from 500ms until 11s fay: run \"select n from b join a using (id) where b.id = 50\"
+every 900ms from 1s    until 9s  gus: run \"alter table a shard by ring (n); alter table b add x int default 1\"
+every 900ms from 1.4s  until 9s  gus: run \"alter table a shard by hash (k); alter table b drop x\"
+";
+
+#[test]
+fn global_indexes_and_new_keys_are_right_on_bad_days() {
+    for seed in 1..=crate::sql::tries("DAYS", 2) {
+        let shape = ["4 shards", "3 shards, 2 replicas"][seed as usize % 2];
+        let day = DAY
+            .replace("MIX", "crash pause cut lose duplicate reorder slow")
+            .replace("SHAPE", shape);
+        let falls =
+            format!("at {}ms crash gateway\nat 1200ms restart gateway\n", 1_000 + seed * 7 % 60);
+        let text = format!("seed {seed}\n{day}{RESHAPING}{falls}");
+        let session = run(&text);
+        let verdicts = session.verdicts();
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{text}\n{verdicts:?}");
+        assert!(ended(&session).last().is_some_and(|it| it.contains("row from")), "{seed}");
+    }
+}
+
 /// What somebody's statements came to, one after the other.
 fn came(session: &Session, person: &str) -> Vec<String> {
     let ended = fact(session).ended;
@@ -419,6 +445,8 @@ fn day_of_sessions(seed: u64) -> String {
         true => format!("{} {}", sessions::TABLE, sessions::CHILDREN.replace("RULES", rules)),
         false => sessions::TABLE.to_owned(),
     };
+    let tables =
+        if seed.is_multiple_of(3) { sessions::with_global_indexes(&tables) } else { tables };
     let tables = tables.replace('\n', " ");
     let mut text = format!(
         "seed {seed}\nnetwork latency 1ms..3ms\nsql {shape}, timeout 150ms\nat 100ms ann: run \"{tables}\"\n\

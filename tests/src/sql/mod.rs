@@ -1,18 +1,20 @@
 //! `cargo lab sql` and `cargo lab slt`: the SQL engine on statements, and on the records of sqllogictest.
 
 pub mod file;
+pub mod import;
 pub mod isolation;
 pub mod oracle;
 pub mod random;
 pub mod slt;
 pub mod spec;
+pub mod tpch;
 
 use std::io::{IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use shardlab::sql::adopt::{Left, adopt, is_foreign};
-use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread};
+use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread, Value, csv};
 use shardlab::tenant::sql::order;
 
 use crate::{place, say};
@@ -87,8 +89,15 @@ pub struct Sql {
     /// Prints a schema as a scenario of the lab, and runs nothing.
     #[arg(long)]
     pub scenario: bool,
+    /// Prints the rows of answers as CSV, and nothing else.
+    #[arg(long)]
+    pub csv: bool,
+    /// Begins with the tables of TPC-H at this scale, such as 0.01.
+    #[arg(long, value_name = "SCALE")]
+    pub tpch: Option<f64>,
     /// Files of statements; `-` is the standard input, on a terminal line by line. They may be a schema of another database:
     /// what pg_dump --schema-only and mysqldump --no-data write, with Citus's calls, partitions, or a Vitess VSchema.
+    /// A file `orders.csv` is loaded into the table `orders`, which is created if need be.
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
 }
@@ -127,6 +136,9 @@ fn settings(shards: usize, engine: Engine, placement: Placement) -> Result<Setti
 /// Runs statements; false if one of them failed.
 pub fn sql(wish: &Sql) -> Result<bool, String> {
     let mut cluster = Cluster::new(settings(wish.shards, wish.engine, wish.placement)?);
+    if let Some(scale) = wish.tpch {
+        tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::Key::Order)?;
+    }
     let mut texts = Vec::with_capacity(wish.files.len());
     for file in &wish.files {
         texts.push(if file != Path::new("-") {
@@ -142,7 +154,14 @@ pub fn sql(wish: &Sql) -> Result<bool, String> {
     // A VSchema speaks of tables in the files before it.
     let is_foreign = |text: &Option<String>| text.as_ref().is_some_and(|it| is_foreign(it));
     let is_schema = wish.engine == Engine::Postgresql || wish.scenario;
-    let schema = texts.iter().rposition(is_foreign).filter(|_| is_schema).map_or(0, |at| at + 1);
+    let is_csv =
+        |file: &PathBuf| file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv"));
+    let before_rows = wish.files.iter().position(is_csv).unwrap_or(texts.len());
+    let schema = texts[..before_rows]
+        .iter()
+        .rposition(is_foreign)
+        .filter(|_| is_schema)
+        .map_or(0, |at| at + 1);
     let mut is_well = true;
     if schema > 0 {
         let text = taken(&wish.files[..schema], &texts[..schema]);
@@ -150,14 +169,24 @@ pub fn sql(wish: &Sql) -> Result<bool, String> {
             println!("sql {} shards\n{}\nend 10s", wish.shards, order::written("schema", &text));
             return Ok(true);
         }
-        is_well = run(&mut cluster, &text, wish.engine);
+        is_well = run(&mut cluster, &text, wish);
     } else if wish.scenario {
         return Err("none of these files is a schema".to_owned());
     }
-    for text in &texts[schema..] {
+    for (file, text) in wish.files.iter().zip(&texts).skip(schema) {
         match text {
-            Some(text) => is_well &= run(&mut cluster, text, wish.engine),
-            None => talk(&mut cluster, wish.engine)?,
+            Some(text) if is_csv(file) => {
+                let table = file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
+                let loaded = import::import(&mut cluster, &table, text);
+                is_well &= loaded.is_ok();
+                eprintln!(
+                    "{}: {}",
+                    file.display(),
+                    loaded.map_or_else(|it| it.message, |it| it.done)
+                );
+            }
+            Some(text) => is_well &= run(&mut cluster, text, wish),
+            None => talk(&mut cluster, wish)?,
         }
     }
     Ok(is_well)
@@ -186,7 +215,7 @@ fn taken(files: &[PathBuf], texts: &[Option<String>]) -> String {
 }
 
 /// Takes statements from a terminal: each ends with a semicolon at the end of a line.
-fn talk(cluster: &mut Cluster, engine: Engine) -> Result<(), String> {
+fn talk(cluster: &mut Cluster, wish: &Sql) -> Result<(), String> {
     let mut text = String::new();
     loop {
         print!("{}", if text.is_empty() { "sql> " } else { "  -> " });
@@ -197,13 +226,14 @@ fn talk(cluster: &mut Cluster, engine: Engine) -> Result<(), String> {
             return Ok(());
         }
         if text.trim_end().ends_with(';') || text.trim().is_empty() {
-            run(cluster, &text, engine);
+            run(cluster, &text, wish);
             text.clear();
         }
     }
 }
 
-fn run(cluster: &mut Cluster, text: &str, engine: Engine) -> bool {
+fn run(cluster: &mut Cluster, text: &str, wish: &Sql) -> bool {
+    let engine = wish.engine;
     let statements = match shardlab::sql::parse::parse(text, engine.dialect()) {
         Ok(statements) => statements,
         Err(problem) => {
@@ -213,6 +243,7 @@ fn run(cluster: &mut Cluster, text: &str, engine: Engine) -> bool {
     };
     for (statement, _) in &statements {
         match cluster.statement(statement) {
+            Ok(reply) if wish.csv => print!("{}", exported(&reply, engine.dialect())),
             Ok(reply) => print!("{}", shown(&reply, engine.dialect())),
             Err(problem) => {
                 eprintln!("{}", problem.shown(text));
@@ -221,6 +252,14 @@ fn run(cluster: &mut Cluster, text: &str, engine: Engine) -> bool {
         }
     }
     true
+}
+
+/// The rows of a reply as CSV with a header.
+#[must_use]
+pub fn exported(reply: &Reply, dialect: Dialect) -> String {
+    let header: Vec<Value> = reply.columns.iter().map(|it| Value::text(it)).collect();
+    let records = std::iter::once(&*header).chain(reply.rows.iter().map(|row| &**row));
+    records.filter(|it| !it.is_empty()).map(|it| csv::record(it, dialect)).collect()
 }
 
 /// A reply as a table, with what it has cost.

@@ -1,0 +1,63 @@
+//! A CSV file becomes rows of a table. Its first line names the columns.
+
+use shardlab::sql::parse::ast::Name;
+use shardlab::sql::parse::statement::{Csv, Insert, Statement};
+use shardlab::sql::problem::Span;
+use shardlab::sql::value::{Type, cast};
+use shardlab::sql::{Cluster, Dialect, Outcome, Problem, Reply, Value, csv};
+
+/// Types that a column may turn out to have, the narrowest first.
+const GUESSES: [Type; 5] =
+    [Type::BigInt, Type::Decimal(None), Type::Date, Type::Timestamp, Type::Uuid];
+
+/// COPY, for a text of any length. If columns are named, the text has a header.
+pub fn copy(
+    cluster: &mut Cluster,
+    table: &str,
+    columns: &[String],
+    text: String,
+) -> Outcome<Reply> {
+    let name = |text: &str| Name { text: text.to_owned(), span: Span { from: 0, to: 0 } };
+    let csv = Csv { text, header: !columns.is_empty() };
+    let columns = columns.iter().map(|it| name(it)).collect();
+    cluster.statement(&Statement::Insert(Insert::copy(name(table), columns, csv)))
+}
+
+/// Whether a type gives a cell back as it was written: the postal code 01234 is no number.
+fn holds(kind: Type, cell: &Value) -> bool {
+    let dialect = Dialect::Postgres;
+    cast(cell, kind, dialect).is_ok_and(|it| it.shown(dialect) == cell.shown(dialect))
+}
+
+/// Loads a text with a header. A table that is not there is created, with the types that its values have.
+pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> Outcome<Reply> {
+    let known = cluster.gateway().catalog().tables.get(&table.to_owned()).cloned();
+    let dialect = cluster.gateway().settings.dialect;
+    let (mut names, mut kinds) = (Vec::new(), Vec::new());
+    csv::read(text, &mut |cells| {
+        if names.is_empty() {
+            let is_known = |name: &str| known.as_ref().is_some_and(|it| it.column(name).is_some());
+            let written = cells.iter().map(|it| it.shown(dialect));
+            names.extend(written.map(|it| if is_known(&it) { it } else { it.to_lowercase() }));
+            let guesses = GUESSES.into_iter().filter(|it| it.is_number() || !dialect.is_sqlite());
+            kinds = vec![guesses.collect::<Vec<_>>(); cells.len()];
+        } else if known.is_none() {
+            for (kinds, cell) in kinds.iter_mut().zip(cells) {
+                kinds.retain(|kind| holds(*kind, cell));
+            }
+        }
+        Ok(())
+    })?;
+    if names.is_empty() {
+        return Err(Problem::new("there is no first line that names the columns"));
+    }
+    if known.is_none() {
+        let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
+        let column = |(name, kinds): (&String, &Vec<Type>)| {
+            format!("{} {}", quoted(name), kinds.first().unwrap_or(&Type::Text).word())
+        };
+        let columns: Vec<String> = names.iter().zip(&kinds).map(column).collect();
+        cluster.run(&format!("create table {} ({})", quoted(table), columns.join(", ")))?;
+    }
+    copy(cluster, table, &names, text.to_owned())
+}

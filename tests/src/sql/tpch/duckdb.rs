@@ -1,0 +1,42 @@
+//! DuckDB as the oracle, through its Python module. It gets our rows: its own generator makes other addresses and comments.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use super::{SCHEMA, Tables};
+
+/// Reads tables as CSV, and prints for each query the least of three times with the rows.
+const SCRIPT: &str = r#"
+import duckdb, json, sys, tempfile, time
+base = duckdb.connect(config={"threads": 1})
+base.execute("set enable_progress_bar = false;" + sys.argv[1].replace(" shard by reference", ""))
+for name, text in json.load(sys.stdin):
+    with tempfile.NamedTemporaryFile("w") as file:
+        print(text, end="", file=file, flush=True)
+        base.execute("copy %s from '%s' (format csv, header false)" % (name, file.name))
+def timed(query):
+    began = time.perf_counter()
+    rows = base.execute(query).fetchall()
+    return time.perf_counter() - began, ["|".join("" if it is None else str(it) for it in row) for row in rows]
+print(json.dumps([min(timed(query) for _ in range(3)) for query in sys.argv[2:]]))
+"#;
+
+/// Whether Python has DuckDB here.
+#[must_use]
+pub fn is_there() -> bool {
+    Command::new("python3")
+        .args(["-c", "import duckdb"])
+        .output()
+        .is_ok_and(|it| it.status.success())
+}
+
+/// For each query, the seconds that DuckDB takes on one thread and its rows.
+pub fn answers(tables: &Tables) -> std::io::Result<Vec<(f64, Vec<String>)>> {
+    let mut python = Command::new("python3");
+    python.args(["-c", SCRIPT, SCHEMA]).args(super::queries());
+    let mut python = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    if let Some(mut input) = python.stdin.take() {
+        input.write_all(&serde_json::to_vec(tables)?)?;
+    }
+    Ok(serde_json::from_slice(&python.wait_with_output()?.stdout)?)
+}

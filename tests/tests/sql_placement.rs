@@ -1,0 +1,133 @@
+//! Rows lie where the products put them: beside a PostgreSQL server, and the values that Citus's and Vitess's own tests expect.
+
+use harness::postgres::{Client, Server};
+use shardlab::base::Rng;
+use shardlab::sql::Value;
+use shardlab::sql::adopt::adopt;
+use shardlab::sql::shard::{Product, Rule};
+use shardlab::sql::value::Type;
+
+use crate::sql::{cluster, reply, rows};
+
+/// The shard on which the row of each key lands. It must be found again there.
+fn landed(product: &str, kind: &str, shards: usize, keys: &[impl std::fmt::Display]) -> Vec<usize> {
+    let empty =
+        cluster(shards, &format!("create table t (k {kind}) shard by hash (k) using {product}"));
+    let shard = |key| {
+        let mut cluster = empty.clone();
+        let found = reply(
+            &mut cluster,
+            &format!("insert into t values ('{key}'); select * from t where k = '{key}'"),
+        );
+        assert_eq!((found.rows.len(), found.traffic.messages), (1, 2), "{key}");
+        cluster
+            .gateway()
+            .sizes("t")
+            .and_then(|it| it.iter().position(|rows| *rows == 1))
+            .expect("it lies somewhere")
+    };
+    keys.iter().map(shard).collect()
+}
+
+#[test]
+fn published_keys_land_on_their_shards() {
+    assert_eq!(landed("citus", "text", 4, &["tomato", "petunia", "rose"]), [2, 1, 2]);
+    assert_eq!(landed("postgres", "bigint", 4, &[1, 2, 3, 4, 5, 6, 12]), [0, 2, 1, 3, 1, 3, 0]);
+    assert_eq!(
+        landed("vitess_hash", "int", 256, &[1, 2, 3, 4, 5, 6]),
+        [0x16, 0x06, 0x4e, 0xd2, 0x70, 0xf0]
+    );
+    assert_eq!(landed("vitess_xxhash", "text", 256, &["test1", "test2"]), [0xd0, 0x87]);
+    assert_eq!(landed("vitess_xxhash", "bigint", 256, &[1, -1, i64::MAX]), [0xd4, 0xd8, 0xb3]);
+    assert_eq!(landed("vitess_reverse_bits", "int", 256, &[1, 2, 3, 4]), [0x80, 0x40, 0xc0, 0x20]);
+    let ends = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
+    assert_eq!(landed("vitess_numeric", "bigint", 7, &ends), [0, 1, 1, 2, 5, 6]);
+    let rule = Rule::Product(Product::VitessHash, Type::BigInt);
+    assert_eq!(rule.shard(&Value::Real(1.0), 65_536), 0x166b);
+}
+
+#[test]
+fn a_server_hashes_keys_alike() {
+    let server = match Server::start("placement") {
+        Ok(server) => server,
+        Err(why) => return eprintln!("skipped: there is no PostgreSQL server here ({why})"),
+    };
+    let (mut client, mut rng) = (Client::open(&server), Rng::derive(16, 7));
+    let kinds = [
+        ("int", "hashint4(k)"),
+        ("bigint", "hashint8(k)"),
+        ("text", "hashtext(k)"),
+        ("bytea", ""),
+        ("uuid", "uuid_hash(k)"),
+        ("date", "hashint4(k - date '2000-01-01')"),
+        ("timestamp", "timestamp_hash(k)"),
+    ];
+    for (kind, hash) in kinds {
+        let key = |at: usize| match kind {
+            "int" => (rng.bits() as i32 >> (at % 32)).to_string(),
+            "bigint" => (rng.bits() as i64 >> (at % 64)).to_string(),
+            "uuid" => format!("{:016X}{:016x}", rng.bits(), rng.bits()),
+            "date" | "timestamp" => format!("{}-03-14 01:02:{:02}", 1950 + at, rng.below(60)),
+            _ => (0..at / 2).map(|_| ['a', 'Z', '7', ' ', 'é'][rng.below(5) as usize]).collect(),
+        };
+        let keys: Vec<String> = (0..100).map(key).collect();
+        let from =
+            format!("unnest(array['{}']::{kind}[]) with ordinality as u(k, n)", keys.join("','"));
+        client.ask(&format!("create table by_{kind} (k {kind}) partition by hash (k);"));
+        for shards in [3, 32] {
+            let mut theirs = |is_on: &str| -> Vec<usize> {
+                let said = client.ask(&format!("select s from {from}, generate_series(0, {shards} - 1) s where {is_on} order by n;"));
+                said.iter().map(|it| it.parse().expect(it)).collect()
+            };
+            let partition =
+                format!("satisfies_hash_partition('by_{kind}'::regclass, {shards}, s, k)");
+            assert_eq!(landed("postgres", kind, shards, &keys), theirs(&partition), "{kind}");
+            // SQL cannot call the hash of bytes.
+            if !hash.is_empty() {
+                let slice =
+                    format!("s + 1 = width_bucket({hash}, -2147483648, 2147483648, {shards})");
+                assert_eq!(landed("citus", kind, shards, &keys), theirs(&slice), "{kind}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_pasted_schema_keeps_its_hash_or_says_that_it_does_not() {
+    let adopted = adopt(
+        r#"create table a (k uuid); select create_distributed_table('a', 'k');
+        create table b (k int) partition by hash (k);
+        create table b0 partition of b for values with (modulus 1, remainder 0);
+        create table c (k numeric); select create_distributed_table('c', 'k');
+        create table d (k bigint);
+        { "vindexes": { "x": { "type": "xxhash" } }, "tables": { "d": { "column_vindexes": [{ "column": "k", "name": "x" }] } } }"#,
+    );
+    let ends: Vec<&str> =
+        adopted.text.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
+    assert_eq!(ends, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
+    assert_eq!(adopted.left.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
+}
+
+#[test]
+fn tables_of_different_hashes_are_joined_rightly() {
+    for (one, _) in Product::ALL {
+        for (other, _) in Product::ALL {
+            let mut cluster = cluster(5, &format!("create table a (k int) shard by hash (k) using {one};
+                create table b (k bigint) shard by hash (k) using {other};
+                insert into a select * from generate_series(-20, 20); insert into b select * from a"));
+            let join = "set join_strategy = repartition; select count(*) from a join b using (k)";
+            assert_eq!(rows(&mut cluster, join), ["41"]);
+            assert_eq!(reply(&mut cluster, join).traffic.rounds == 1, one == other);
+        }
+    }
+}
+
+#[test]
+fn a_ring_gives_a_new_shard_its_share_and_moves_nothing_else() {
+    let (before, after) = (Rule::ring(8), Rule::ring(9));
+    let moves =
+        (0..9_000).map(Value::Integer).map(|it| (before.shard(&it, 8), after.shard(&it, 9)));
+    let moves: Vec<_> = moves.filter(|(from, to)| from != to).collect();
+    assert!(moves.iter().all(|(_, to)| *to == 8));
+    assert!((750..1_250).contains(&moves.len()), "{}", moves.len());
+}
