@@ -71,7 +71,7 @@ fn a_broken_record_is_named_by_its_line_and_nothing_is_loaded() {
     {
         let copy =
             format!("copy t from csv header $$id,note\r\n1,\"two\nlines\"\r\n{record}\n3,c$$");
-        let message = cluster.run(&copy).expect_err(record).message;
+        let message = cluster.run(&copy).expect_err(record).message.clone();
         assert!(message.starts_with(&format!("line 4 of the CSV: {why}")), "{message}");
     }
     assert_eq!(rows(&mut cluster, "select count(*) from t"), ["0"]);

@@ -16,10 +16,7 @@ pub fn read(text: &str, see: &mut dyn FnMut(&[Value]) -> Outcome<()>) -> Outcome
     let (mut line, mut cells, mut cell) = (0_u64, Vec::new(), String::new());
     while letters.peek().is_some() {
         line += 1;
-        let at_line = move |it: Problem| Problem {
-            message: format!("line {line} of the CSV: {}", it.message),
-            ..it
-        };
+        let at_line = move |it: Problem| it.about(&format!("line {line} of the CSV"));
         let (mut is_open, mut had_quotes) = (false, false);
         cells.clear();
         loop {

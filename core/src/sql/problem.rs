@@ -1,7 +1,9 @@
 //! What is wrong with a statement: the message, the place in the text, and what was perhaps meant.
 
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
+use core::ops::Deref;
 
 /// A part of a text, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,8 +23,22 @@ impl Span {
 }
 
 /// Why a statement was refused or has failed.
+///
+/// Nearly every function of the engine may return one, so it is a single pointer: that keeps results small, and the page light.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct Problem(Box<Details>);
+
+impl Deref for Problem {
+    type Target = Details;
+
+    fn deref(&self) -> &Details {
+        &self.0
+    }
+}
+
+/// What a problem says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Details {
     /// What is wrong, in one sentence without a full stop.
     pub message: String,
     /// Where in the text, if it is about a place.
@@ -37,18 +53,33 @@ pub type Outcome<T> = Result<T, Problem>;
 impl Problem {
     /// A problem that is about no place of the text.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { message: message.into(), span: None, hint: None }
+        Self(Box::new(Details { message: message.into(), span: None, hint: None }))
     }
 
     /// A problem at a place of the text.
     pub fn at(span: Span, message: impl Into<String>) -> Self {
-        Self { message: message.into(), span: Some(span), hint: None }
+        Self::new(message).placed(span)
+    }
+
+    /// The same problem at another place of the text.
+    #[must_use]
+    pub fn placed(mut self, span: Span) -> Self {
+        self.0.span = Some(span);
+        self
+    }
+
+    /// The same problem, with what it is about before its message.
+    #[must_use]
+    pub fn about(mut self, what: &str) -> Self {
+        self.0.message = format!("{what}: {}", self.message);
+        self
     }
 
     /// The same problem with a word of advice.
     #[must_use]
-    pub fn hint(self, hint: impl Into<String>) -> Self {
-        Self { hint: Some(hint.into()), ..self }
+    pub fn hint(mut self, hint: impl Into<String>) -> Self {
+        self.0.hint = Some(hint.into());
+        self
     }
 
     /// The same problem with a suggestion, if there is a word that comes near.

@@ -210,14 +210,14 @@ fn seen(reply: Result<Reply, Problem>) -> Result<Seen, String> {
         Err(problem) => {
             let reason = spec::reason(&problem.message);
             let is_known = REASONS.contains(&reason.as_str());
-            if is_known { Ok(Seen::Refused(reason)) } else { Err(problem.message) }
+            if is_known { Ok(Seen::Refused(reason)) } else { Err(problem.message.clone()) }
         }
     }
 }
 
 /// The statements of a text.
 fn statements(text: &str) -> Result<Vec<String>, String> {
-    let all = parse(text, Dialect::Postgres).map_err(|problem| problem.message)?;
+    let all = parse(text, Dialect::Postgres).map_err(|problem| problem.message.clone())?;
     let own = |span: shardlab::sql::problem::Span| {
         text.get(span.from as usize..span.to as usize).unwrap_or_default().to_owned()
     };
@@ -233,7 +233,7 @@ impl Play {
     /// What differs, if anything does; an error if a statement is not known.
     fn order(&mut self, spec: &Spec, order: &Permutation) -> Result<Option<String>, String> {
         for text in &spec.setup {
-            self.cluster.run(text).map_err(|problem| problem.message)?;
+            self.cluster.run(text).map_err(|problem| problem.message.clone())?;
         }
         for (at, session) in spec.sessions.iter().enumerate() {
             self.left.push((String::new(), Vec::new()));
@@ -272,7 +272,7 @@ impl Play {
                 None if self.left[at].1.is_empty() => return Ok(()),
                 None => {
                     let text = self.left[at].1.remove(0);
-                    let parsed = parse(&text, Dialect::Postgres).map_err(|it| it.message)?;
+                    let parsed = parse(&text, Dialect::Postgres).map_err(|it| it.message.clone())?;
                     let Some((statement, _)) = parsed.first() else { continue };
                     match self.cluster.start(at as u32 + 1, statement) {
                         Progress::Done(reply) => reply,

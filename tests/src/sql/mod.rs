@@ -182,7 +182,7 @@ pub fn sql(wish: &Sql) -> Result<bool, String> {
                 eprintln!(
                     "{}: {}",
                     file.display(),
-                    loaded.map_or_else(|it| it.message, |it| it.done)
+                    loaded.map_or_else(|it| it.message.clone(), |it| it.done)
                 );
             }
             Some(text) => is_well &= run(&mut cluster, text, wish),

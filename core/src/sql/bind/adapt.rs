@@ -176,7 +176,7 @@ impl Binder<'_> {
     pub(super) fn become_kind(&self, expr: &mut PlanExpr, kind: Type, span: Span) -> Outcome<()> {
         if let Expr::Literal(value @ Value::Text(_)) = expr {
             let value_of = cast(value, kind.unbound(), self.dialect);
-            *value = value_of.map_err(|it| Problem { span: Some(span), ..it })?;
+            *value = value_of.map_err(|it| it.placed(span))?;
         }
         Ok(())
     }

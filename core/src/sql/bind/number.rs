@@ -89,8 +89,7 @@ impl Binder<'_> {
             return Ok(());
         }
         if let Expr::Literal(value) = expr {
-            *value =
-                cast(value, kind, self.dialect).map_err(|it| Problem { span: Some(span), ..it })?;
+            *value = cast(value, kind, self.dialect).map_err(|it| it.placed(span))?;
             return Ok(());
         }
         let inner = core::mem::replace(expr, Expr::Literal(Value::Null));

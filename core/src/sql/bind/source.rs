@@ -293,13 +293,10 @@ impl Binder<'_> {
         let bound = self.nested(name.span, |binder| {
             // Places within a view are places of another text.
             let bound = binder.query(&view.query, &Scope::default(), None);
-            bound.map_err(|it| Problem {
-                message: format!("view {}: {}", name.text, it.message),
-                ..it
-            })
+            bound.map_err(|it| it.about(&format!("view {}", name.text)))
         });
         self.given = before;
-        let mut bound = bound.map_err(|it| Problem { span: Some(name.span), ..it })?;
+        let mut bound = bound.map_err(|it| it.placed(name.span))?;
         rename(&mut bound, &view.columns)?;
         Ok(Some(bound))
     }

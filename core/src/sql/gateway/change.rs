@@ -288,10 +288,7 @@ impl Gateway {
                 lent(value, column.kind)
             } else {
                 let fits = cast(value, column.kind, dialect);
-                fits.map_err(|it| Problem {
-                    message: format!("{}: {}", column.name, it.message),
-                    ..it
-                })?
+                fits.map_err(|it| it.about(&column.name))?
             };
         }
         if let (Some(at), Some(last)) = (table.numbered, row.len().checked_sub(1)) {

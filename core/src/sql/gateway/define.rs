@@ -206,8 +206,7 @@ impl Gateway {
                     let kind = table.columns[column].kind;
                     let value = |expr| {
                         let value = binder.value(expr)?;
-                        cast(&value, kind, dialect)
-                            .map_err(|it| Problem { span: Some(expr.span), ..it })
+                        cast(&value, kind, dialect).map_err(|it| it.placed(expr.span))
                     };
                     exprs.iter().map(value).collect()
                 };
@@ -281,7 +280,7 @@ impl Gateway {
             let columns = plan.columns;
             let condition = binder.condition(check, &scope)?;
             let code = plain(&condition, &columns);
-            let code = code.map_err(|it| Problem { span: Some(check.span), ..it })?;
+            let code = code.map_err(|it| it.placed(check.span))?;
             table.checks.push((shown(&condition, &binder.columns), code));
         }
         Ok(Arc::new(table))

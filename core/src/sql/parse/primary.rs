@@ -50,7 +50,7 @@ impl Parser<'_> {
                 }
                 Err(_) => {
                     let number = Decimal::read(said);
-                    let number = number.map_err(|it| Problem { span: Some(span), ..it })?;
+                    let number = number.map_err(|it| it.placed(span))?;
                     number.map(|it| Value::Numeric(if negative { it.negated() } else { it }))
                 }
             }
@@ -192,7 +192,7 @@ impl Parser<'_> {
         }
         let value = cast(&Value::text(&text), kind, self.dialect);
         let span = from.upto(self.last());
-        let value = value.map_err(|it| Problem { span: Some(span), ..it })?;
+        let value = value.map_err(|it| it.placed(span))?;
         self.node(ExprKind::Literal(value), from, 0)
     }
 

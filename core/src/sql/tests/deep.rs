@@ -83,7 +83,7 @@ fn views_on_views_have_an_end() {
         match cluster.run(&view) {
             Ok(_) => {}
             Err(problem) => {
-                last = problem.message;
+                last = problem.message.clone();
                 break;
             }
         }

@@ -83,7 +83,7 @@ pub fn read(reader: &mut Reader<'_, '_>) -> Read<Deed> {
             (end - last as u32, end)
         }
     };
-    let hint = problem.hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
+    let hint = problem.hint.as_ref().map(|hint| format!(" ({hint})")).unwrap_or_default();
     reader.complain(span, format!("SQL: {}{hint}.", problem.message), None);
     Err(crate::text::reader::Refused)
 }
