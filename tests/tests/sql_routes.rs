@@ -245,3 +245,10 @@ fn shuffled_definitions_bring_nothing_down() {
     }
     assert!(done > 1_000, "{done}");
 }
+
+#[test]
+fn rows_stay_apart_when_their_serial_key_is_dropped() {
+    let text = "create table t (id serial primary key, a int) shard by hash (a); insert into t (a) values (7);
+        update t set id = 2; alter table t drop id; insert into t values (7)";
+    assert_eq!(rows(&mut cluster(3, text), "table t"), ["7", "7"]);
+}

@@ -25,6 +25,11 @@ impl Gateway {
         self.options.get(&self.session).copied().unwrap_or_default()
     }
 
+    /// Forgets what sessions have set: they end when their gateway restarts.
+    pub fn reset_options(&mut self) {
+        self.options.clear();
+    }
+
     /// SET; without a value, RESET.
     pub(super) fn set(&mut self, name: &Name, value: Option<&Name>) -> Outcome<State> {
         let options = self.options.of(self.session);

@@ -174,6 +174,13 @@ impl Gateway {
         rounds.extend(rewrites.then(|| self.to_all(&Request::Forget(old.name.clone()))));
         rounds.extend([self.to_all(&Request::Define(Arc::clone(&new))), round(&new, each)]);
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
+        if new.numbered.is_none() {
+            // An UPDATE of a dropped SERIAL key may have given a row a number that is yet to come.
+            let next = self.numbers.of(new.name.clone());
+            for row in &rows {
+                *next = row.last().map_or(0, number).saturating_add(1).max(*next);
+            }
+        }
         self.sizes.insert(new.name.clone(), sizes);
         self.catalog = catalog;
         Ok(tell(rounds, "ALTER TABLE"))

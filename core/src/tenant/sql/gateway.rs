@@ -96,6 +96,7 @@ impl Gateway {
             has_begun: false,
             told: 0,
         };
+        gateway.engine.reset_options();
         let ways = books.map_or(&[][..], |books| &books.ways);
         if !gateway.people.is_empty() {
             // A number for each microsecond: so none comes twice.
