@@ -62,6 +62,7 @@ pub(super) struct Foreign {
 pub(super) struct Index {
     pub(super) name: String,
     pub(super) unique: bool,
+    pub(super) global: bool,
     pub(super) columns: Vec<String>,
     pub(super) line: u32,
 }

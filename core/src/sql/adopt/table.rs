@@ -351,6 +351,6 @@ impl Schema {
         if what.starts_with("an index") {
             what = format!("{}_{}_idx", draft.name, columns.join("_"));
         }
-        draft.indexes.push(Index { name: what, unique, columns, line });
+        draft.indexes.push(Index { global: false, name: what, unique, columns, line });
     }
 }

@@ -289,7 +289,8 @@ fn a_vschema_says_how_tables_are_spread() {
         &text,
         &["shard by reference", "create table listed (\n  id bigint\n) shard by hash (id)"],
     );
-    assert_eq!(left.len(), 2, "{left:?}");
+    holds(&text, &["create index email_map_vindex on customer (email) global;"]);
+    assert_eq!(left.len(), 1, "{left:?}");
 }
 
 #[test]

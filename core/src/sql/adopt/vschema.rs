@@ -1,7 +1,7 @@
 //! A Vitess VSchema: which column decides where a row lies.
 
 use super::Schema;
-use super::draft::{Column, Draft, Spread};
+use super::draft::{Column, Draft, Index, Spread};
 use super::kind::Held;
 use super::lexer::{Kind, Token};
 use super::reader::{Path, Reader, listed};
@@ -90,6 +90,15 @@ impl Schema {
             let used = text(vindex, "name").unwrap_or_default();
             let how = get(vindexes, used).and_then(|it| text(it, "type")).unwrap_or(used);
             let line = vindex.first().map_or(line, |it| it.line);
+            if rank > 0 && how.contains("lookup") {
+                // Rows of other tables than its owner may share a key.
+                let owner = get(vindexes, used).and_then(|it| text(it, "owner"));
+                let unique = how.contains("unique") && columns.len() < 2 && owner == Some(name);
+                // The lookup table may be in the schema too, under the name of its vindex.
+                let (name, columns) = (format!("{used}_vindex"), Vec::from([column.into()]));
+                self.drafts[at].indexes.push(Index { name, unique, global: true, columns, line });
+                continue;
+            }
             if rank > 0 {
                 let why = "a second vindex is left out: other columns are looked up on all shards";
                 self.leave(line, &format!("{name}.{column}"), why);

@@ -133,9 +133,10 @@ impl Schema {
         }
         for index in &draft.indexes {
             let unique = if index.unique { "unique " } else { "" };
+            let scope = if index.global { " global" } else { "" };
             let create = |called: &str| {
                 format!(
-                    "create {unique}index {} on {own} ({});\n",
+                    "create {unique}index {} on {own} ({}){scope};\n",
                     name(called),
                     names(&index.columns)
                 )
