@@ -496,7 +496,9 @@ fn sessions_are_right_on_bad_days() {
 
 #[test]
 fn nobody_inherits_the_options_of_a_session_that_ended_with_its_gateway() {
-    let session = run(&format!("sql 4 shards\n{ACCOUNTS}at 2s ann: run \"set scatter = off\"\n\
-        at 3s crash gateway\nat 4s restart gateway\nat 5s bob: run \"select count(*) from accounts\"\nend 6s"));
+    let session = run(&format!(
+        "sql 4 shards\n{ACCOUNTS}at 2s ann: run \"set scatter = off\"\n\
+        at 3s crash gateway\nat 4s restart gateway\nat 5s bob: run \"select count(*) from accounts\"\nend 6s"
+    ));
     assert_eq!(came(&session, "bob"), ["4"]);
 }

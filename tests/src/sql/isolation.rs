@@ -272,7 +272,8 @@ impl Play {
                 None if self.left[at].1.is_empty() => return Ok(()),
                 None => {
                     let text = self.left[at].1.remove(0);
-                    let parsed = parse(&text, Dialect::Postgres).map_err(|it| it.message.clone())?;
+                    let parsed =
+                        parse(&text, Dialect::Postgres).map_err(|it| it.message.clone())?;
                     let Some((statement, _)) = parsed.first() else { continue };
                     match self.cluster.start(at as u32 + 1, statement) {
                         Progress::Done(reply) => reply,

@@ -3,7 +3,7 @@
 use super::Binder;
 use crate::sql::operator::Infix;
 use crate::sql::plan::{ColumnId, Expr, Function, Known, Operation, Plan, PlanExpr};
-use crate::sql::problem::{Outcome, Problem, Span};
+use crate::sql::problem::{Outcome, Span};
 use crate::sql::value::{Type, Value, cast};
 use alloc::vec::Vec;
 

@@ -267,6 +267,12 @@ impl Parser<'_> {
         if !star && !self.is_sign(")") {
             arguments = self.listed(Self::expression)?;
         }
+        // The standard's form: substring(text FROM start FOR length).
+        for (before, word) in [(1, "from"), (2, "for")] {
+            if name.text == "substring" && arguments.len() == before && self.takes(word) {
+                arguments.push(self.expression()?);
+            }
+        }
         self.needs_sign(")")?;
         let mut filter = None;
         if self.is("filter") && matches!(self.ahead(1).kind, Kind::Sign("(")) {

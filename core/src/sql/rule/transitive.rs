@@ -13,7 +13,7 @@ pub(super) fn transitive(conditions: &mut Vec<PlanExpr>) {
         let Expr::Compare(Comparison::Equal, both) = condition else { continue };
         match &**both {
             (Expr::Column(one), Expr::Column(other)) => {
-                links.extend([(*one, *other), (*other, *one)])
+                links.extend([(*one, *other), (*other, *one)]);
             }
             // Two exact numbers may be equal to one double, and not to each other.
             (Expr::Column(id), Expr::Literal(value)) | (Expr::Literal(value), Expr::Column(id))

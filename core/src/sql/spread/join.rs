@@ -113,7 +113,7 @@ impl Planner<'_> {
                 (left, right) = self.bring(left, right, &pairs, way, &wanted);
                 match (lookup, way) {
                     (Some(by), Way::SendLeft | Way::SplitLeft(_)) => {
-                        self.look_up(&mut right, &left, by)
+                        self.look_up(&mut right, &left, by);
                     }
                     (Some(by), _) => self.look_up(&mut left, &right, by),
                     (None, _) => {}

@@ -76,7 +76,8 @@ pub fn generate(scale: f64) -> Result<Tables, String> {
 pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), String> {
     ask(cluster, SCHEMA)?;
     for (name, text) in tables {
-        import::copy(cluster, name, &[], text.clone()).map_err(|problem| problem.message.clone())?;
+        import::copy(cluster, name, &[], text.clone())
+            .map_err(|problem| problem.message.clone())?;
     }
     let moves = match key {
         Key::Order => return Ok(()),
