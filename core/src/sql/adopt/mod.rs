@@ -120,6 +120,9 @@ pub fn is_foreign(text: &str) -> bool {
             tail.until(&["partition", "locality", "engine", "as"]);
             tail.peek().is_some_and(|it| it.text != "as")
         };
+        // Such a table is read, but would be refused for its DEFAULT.
+        let draws = |it: &lexer::Token| matches!(&*it.text, "gen_random_uuid" | "uuid_generate_v4");
+        is_foreign |= creates && statement.iter().any(draws);
         is_foreign |= is_call || is_cut || begins.iter().any(|words| reader.is(words));
     });
     // Dumps alter tables in more ways than we do.

@@ -263,7 +263,7 @@ fn cockroachdb_says_where_rows_live() {
             "shard by list (city) in (('seattle', 'boston'))",
         ],
     );
-    holds(&left.join("\n"), &["line 3: users.id: there is no type uuid: it is text here"]);
+    holds(&left.join("\n"), &["line 3: users.id: its DEFAULT is left out"]);
 }
 
 #[test]
@@ -306,7 +306,9 @@ fn statements_of_ours_are_left_alone() {
     for text in own {
         assert!(!is_foreign(text), "{text}");
     }
-    assert!(is_foreign("CREATE TABLE t (id uuid PRIMARY KEY)"));
+    assert!(is_foreign("CREATE TABLE t (id inet PRIMARY KEY)"));
+    assert!(is_foreign("CREATE TABLE t (id uuid DEFAULT gen_random_uuid())"));
+    assert!(!is_foreign("CREATE TABLE t (id uuid); ALTER TABLE t ADD a int"));
 }
 
 #[test]
