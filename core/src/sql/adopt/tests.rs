@@ -263,7 +263,7 @@ fn cockroachdb_says_where_rows_live() {
             "shard by list (city) in (('seattle', 'boston'))",
         ],
     );
-    holds(&left.join("\n"), &["line 3: users.id: there is no type uuid: it is text here"]);
+    holds(&left.join("\n"), &["line 3: users.id: its DEFAULT is left out"]);
 }
 
 #[test]
@@ -289,7 +289,8 @@ fn a_vschema_says_how_tables_are_spread() {
         &text,
         &["shard by reference", "create table listed (\n  id bigint\n) shard by hash (id)"],
     );
-    assert_eq!(left.len(), 2, "{left:?}");
+    holds(&text, &["create index email_map_vindex on customer (email) global;"]);
+    assert_eq!(left.len(), 1, "{left:?}");
 }
 
 #[test]
@@ -305,7 +306,9 @@ fn statements_of_ours_are_left_alone() {
     for text in own {
         assert!(!is_foreign(text), "{text}");
     }
-    assert!(is_foreign("CREATE TABLE t (id uuid PRIMARY KEY)"));
+    assert!(is_foreign("CREATE TABLE t (id inet PRIMARY KEY)"));
+    assert!(is_foreign("CREATE TABLE t (id uuid DEFAULT gen_random_uuid())"));
+    assert!(!is_foreign("CREATE TABLE t (id uuid); ALTER TABLE t ADD a int"));
 }
 
 #[test]

@@ -66,6 +66,8 @@ impl Binder<'_> {
                 | Function::Sign
                 | Function::Mod => self.number_kind(*function, given),
                 Function::DateTrunc => Some(Type::Timestamp),
+                Function::Uniform => self.widest(given.iter().skip(1)),
+                Function::Zipf => given.get(1).and_then(|it| self.kind(it)),
                 Function::MakeDate => Some(Type::Date),
                 Function::NullIf => given.first().and_then(|it| self.kind(it)),
                 _ => self.widest(given.iter()),
@@ -102,8 +104,8 @@ impl Binder<'_> {
         argument: Option<&PlanExpr>,
     ) -> Option<Type> {
         match function {
-            Aggregate::Count => Some(Type::BigInt),
-            Aggregate::Avg if !self.dialect.is_sqlite() => {
+            Aggregate::Count | Aggregate::ApproxDistinct => Some(Type::BigInt),
+            Aggregate::Avg | Aggregate::Variance { .. } if !self.dialect.is_sqlite() => {
                 argument.and_then(|it| self.kind(it)).map(|kind| match kind {
                     Type::Real | Type::Interval => kind,
                     _ => Type::Decimal(None),
@@ -174,7 +176,7 @@ impl Binder<'_> {
     pub(super) fn become_kind(&self, expr: &mut PlanExpr, kind: Type, span: Span) -> Outcome<()> {
         if let Expr::Literal(value @ Value::Text(_)) = expr {
             let value_of = cast(value, kind.unbound(), self.dialect);
-            *value = value_of.map_err(|it| Problem { span: Some(span), ..it })?;
+            *value = value_of.map_err(|it| it.placed(span))?;
         }
         Ok(())
     }

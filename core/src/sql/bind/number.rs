@@ -3,7 +3,7 @@
 use super::Binder;
 use crate::sql::operator::Infix;
 use crate::sql::plan::{ColumnId, Expr, Function, Known, Operation, Plan, PlanExpr};
-use crate::sql::problem::{Outcome, Problem, Span};
+use crate::sql::problem::{Outcome, Span};
 use crate::sql::value::{Type, Value, cast};
 use alloc::vec::Vec;
 
@@ -89,8 +89,7 @@ impl Binder<'_> {
             return Ok(());
         }
         if let Expr::Literal(value) = expr {
-            *value =
-                cast(value, kind, self.dialect).map_err(|it| Problem { span: Some(span), ..it })?;
+            *value = cast(value, kind, self.dialect).map_err(|it| it.placed(span))?;
             return Ok(());
         }
         let inner = core::mem::replace(expr, Expr::Literal(Value::Null));

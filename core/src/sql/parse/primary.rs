@@ -50,7 +50,7 @@ impl Parser<'_> {
                 }
                 Err(_) => {
                     let number = Decimal::read(said);
-                    let number = number.map_err(|it| Problem { span: Some(span), ..it })?;
+                    let number = number.map_err(|it| it.placed(span))?;
                     number.map(|it| Value::Numeric(if negative { it.negated() } else { it }))
                 }
             }
@@ -192,7 +192,7 @@ impl Parser<'_> {
         }
         let value = cast(&Value::text(&text), kind, self.dialect);
         let span = from.upto(self.last());
-        let value = value.map_err(|it| Problem { span: Some(span), ..it })?;
+        let value = value.map_err(|it| it.placed(span))?;
         self.node(ExprKind::Literal(value), from, 0)
     }
 
@@ -266,6 +266,12 @@ impl Parser<'_> {
         let mut arguments = Vec::new();
         if !star && !self.is_sign(")") {
             arguments = self.listed(Self::expression)?;
+        }
+        // The standard's form: substring(text FROM start FOR length).
+        for (before, word) in [(1, "from"), (2, "for")] {
+            if name.text == "substring" && arguments.len() == before && self.takes(word) {
+                arguments.push(self.expression()?);
+            }
         }
         self.needs_sign(")")?;
         let mut filter = None;

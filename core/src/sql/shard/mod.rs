@@ -5,6 +5,7 @@
 
 mod chunk;
 mod open;
+mod product;
 mod sharding;
 mod sight;
 mod store;
@@ -12,6 +13,7 @@ mod wire;
 
 pub use chunk::{Chunk, Column};
 pub use open::{LOST, Open};
+pub use product::Product;
 pub use sharding::{Rule, Sharding};
 pub use sight::{Rows, Sight};
 pub use store::{Part, Store};
@@ -27,6 +29,15 @@ pub enum Access {
     All,
     /// By an index: which one, and which parts of it.
     Index(usize, Vec<Reach>),
+    /// By an index, for a batch of keys that an earlier stage gave.
+    Batch {
+        /// Which index.
+        index: usize,
+        /// Which stage.
+        stage: usize,
+        /// Where the first columns of the index stand in its rows.
+        places: Vec<usize>,
+    },
 }
 
 /// A part of an index: some columns are equal to values, and the next one lies between two.

@@ -6,6 +6,7 @@
 mod group;
 mod join;
 mod lateral;
+mod lookup;
 mod note;
 mod order;
 mod prune;
@@ -15,6 +16,7 @@ mod rows;
 mod scan;
 mod window;
 
+pub use join::JoinStrategy;
 pub use note::Note;
 pub use scan::SMALL;
 
@@ -22,7 +24,7 @@ use super::dialect::Dialect;
 use super::plan::{ColumnId, Expr, Ids, Known, Operation, Plan, PlanExpr};
 use super::problem::Outcome;
 use super::shard::Rule;
-use super::step::{Code, Slot, Step};
+use super::step::{Code, Probe, Slot, Step};
 use crate::base::vec_map::VecMap;
 use alloc::format;
 use alloc::string::String;
@@ -143,6 +145,8 @@ pub struct Planner<'p> {
     pub dialect: Dialect,
     /// Whether anybody wants to read the plan.
     pub explains: bool,
+    /// The way that joins take where they can, whatever it costs.
+    pub forced: Option<JoinStrategy>,
     stages: Vec<Stage>,
     /// The plans of queries in expressions.
     queries: Vec<Note>,
@@ -169,6 +173,7 @@ impl<'p> Planner<'p> {
             known,
             dialect,
             explains,
+            forced: None,
             stages: Vec::new(),
             queries: Vec::new(),
             frames: Vec::new(),
@@ -259,6 +264,11 @@ impl<'p> Planner<'p> {
             for condition in &conditions {
                 codes.push(self.code_at(condition, &mut placed)?);
             }
+            if let Some(probe) = Probe::of(&placed.step, &codes) {
+                placed.step = Step::Probe(probe.into());
+                placed.note =
+                    self.note(|| "look up in a hash table, built once".into(), vec![placed.note]);
+            }
             placed.rows = conditions.iter().fold(placed.rows, |rows, it| self.after(rows, it));
             let text = || {
                 let said = conditions.iter().map(|it| super::plan::shown(it, self.known));
@@ -342,6 +352,9 @@ impl<'p> Planner<'p> {
             placed.columns.iter().copied().filter(|it| needed.has(*it)).collect();
         let placed = Self::aligned(placed, &kept);
         let text = || {
+            if placed.ships.iter().any(|it| it.routes(&placed.step)) {
+                return format!("gather about {} rows from the shards that get a key", placed.rows);
+            }
             let (some, all) = (shards.len(), self.shards);
             let which = match some {
                 0 => "no shard".into(),

@@ -5,6 +5,7 @@
 
 mod batch;
 mod bulk;
+mod draw;
 mod evaluate;
 mod frame;
 mod function;
@@ -15,8 +16,11 @@ mod keys;
 mod lane;
 mod lateral;
 mod pairs;
+mod probe;
 mod set;
+mod sketch;
 mod sort;
+mod variance;
 mod window;
 
 pub use batch::scanned;
@@ -25,6 +29,7 @@ pub use given::Given;
 pub use group::{Call, Group, Phase};
 pub use join::{Join, Keeps};
 pub use keys::Keys;
+pub use probe::Probe;
 pub use sort::Key;
 pub use window::Window;
 
@@ -40,7 +45,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::cell::Cell;
+use core::cell::{Cell, RefCell};
 
 /// Where a value stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +77,8 @@ pub enum Step {
     Scan(String, Access),
     /// Gives the rows of an earlier stage.
     Given(usize),
+    /// Gives the rows that match the outer row of a correlated subquery.
+    Probe(Arc<Probe>),
     /// Leaves rows out.
     Filter(Box<Self>, Vec<Code>),
     /// Makes a value for each column.
@@ -161,19 +168,25 @@ pub struct Meter {
     most: u64,
     /// How many values it holds.
     held: Cell<u64>,
+    built: RefCell<probe::Built>,
 }
 
 impl Meter {
     /// A node that may go through so many rows.
     #[must_use]
     pub fn new(most: u64) -> Self {
-        Self { left: Cell::new(most), most, held: Cell::new(0) }
+        Self::after(most, 0, 0)
     }
 
     /// A node that goes on with what others have done: so many rows they went through, and so many values are held.
     #[must_use]
     pub fn after(most: u64, done: u64, held: u64) -> Self {
-        Self { left: Cell::new(most.saturating_sub(done)), most, held: Cell::new(held) }
+        Self {
+            left: Cell::new(most.saturating_sub(done)),
+            most,
+            held: Cell::new(held),
+            built: RefCell::default(),
+        }
     }
 
     /// How many values are held.
@@ -281,6 +294,7 @@ impl Run<'_> {
                     see(Seen::passing(&made))
                 })
             }
+            Step::Probe(probe) => self.probe(probe, see),
             Step::Join(join) => self.join(join, see),
             Step::Group(group) => self.group(group, see),
             Step::Window(input, windows) => self.windows(input, windows, see),
@@ -371,6 +385,18 @@ impl Run<'_> {
             self.works(1)?;
             see(Seen::kept(row))
         };
+        if let Access::Batch { index, stage, places } = access {
+            let mut seen = Keys::default();
+            for row in self.given(*stage)?.rows() {
+                let key: Vec<Value> = places.iter().map(|at| row[*at].clone()).collect();
+                if seen.enter(&key).1
+                    && part.reach(*index, &key, None, None, &mut show)? == Go::Stop
+                {
+                    return Ok(Go::Stop);
+                }
+            }
+            return Ok(Go::On);
+        }
         let Access::Index(index, reaches) = access else {
             return part.all(&mut show);
         };
