@@ -107,7 +107,7 @@ pub(super) fn judges_what_is_brought(visit: &mut Visit<'_>) -> Result<(), String
     lab.0.window.run(GIVE, &["".into()])?;
     until_said(&lab, "history-wrong", "nothing in it")?;
     lab.0.window.run(GIVE, &[TRANSACTIONS.into()])?;
-    until_said(&lab, "history-verdict", "not judged")?;
+    until_said(&lab, "history-verdict", "✓ strict-serializable")?;
     let drawn = lab.0.window.all("[data-role='operation']")?.len();
     ensure(drawn == 2, format!("{drawn} of 2 transactions are drawn"))?;
     lab.0.window.click("[data-role='history-back']")?;

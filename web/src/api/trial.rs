@@ -63,7 +63,6 @@ pub fn story(fact: HistoryFact) -> Story {
     Story {
         verdict: fact.verdict,
         holds: fact.holds,
-        withheld: fact.withheld,
         reason: fact.reason,
         operations: fact.operations,
         keys: fact.keys,

@@ -37,12 +37,10 @@ pub struct Bar {
 /// A history, or the part of it that is looked at, with what the judge says.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Story {
-    /// `linearizable`, `not linearizable`, `unknown` or `not judged`.
+    /// `linearizable`, `not linearizable`, `unknown`; of transactions, their isolation.
     pub verdict: String,
-    /// Whether it is linearizable, if that is known.
+    /// Whether it is linearizable, or strictly serializable, if that is known.
     pub holds: Option<bool>,
-    /// Whether it is only drawn, and not judged.
-    pub withheld: bool,
     /// A sentence about it.
     pub reason: String,
     /// How many operations there are in all.

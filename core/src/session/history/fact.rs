@@ -11,12 +11,10 @@ use alloc::vec::Vec;
 /// A history, or what of it is asked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HistoryFact {
-    /// `linearizable`, `not linearizable`, `unknown` or `not judged`.
+    /// `linearizable`, `not linearizable`, `unknown`; of transactions, their isolation.
     pub verdict: String,
-    /// Whether it is linearizable, if that is known.
+    /// Whether it is linearizable, or strictly serializable, if that is known.
     pub holds: Option<bool>,
-    /// Whether it is only drawn, and not judged.
-    pub withheld: bool,
     /// A sentence about it.
     pub reason: String,
     /// How many operations there are in all.

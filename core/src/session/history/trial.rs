@@ -2,7 +2,8 @@
 
 use super::fact::{self, HistoryFact};
 use crate::check::history::{Input, Operation};
-use crate::check::reader::{Format, Wrong};
+use crate::check::isolation::{self, Isolation};
+use crate::check::reader::{self, Format, Wrong};
 use crate::check::{Budget, Judgement};
 use alloc::format;
 use alloc::string::String;
@@ -12,8 +13,8 @@ use alloc::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct Trial {
     judgement: Judgement,
-    /// The history is of transactions, and only shown.
-    withheld: bool,
+    /// What was found in a history of transactions; the judgement then only holds their bars.
+    isolation: Option<Isolation>,
 }
 
 /// What a file's history may cost.
@@ -22,6 +23,31 @@ const BUDGET: Budget = Budget { work: 2_000_000_000, memory: 24 << 20 };
 /// The words for what a history can be written in.
 pub fn kinds() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(word, _)| word)
+}
+
+/// Judges transactions: on lists if any of them appends, else on registers.
+fn judge_transactions(bytes: &[u8]) -> Result<Isolation, (u32, String)> {
+    let lists = bytes.windows(7).any(|word| matches!(word, b"\"append" | b":append"));
+    let history = reader::transactions(bytes, lists).map_err(|it| (it.line, it.message))?;
+    Ok(isolation::judge(&history))
+}
+
+/// The verdict on transactions, whether it is a good one, and its reason.
+fn told(found: &Isolation) -> (String, Option<bool>, String) {
+    let (verdict, holds, reason) = match found.anomalies.is_empty() {
+        true if found.exhausted => ("unknown", None, "The search for cycles was given up."),
+        true if found.committed == 0 => ("unknown", None, "No transaction was committed."),
+        true => ("strict-serializable", Some(true), "What the transactions read shows no anomaly."),
+        false => {
+            let each = found.anomalies.iter().map(|it| format!("{}: {}. ", it.name, it.words));
+            return (
+                format!("not {}", found.missed().0.join(", not ")),
+                Some(false),
+                each.collect(),
+            );
+        }
+    };
+    (String::from(verdict), holds, String::from(reason))
 }
 
 impl Trial {
@@ -52,7 +78,8 @@ impl Trial {
                 })?
             }
         };
-        Ok(Self { judgement, withheld })
+        let isolation = withheld.then(|| judge_transactions(bytes)).transpose()?;
+        Ok(Self { judgement, isolation })
     }
 
     /// Goes on for so much work; true once it is done.
@@ -70,15 +97,11 @@ impl Trial {
     #[must_use]
     pub fn fact(&self, key: Option<&str>, smallest: bool) -> HistoryFact {
         let history = &**self.judgement.history();
-        if self.withheld {
-            let reason = "Transactions are drawn, and not judged: whether one order explains them is a \
-                          question about cycles.";
-            let mut fact =
-                fact::of(&self.judgement, None, false, String::from(reason), &|_, moment| {
-                    u64::from(moment)
-                });
-            fact.verdict = String::from("not judged");
-            return HistoryFact { holds: None, withheld: true, ..fact };
+        if let Some(found) = &self.isolation {
+            let (verdict, holds, reason) = told(found);
+            let fact =
+                fact::of(&self.judgement, None, false, reason, &|_, moment| u64::from(moment));
+            return HistoryFact { verdict, holds, ..fact };
         }
         let reason = match (self.judgement.verdict(), self.judgement.violation()) {
             (_, Some(violation)) => {
@@ -140,7 +163,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
     }
 
     #[test]
-    fn transactions_are_drawn_and_not_judged() {
+    fn transactions_are_drawn_and_judged() {
         let text = r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]},
 {"process": 1, "type": "invoke", "value": [["r", 1, null]]},
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
@@ -148,8 +171,13 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         let mut trial = Trial::open("", text.as_bytes()).expect("transactions");
         assert!(trial.advance(1));
         let fact = trial.fact(None, true);
-        assert_eq!((fact.verdict.as_str(), fact.bars.len()), ("not judged", 2));
+        assert_eq!((fact.verdict.as_str(), fact.bars.len()), ("strict-serializable", 2));
         assert!(fact.bars.iter().all(|bar| bar.number.is_none() && bar.to.is_some()));
         assert!(fact.bars[1].told.contains("[1]"), "{:?}", fact.bars[1]);
+        // The same read of a transaction that has failed.
+        let text = text.replacen("\"ok\"", "\"fail\"", 1);
+        let fact = Trial::open("", text.as_bytes()).expect("transactions").fact(None, true);
+        assert_eq!((&*fact.verdict, fact.holds), ("not read-committed", Some(false)));
+        assert!(fact.reason.starts_with("G1a: "), "{}", fact.reason);
     }
 }

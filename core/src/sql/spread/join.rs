@@ -374,6 +374,7 @@ impl Planner<'_> {
             }
             let others = ways.iter().filter(|(way, _)| *way != best.0);
             let line = |(way, cost): &(Way, u64)| super::Note {
+                rejected: true,
                 stage: None,
                 text: format!(
                     "not: {}: about {cost} rows would travel, not {}",

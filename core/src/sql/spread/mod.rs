@@ -382,7 +382,11 @@ impl<'p> Planner<'p> {
     }
 
     fn note(&self, text: impl FnOnce() -> String, below: Vec<Note>) -> Note {
-        if self.explains { Note { text: text(), below, stage: None } } else { Note::default() }
+        if self.explains {
+            Note { text: text(), below, ..Note::default() }
+        } else {
+            Note::default()
+        }
     }
 }
 

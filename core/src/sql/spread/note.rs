@@ -13,6 +13,8 @@ pub struct Note {
     pub below: Vec<Self>,
     /// The stage in which shards are asked for these rows, if they are.
     pub stage: Option<usize>,
+    /// It is a way that was not taken.
+    pub rejected: bool,
 }
 
 impl Note {

@@ -62,6 +62,8 @@ pub struct StatementFact {
 pub struct PlanLine {
     /// How deep it stands.
     pub depth: usize,
+    /// It is a way that was not taken.
+    pub rejected: bool,
     /// What is done.
     pub text: String,
     /// What it moved, if shards were asked for it.
@@ -87,7 +89,12 @@ fn lines(plan: &Plan, depth: usize, stages: &[Share], all: &mut Vec<PlanLine>) {
     let mut deeper = depth;
     if !plan.text.is_empty() {
         let of = |stage: usize| stages.iter().find(|share| share.at as usize == stage).copied();
-        all.push(PlanLine { depth, text: plan.text.clone(), share: plan.stage.and_then(of) });
+        all.push(PlanLine {
+            depth,
+            rejected: plan.rejected,
+            text: plan.text.clone(),
+            share: plan.stage.and_then(of),
+        });
         deeper += 1;
     }
     plan.below.iter().for_each(|below| lines(below, deeper, stages, all));

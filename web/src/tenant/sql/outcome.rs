@@ -166,7 +166,7 @@ fn plan(fact: &StatementFact) -> View {
             let (rows, bytes) = (unit::count(it.rows as f64), unit::bytes(it.bytes as f64));
             (rows, bytes, unit::time(it.took.0 as f64))
         });
-        let class = line.text.starts_with("not: ").then_some("other");
+        let class = line.rejected.then_some("other");
         let (rows, bytes, took) = moved.unwrap_or_default();
         view! {
             <tr class=class><th scope="row" style=style>{line.text.clone()}</th><td>{rows}</td><td>{bytes}</td><td>{took}</td></tr>

@@ -122,9 +122,7 @@ pub fn HistoryView(
                     </Show>
                     <span class="quiet" data-role="history-took">{move || {
                         let took = look.case.took.get();
-                        let judged = look.case.story.with(|story| story.as_ref().is_none_or(|story| !story.withheld));
-                        let done = if judged { "read and judged" } else { "read" };
-                        if took.is_empty() { String::new() } else { format!("{done} in a worker in {took}") }
+                        if took.is_empty() { String::new() } else { format!("read and judged in a worker in {took}") }
                     }}</span>
                     <Show when=move || !look.case.running.get()>
                         <Button label="Back to the run" class="small" role_name="history-back" on_press=move |()| look.back() />
@@ -274,7 +272,7 @@ fn Intake(look: Look) -> View {
     view! {
         <details class="history-intake" data-role="history-intake" open=wanted>
             <summary>"Judge a history of your own"</summary>
-            <p class="quiet">"A log of Jepsen, EDN of Porcupine or Knossos, JSON of Jepsen or Elle, whose transactions are drawn and not judged. It is read here and nowhere else."</p>
+            <p class="quiet">"A log of Jepsen, EDN of Porcupine or Knossos, JSON of Jepsen or Elle, whose transactions are judged for their isolation. It is read here and nowhere else."</p>
             <div class="button-row">
                 <label class="button small">"Choose a file"<input class="hidden-words" type="file" data-role="history-input"
                     on:change=move |event: Event| {
