@@ -113,7 +113,7 @@ fn untried(parts: &[(&str, &str)]) -> Option<String> {
 }
 
 /// A figure of more letters has no room beside its words.
-const BESIDE_MAX: usize = 14;
+const BESIDE_MAX: usize = 8;
 
 /// One verdict.
 #[component]
