@@ -65,5 +65,5 @@ fn the_last_member_stays() {
     let voters: Vec<usize> =
         replicated::fact::all(session.sites()).iter().map(|one| one.voters.len()).collect();
     assert!(voters.contains(&1) && !voters.contains(&0), "{voters:?}");
-    assert!(replicated::fact::all(session.sites()).iter().any(|one| one.leads()));
+    assert!(replicated::fact::all(session.sites()).into_iter().any(|one| one.leads()));
 }
