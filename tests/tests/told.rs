@@ -76,7 +76,9 @@ fn told(text: &str, mut file: Option<String>) -> (Told, Option<String>) {
     metrics.sort_unstable();
     let mut numbers = metrics.concat();
     for verdict in session.verdicts() {
-        let _ = writeln!(numbers, "{verdict:?}");
+        // The text says that already, and the digests are older than this field.
+        let negated = format!(", negated: {}", verdict.negated);
+        let _ = writeln!(numbers, "{}", format!("{verdict:?}").replace(&negated, ""));
     }
     told.counted = Fold::of(&numbers);
     if let Some(file) = &mut file {
