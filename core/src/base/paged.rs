@@ -239,6 +239,29 @@ impl<K: Ord + Clone, V> PagedMap<K, V> {
         pages.iter().flatten().skip(at).map(|(key, value)| (key, value))
     }
 
+    /// The same for keys that have a number which rises with them. Where those are spread evenly, the place is guessed, and
+    /// hardly another entry is looked at.
+    pub fn near_from<'m, F: Fn(&K) -> Option<i64>>(
+        &'m self,
+        key: &K,
+        number: F,
+    ) -> impl Iterator<Item = (&'m K, &'m V)> + use<'m, K, V, F> {
+        let page = self.fences.partition_point(|fence| fence < key);
+        let entries = self.pages.get(page).map_or(&[][..], Vec::as_slice);
+        let guess = || {
+            let low = number(self.fences.get(page.checked_sub(1)?)?)?;
+            let (above, all) =
+                (number(key)?.abs_diff(low), number(self.fences.get(page)?)?.abs_diff(low));
+            let at =
+                above.checked_sub(1)?.checked_mul(entries.len() as u64)?.checked_div(all)? as usize;
+            let is_behind = at == 0 || entries.get(at - 1)?.0 < *key;
+            (is_behind && entries.get(at)?.0 >= *key).then_some(at)
+        };
+        let at = guess().unwrap_or_else(|| entries.partition_point(|(known, _)| known < key));
+        let later = self.pages.get(page + 1..).unwrap_or_default();
+        entries[at..].iter().chain(later.iter().flatten()).map(|(key, value)| (key, value))
+    }
+
     /// The last entry before a key.
     #[must_use]
     pub fn before(&self, key: &K) -> Option<(&K, &V)> {

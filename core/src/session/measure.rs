@@ -5,6 +5,7 @@ use super::Session;
 use crate::base::{NodeId, Span};
 use crate::sim::ping::{Ping, PingConfig};
 use crate::sim::{DiskProfile, LinkProfile, World};
+pub use crate::sql::measure::Orders;
 use alloc::vec::Vec;
 
 /// Events that are taken out of the world at a stretch.

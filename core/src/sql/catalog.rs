@@ -72,6 +72,8 @@ pub struct Column {
     pub required: bool,
     /// What it has if nothing is given.
     pub default: Value,
+    /// Whether it gets the next number instead, or a UUID made of that.
+    pub counts: bool,
 }
 
 /// An index.

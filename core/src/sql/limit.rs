@@ -9,7 +9,7 @@ pub const DEPTH: u16 = 240;
 /// How deep queries may stand in queries, with the views that they name.
 pub const QUERIES: u16 = 24;
 
-/// How many tables one statement may name, with those in its views.
+/// How many tables, views and queries of WITH one statement may name, with those in its views.
 pub const TABLES: usize = 512;
 
 /// How many sources one FROM may have.
@@ -30,11 +30,14 @@ pub const WORK: u64 = 200_000_000;
 /// How many rounds a recursive query may take.
 pub const ROUNDS: u64 = 100_000;
 
-/// How many values a node may hold for one statement at a time.
-pub const HELD: u64 = 100_000_000;
+/// How many values a node may hold for one statement. A long text that is made counts as those that would fit into it.
+pub const HELD: u64 = 50_000_000;
 
 /// How many global indexes a table may have: each is one more round for every change.
 pub const GLOBAL_INDEXES: usize = 20;
 
 /// How many columns a shard key may have on each level.
 pub const KEY_COLUMNS: usize = 8;
+
+/// How often one statement may compare several values at once.
+pub const ROWS: usize = 2_000;

@@ -22,6 +22,7 @@ pub mod csv;
 pub mod dialect;
 pub mod gateway;
 pub mod limit;
+pub mod measure;
 pub mod operator;
 pub mod parse;
 pub mod partial;
@@ -30,6 +31,7 @@ pub mod problem;
 pub mod rule;
 pub mod shard;
 pub mod spread;
+pub mod statistics;
 pub mod step;
 pub mod value;
 

@@ -1,6 +1,7 @@
 //! Measures the engine beside its peers; `cargo lab bench` compiles this for speed and starts it.
 
 mod check;
+mod duckdb;
 mod generated;
 mod groups;
 mod isolation;
@@ -10,11 +11,13 @@ mod nexosim;
 mod placement;
 mod porcupine;
 mod raft;
+mod records;
 mod seek;
 mod shards;
 mod sql;
 mod store;
 mod survey;
+mod tpch;
 mod txn;
 
 fn main() {
@@ -23,6 +26,7 @@ fn main() {
     for (name, rate) in [
         ("kernel-rate", (|| kernel::rate_of(5)) as fn() -> f64),
         ("session-rate", raft::session_rate),
+        ("sql-time", sql::time),
     ] {
         if names.iter().any(|it| it == name) {
             println!("{}", rate());
@@ -64,7 +68,10 @@ fn main() {
         held &= txn::txn();
     }
     if wanted("sql") {
-        held &= sql::sql();
+        held &= sql::sql() & tpch::tpch() & records::records();
+    }
+    if names.iter().any(|name| name == "records") {
+        held &= records::records();
     }
     std::process::exit(i32::from(!held));
 }

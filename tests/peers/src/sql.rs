@@ -1,92 +1,47 @@
-//! SQL over one shard and over eight, beside SQLite.
+//! SQL over one shard and over eight, beside SQLite and DuckDB.
 //!
-//! Method: a million orders of a hundred thousand users, the same rows in all three, everything in memory and on one thread.
-//! Each round asks SQLite, one shard and eight shards in turn; the processor time of the thread is taken, and the median of
-//! the rounds. What counts is the ratio within one run. A lookup comes as a text each time, or was read before: SQLite
-//! then has its plan, too, and we make ours anew.
-
-use std::time::Duration;
+//! Method: a million orders of a hundred thousand users, the same rows in all four, everything in memory and on one thread.
+//! Each round asks all of them in turn; the processor time is taken, and the median of the rounds after the first. What counts
+//! is the ratio within one run. A lookup comes as a text each time, or is prepared; all values of its rows are read.
 
 use rusqlite::Connection;
 use rustix::time::{ClockId, clock_gettime};
-use shardlab::sql::parse::parse;
-use shardlab::sql::parse::statement::Statement;
-use shardlab::sql::{Cluster, Dialect, Settings, Value};
+use shardlab::sql::measure::{Orders, QUERIES};
+use shardlab::sql::{Cluster, Dialect, Value, csv};
 
+use crate::duckdb::DuckDb;
 use crate::measure::say;
 
-const USERS: u64 = 100_000;
-const ORDERS: u64 = 1_000_000;
-const LOOKUPS: u64 = 10_000;
-const ROUNDS: usize = 5;
+const USERS: i64 = 100_000;
+const LOOKUPS: i64 = 10_000;
+const ROUNDS: usize = 9;
 
-const TABLES: [&str; 3] = [
-    "create table users (id integer primary key, country text, email text)",
-    "create table orders (id integer primary key, user_id integer, product_id integer, amount integer, status text, \
-     created_at integer)",
-    "create index orders_user on orders (user_id)",
-];
+const TABLES: &str = "
+    create table users (id integer primary key, country text, email text);
+    create table orders (id integer primary key, user_id integer, product_id integer, amount integer, status text,
+        created_at integer);";
 
-/// Rows of orders lie with their users where that matters.
-const TOGETHER: &str = "create table orders (id integer, user_id integer, product_id integer, amount integer, status text, \
-     created_at integer, unique (id, user_id)) shard by hash (user_id)";
-
-const QUERIES: [(&str, &str); 4] = [
-    ("filter and count", "select count(*) from orders where status = 'paid' and amount > 50000"),
-    (
-        "group by 1000 products",
-        "select product_id, sum(amount), avg(amount) from orders group by product_id",
-    ),
-    (
-        "join and group by country",
-        "select u.country, count(*), sum(o.amount) from orders o join users u on o.user_id = u.id group by u.country",
-    ),
-    ("the 10 greatest", "select id, amount from orders order by amount desc, id limit 10"),
-];
-
-/// Splitmix64.
-struct Chance(u64);
-
-impl Chance {
-    fn below(&mut self, most: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % most
-    }
-}
-
-/// The statements that fill both tables, a thousand rows each.
-fn rows() -> Vec<String> {
-    let mut chance = Chance(42);
-    let mut statements = Vec::new();
-    let mut fill = |table: &str, count: u64, row: &mut dyn FnMut(u64) -> String| {
-        for first in (1..=count).step_by(1_000) {
-            let rows: Vec<String> = (first..first + 1_000).map(&mut *row).collect();
-            statements.push(format!("insert into {table} values {}", rows.join(", ")));
-        }
-    };
-    fill("users", USERS, &mut |id| {
-        format!("({id}, 'c{}', 'user{id}@example.com')", chance.below(20))
-    });
-    fill("orders", ORDERS, &mut |id| {
-        let (user, product) = (1 + chance.below(USERS), 1 + chance.below(1_000));
-        let (amount, status) = (chance.below(100_000), chance.below(4) as usize);
-        let status = ["new", "paid", "sent", "back"][status];
-        format!("({id}, {user}, {product}, {amount}, '{status}', {})", 1_700_000_000 + id)
-    });
-    statements
-}
-
-fn took<T>(work: impl FnOnce() -> T) -> (Duration, T) {
+/// The milliseconds of this thread that some work takes.
+pub(crate) fn took<T>(work: impl FnOnce() -> T) -> (f64, T) {
     let now = || {
         let spent = clock_gettime(ClockId::ThreadCPUTime);
-        Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
+        spent.tv_sec as f64 * 1e3 + spent.tv_nsec as f64 / 1e6
     };
     let before = now();
     let result = work();
     (now() - before, result)
+}
+
+/// The median of all rounds but the first, which warms up.
+pub(crate) fn median(times: &[f64]) -> f64 {
+    let mut times = times[1..].to_vec();
+    times.sort_by(f64::total_cmp);
+    times[times.len() / 2]
+}
+
+/// The median of how one time stands to another in the same round.
+fn ratio(one: &[f64], other: &[f64]) -> f64 {
+    median(&one.iter().zip(other).map(|(one, other)| one / other).collect::<Vec<_>>())
 }
 
 /// The rows of an answer as texts, in order.
@@ -106,8 +61,8 @@ fn theirs(lite: &Connection, query: &str) -> Vec<String> {
     all
 }
 
-fn ours(cluster: &mut Cluster, statement: &Statement) -> Vec<String> {
-    let reply = cluster.statement(statement).expect("an answer");
+fn ours(cluster: &mut Cluster, query: &str) -> Vec<String> {
+    let reply = cluster.run(query).expect("an answer").remove(0);
     let value = |value: &Value| match value {
         Value::Numeric(number) => format!("{:.3}", number.real()),
         value => value.shown(Dialect::Postgres),
@@ -115,115 +70,111 @@ fn ours(cluster: &mut Cluster, statement: &Statement) -> Vec<String> {
     reply.rows.iter().map(|row| row.iter().map(value).collect::<Vec<_>>().join(" ")).collect()
 }
 
-fn cluster(shards: usize, rows: &[String]) -> Cluster {
-    let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
-    let orders = if shards > 1 { TOGETHER } else { TABLES[1] };
-    for text in [TABLES[0], orders, TABLES[2]].into_iter().chain(rows.iter().map(String::as_str)) {
-        cluster.run(text).unwrap_or_else(|problem| panic!("{}", problem.message));
+/// Gives both peers our rows.
+fn fill(from: &mut Cluster, lite: &Connection, duck: &mut Option<DuckDb>) {
+    lite.execute_batch(&format!("{TABLES} begin")).expect("tables");
+    duck.iter_mut().for_each(|duck| _ = duck.ask(TABLES));
+    for table in ["users", "orders"] {
+        let rows = from.run(&format!("select * from {table}")).expect("rows").remove(0).rows;
+        let marks = vec!["?"; rows[0].len()].join(", ");
+        let mut insert =
+            lite.prepare(&format!("insert into {table} values ({marks})")).expect("a statement");
+        for row in &rows {
+            let values = row.iter().map(|value| match value {
+                Value::Integer(number) => rusqlite::types::Value::Integer(*number),
+                value => value.shown(Dialect::Postgres).into(),
+            });
+            insert.execute(rusqlite::params_from_iter(values)).expect("a row");
+        }
+        if let Some(duck) = duck {
+            duck.load(
+                table,
+                &rows.iter().map(|row| csv::record(row, Dialect::Postgres)).collect::<String>(),
+            );
+        }
     }
-    cluster
+    lite.execute_batch("commit; create index orders_user on orders (user_id)").expect("an index");
 }
 
-fn median(mut times: Vec<Duration>) -> f64 {
-    times.sort_unstable();
-    times[times.len() / 2].as_secs_f64() * 1_000.0
+/// The geometric mean of the four queries' least times on one shard, for the same in a browser.
+pub(crate) fn time() -> f64 {
+    let (mut orders, mut least) = (Orders::new(1), [f64::MAX; 4]);
+    for at in 0..60 {
+        least[at % 4] = least[at % 4].min(took(|| assert!(orders.ask(at % 4))).0);
+    }
+    least.iter().product::<f64>().powf(0.25)
 }
 
-/// Prints how long each question takes, as a multiple of SQLite's time.
+/// Prints how long each question takes, as a multiple of the peers' times.
 pub(crate) fn sql() -> bool {
-    let rows = rows();
-    let lite = Connection::open_in_memory().expect("SQLite");
-    let (load, ()) = took(|| {
-        for text in TABLES.into_iter().chain(["begin"]).chain(rows.iter().map(String::as_str)) {
-            lite.execute_batch(text).expect("rows");
-        }
-        lite.execute_batch("commit").expect("rows");
-    });
-    let (one, mut single) = took(|| cluster(1, &rows));
-    let (eight, mut spread) = took(|| cluster(8, &rows));
-    drop(rows);
-    let line = |what: &str, [lite, one, eight]: [f64; 3]| {
-        println!(
-            "{what:<34} {lite:>8.1} ms   1 shard {one:>8.1} ms = {:>5.2}x   8 shards {eight:>8.1} ms = {:>5.2}x",
-            one / lite,
-            eight / lite
-        );
-        one / lite
-    };
+    let (Orders(mut single), Orders(mut spread)) = (Orders::new(1), Orders::new(8));
+    let (lite, mut duck) = (Connection::open_in_memory().expect("SQLite"), DuckDb::new());
+    fill(&mut single, &lite, &mut duck);
     println!("SQL beside SQLite {}, processor time of one thread", rusqlite::version());
-    line("all rows come, as texts", [load, one, eight].map(|it| it.as_secs_f64() * 1_000.0));
-    let mut worst = 0.0_f64;
+    let mut held = true;
+    let mut hold = |what: &str, ours: &[f64], peer: &[f64], most: f64| {
+        let (ratio, wanted) =
+            (ratio(ours, peer), format!("{most:.2}x at most; {:.1} ms", median(peer)));
+        held &= say(&format!("  {what}"), &format!("{ratio:.2}x"), &wanted, ratio <= most);
+    };
     for (what, query) in QUERIES {
-        let parsed = parse(query, Dialect::Postgres).expect("a query").remove(0).0;
-        let mut times = [const { Vec::new() }; 3];
+        let [mut lites, mut ones, mut eights, mut ducks] = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
-            let (lite, mut wanted) = took(|| theirs(&lite, query));
-            let (one, mut first) = took(|| ours(&mut single, &parsed));
-            let (eight, mut second) = took(|| ours(&mut spread, &parsed));
-            [&mut wanted, &mut first, &mut second].into_iter().for_each(|it| it.sort_unstable());
-            assert!(wanted == first && wanted == second, "{query}: the answers differ");
-            times.iter_mut().zip([lite, one, eight]).for_each(|(all, it)| all.push(it));
+            let (time, mut wanted) = took(|| theirs(&lite, query));
+            lites.push(time);
+            wanted.sort_unstable();
+            for (cluster, times) in [(&mut single, &mut ones), (&mut spread, &mut eights)] {
+                let (time, mut rows) = took(|| ours(cluster, query));
+                times.push(time);
+                rows.sort_unstable();
+                assert!(rows == wanted, "{query}: the answers differ");
+            }
+            ducks.extend(duck.as_mut().map(|duck| duck.ask(query).0));
         }
-        // The first round warms up.
-        worst = worst.max(line(what, times.map(|all| median(all[1..].to_vec()))));
+        println!("{what}: {:.1} ms", median(&ones));
+        hold("one shard beside SQLite", &ones, &lites, 0.10);
+        if duck.is_some() {
+            hold("one shard beside DuckDB", &ones, &ducks, 1.0);
+        }
+        hold("eight shards beside one", &eights, &ones, 1.2);
     }
-    for (what, column) in [("lookups by key", "id"), ("lookups by an index", "user_id")] {
-        let text =
-            |at: u64| format!("select * from orders where {column} = {}", 1 + at * 7_919 % USERS);
-        let texts: Vec<String> = (0..LOOKUPS).map(text).collect();
-        let read = |it: &String| parse(it, Dialect::Postgres).expect("a query").remove(0).0;
-        let parsed: Vec<Statement> = texts.iter().map(read).collect();
-        let bound = format!("select * from orders where {column} = ?");
-        let mut times = [const { Vec::new() }; 6];
+    for (what, column, most) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
+        let numbers = || (0..LOOKUPS).map(|at| 1 + at * 7_919 % USERS);
+        let text = format!("select * from orders where {column} = $1");
+        let texts: Vec<String> = numbers().map(|it| text.replace("$1", &it.to_string())).collect();
+        let (mut bound, prepared) =
+            (lite.prepare(&text).expect("a query"), single.prepare(&text).expect("a query"));
+        let read = |mut rows: rusqlite::Rows<'_>| {
+            let mut count = 0;
+            while let Some(row) = rows.next().expect("a row") {
+                count += (0..6).filter(|at| row.get_ref(*at).is_ok()).count() / 6;
+            }
+            count
+        };
+        let mut times = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
-            let mut counts = [0_usize; 6];
-            let all = [
+            let all: [(f64, usize); 4] = [
+                took(|| numbers().map(|it| read(bound.query([it]).expect("rows"))).sum()),
                 took(|| {
-                    for text in &texts {
-                        let mut statement = lite.prepare(text).expect("a query");
-                        let mut rows = statement.query([]).expect("rows");
-                        while rows.next().expect("a row").is_some() {
-                            counts[0] += 1;
-                        }
-                    }
+                    numbers().map(|it| single.execute(&prepared, it).expect("rows").len()).sum()
                 }),
                 took(|| {
-                    for text in &texts {
-                        counts[1] += single.run(text).expect("rows")[0].rows.len();
-                    }
+                    texts
+                        .iter()
+                        .map(|it| read(lite.prepare(it).expect("a query").query([]).expect("rows")))
+                        .sum()
                 }),
-                took(|| {
-                    for text in &texts {
-                        counts[2] += spread.run(text).expect("rows")[0].rows.len();
-                    }
-                }),
-                took(|| {
-                    let mut statement = lite.prepare(&bound).expect("a query");
-                    for at in 0..LOOKUPS {
-                        let mut rows =
-                            statement.query([(1 + at * 7_919 % USERS) as i64]).expect("rows");
-                        while rows.next().expect("a row").is_some() {
-                            counts[3] += 1;
-                        }
-                    }
-                }),
-                took(|| {
-                    for statement in &parsed {
-                        counts[4] += single.statement(statement).expect("rows").rows.len();
-                    }
-                }),
-                took(|| {
-                    for statement in &parsed {
-                        counts[5] += spread.statement(statement).expect("rows").rows.len();
-                    }
-                }),
+                took(|| texts.iter().map(|it| single.run(it).expect("rows")[0].rows.len()).sum()),
             ];
-            assert!(counts.iter().all(|it| *it == counts[0]), "{what}: {counts:?}");
-            times.iter_mut().zip(all).for_each(|(all, (it, ()))| all.push(it));
+            assert!(all.iter().all(|it| it.1 == all[0].1), "{what}: {all:?}");
+            times.iter_mut().zip(all).for_each(|(all, (it, _))| all.push(it));
         }
-        let times = times.map(|all| median(all[1..].to_vec()));
-        line(&format!("{LOOKUPS} {what}, as texts"), [times[0], times[1], times[2]]);
-        line(&format!("{LOOKUPS} {what}, read before"), [times[3], times[4], times[5]]);
+        let as_texts = ratio(&times[3], &times[2]);
+        println!(
+            "{LOOKUPS} lookups {what}: {:.1} ms; as texts {as_texts:.2}x of SQLite's",
+            median(&times[1])
+        );
+        hold("prepared, beside SQLite", &times[1], &times[0], most);
     }
-    say("queries on one shard beside SQLite", &format!("{worst:.2}x"), "5x at most", worst <= 5.0)
+    held
 }

@@ -48,6 +48,23 @@ pub(super) fn group() -> Result<bool, String> {
     Ok(line("  a session of five, wasm in Chromium", &figure, &wanted, held))
 }
 
+/// Asks the four questions of SQL in the release page, beside the native engine of the same moment.
+pub(super) fn sql() -> Result<bool, String> {
+    let native = native("sql-time")?;
+    let (_site, window) = release_page()?;
+    let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
+    let times: Vec<f64> =
+        times.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
+    let ratio = times.iter().product::<f64>().powf(0.25) / native;
+    let wanted = format!("1.6x at most; the geometric mean of {times:.1?} ms against {native:.1}");
+    Ok(line(
+        "four queries, wasm in Chromium beside native",
+        &format!("{ratio:.2}x"),
+        &wanted,
+        ratio <= 1.6,
+    ))
+}
+
 /// Events a second of a function of the release page that gives how many there were.
 fn rate(function: &str, arguments: &[Value]) -> Result<f64, String> {
     let (_site, window) = release_page()?;

@@ -74,7 +74,9 @@ pub enum Figure {
     /// in turns.
     Txn,
     /// SQL on a million orders and a hundred thousand users, on one shard and on eight, beside SQLite in the same process:
-    /// four queries, and lookups by a key and by an index. Processor time of one thread, the median of five rounds in turns.
+    /// four queries, and lookups by a key and by an index. Processor time of one thread, the median of nine rounds in turns.
+    /// The four queries and TPC-H at 0.1 also beside DuckDB, if Python has it, and in the release page in Chromium. If the
+    /// records of sqllogictest lie beside the repository: their time beside SQLite's, and our parser beside sqlparser.
     Sql,
 }
 
@@ -96,7 +98,7 @@ pub fn bench(figures: &[Figure]) -> Result<bool, String> {
             Figure::Check => native("check")?,
             Figure::Store => native("store")?,
             Figure::Txn => native("txn")? & browser::judge()?,
-            Figure::Sql => native("sql")?,
+            Figure::Sql => native("sql")? & browser::sql()?,
         };
     }
     Ok(held)

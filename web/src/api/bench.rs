@@ -23,6 +23,22 @@ pub fn bench_session(text: &str, events: u32) -> f64 {
     f64::from(measure::computed(text, events).event_count())
 }
 
+/// Asks four questions of a million orders, and gives the least time of each over some rounds, in milliseconds.
+#[wasm_bindgen]
+#[must_use]
+pub fn bench_sql(rounds: u32) -> Vec<f64> {
+    let clock = web_sys::window().and_then(|window| window.performance());
+    let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
+    let (mut orders, mut least) = (measure::Orders::new(1), vec![f64::MAX; 4]);
+    for at in 0..4 * rounds as usize {
+        let began = now();
+        if orders.ask(at % 4) {
+            least[at % 4] = least[at % 4].min(now() - began);
+        }
+    }
+    least
+}
+
 /// Computes a text until so many events are known, then goes to each of the moments, which are
 /// shares of the known run. Gives the number of events, the bytes of all wasm memory, and how long
 /// each step took in milliseconds.

@@ -86,6 +86,27 @@ struct Schema {
 /// What says nothing of tables.
 const IDLE: &str = "owners, rights, comments and settings have no meaning here";
 
+/// With these words begins what dumps have besides tables.
+const NOISE: [&str; 12] = [
+    "set", "select", "comment", "grant", "revoke", "lock", "unlock", "use", "drop", "security",
+    "analyze", "\\",
+];
+
+/// Whether a statement reads or changes rows, so that it is done once the tables are there.
+fn is_ours(statement: &[Token]) -> bool {
+    let word = |at: usize| statement.get(at).map_or("", |it| it.text.as_str());
+    match word(0) {
+        "select" => !statement.iter().any(|it| it.text == "pg_catalog"),
+        "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
+            .contains(&word(1)),
+        // A dump drops what it is about to create.
+        "drop" => word(2) != "if",
+        "copy" => statement.iter().any(|it| it.text == "csv"),
+        "truncate" => true,
+        word => super::parse::BEGINNINGS.contains(&word),
+    }
+}
+
 /// Whether a text is a schema of another database, which is to be taken over before it is run.
 #[must_use]
 pub fn is_foreign(text: &str) -> bool {
@@ -120,20 +141,23 @@ pub fn is_foreign(text: &str) -> bool {
             tail.until(&["partition", "locality", "engine", "as"]);
             tail.peek().is_some_and(|it| it.text != "as")
         };
-        // Such a table is read, but would be refused for its DEFAULT.
-        let draws = |it: &lexer::Token| matches!(&*it.text, "gen_random_uuid" | "uuid_generate_v4");
-        is_foreign |= creates && statement.iter().any(draws);
         is_foreign |= is_call || is_cut || begins.iter().any(|words| reader.is(words));
     });
-    // Dumps alter tables in more ways than we do.
-    is_foreign |= alters && parse(text, Dialect::Postgres).is_err();
     if is_foreign || !has_tables {
         return is_foreign;
     }
+    let Some(span) = parse(text, Dialect::Postgres).err().and_then(|it| it.span) else {
+        return false;
+    };
+    // Dumps define and alter tables in more ways than we do. A slip in any other statement is a mistake.
+    let before = lexer::tokens(text.get(..span.to as usize).unwrap_or_default());
+    statements(&before, |statement| {
+        let reader = Reader::new(statement);
+        is_foreign = alters && (reader.is(&["alter"]) || reader.is(&["create"]));
+    });
     // A table may have nothing but a type or a key that we write otherwise.
-    let Err(problem) = parse(text, Dialect::Postgres) else { return false };
-    let said = problem.span.and_then(|it| text.get(it.from as usize..it.to as usize));
-    said.is_some_and(|word| table::is_known(&word.to_lowercase()))
+    let said = text.get(span.from as usize..span.to as usize);
+    is_foreign || said.is_some_and(|word| table::is_known(&word.to_lowercase()))
 }
 
 /// Takes over a schema.
@@ -186,15 +210,14 @@ impl Schema {
         } else if reader.takes(&["alter"]) {
             self.alter(reader, line);
         } else if reader.is(&["select"]) && self.distribute(reader, line) {
-        } else if reader.is(&["insert"])
-            || reader.is(&["select"]) && !statement.iter().any(|it| it.text == "pg_catalog")
-        {
+        } else if is_ours(statement) {
             self.rest.push((Path::default(), line, statement.into()));
         } else if reader.is(&["copy"]) {
             self.leave(line, "COPY", "rows are not taken over, only tables");
         } else {
-            let word = reader.peek().map_or("", |it| it.text.as_str()).to_uppercase();
-            self.leave(line, &word, IDLE);
+            let word = reader.peek().map_or("", |it| it.text.as_str());
+            let why = if NOISE.contains(&word) { IDLE } else { "this is not known here" };
+            self.leave(line, &word.to_uppercase(), why);
         }
     }
 

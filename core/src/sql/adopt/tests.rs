@@ -89,7 +89,7 @@ fn a_dump_of_postgresql_is_taken_over() {
   id bigserial primary key,
   state text default 'new' not null,
   way text default 'post',
-  at timestamptz not null,
+  at timestamptz default (now()) not null,
   "order" integer default '-1',
   check ((way)::text in ('post'::text, 'shop'::text)),
   check (state in ('new', 'paid'))
@@ -112,7 +112,6 @@ create view dear as select o.id, l.price from (orders o join lines l on ((l."ord
         &[
             "line 7: SET: owners, rights, comments and settings have no meaning here",
             "line 15: touch: there is no CREATE FUNCTION",
-            "line 32: orders.at: its DEFAULT is left out: there is no clock here",
             "line 51: orders_way: an index is on columns, not on expressions",
             "line 52: t: there is no CREATE TRIGGER",
         ],
@@ -306,7 +305,7 @@ fn statements_of_ours_are_left_alone() {
         assert!(!is_foreign(text), "{text}");
     }
     assert!(is_foreign("CREATE TABLE t (id inet PRIMARY KEY)"));
-    assert!(is_foreign("CREATE TABLE t (id uuid DEFAULT gen_random_uuid())"));
+    assert!(!is_foreign("CREATE TABLE t (id uuid DEFAULT gen_random_uuid())"));
     assert!(!is_foreign("CREATE TABLE t (id uuid); ALTER TABLE t ADD a int"));
 }
 
@@ -315,7 +314,7 @@ fn circles_and_torn_texts_end() {
     let (text, left) = taken(
         "CREATE TABLE a (id int PRIMARY KEY, b int);
          CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a);
-         ALTER TABLE a ADD FOREIGN KEY (b) REFERENCES b;",
+         ALTER TABLE ONLY a ADD FOREIGN KEY (b) REFERENCES b;",
     );
     holds(&text, &["foreign key (a) references a"]);
     assert_eq!(left.len(), 1, "{left:?}");

@@ -27,7 +27,15 @@ impl Binder<'_> {
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.kind),
             Expr::Chain(first, rest) => match rest.last()?.0 {
                 Infix::Compare(_) => Some(truth),
-                Infix::Concat => Some(Type::Text),
+                Infix::Concat => {
+                    let mut parts = core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
+                    let has_bytes = parts.any(|it| self.kind(it) == Some(Type::Bytes));
+                    Some(if has_bytes && !self.dialect.is_sqlite() {
+                        Type::Bytes
+                    } else {
+                        Type::Text
+                    })
+                }
                 _ => {
                     let parts = core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
                     if parts.clone().any(|it| self.kind(it).is_some_and(Type::is_time)) {

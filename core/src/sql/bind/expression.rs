@@ -2,10 +2,11 @@
 
 use super::{Binder, Scope, With, rows};
 use crate::sql::dialect::Dialect;
+use crate::sql::limit;
 use crate::sql::operator::Infix;
 use crate::sql::parse::ast::{self, Call, ExprKind, Name, Query, Window};
 use crate::sql::plan::{
-    Aggregate, AggregateCall, ColumnId, Expr, Function, Known, Plan, PlanExpr, WindowCall,
+    Aggregate, AggregateCall, ColumnId, Expr, Function, Ids, Known, Plan, PlanExpr, WindowCall,
     WindowFunction,
 };
 use crate::sql::problem::{Outcome, Problem, Span};
@@ -120,7 +121,7 @@ impl Binder<'_> {
             }
             ExprKind::In(it, list, negated) if matches!(it.kind, ExprKind::Row(_)) => {
                 let all = rows::is_in(it, list, *negated, span)?;
-                self.expression(&all, scope, with, calls)
+                self.written_out(&all, scope, with, calls)
             }
             ExprKind::In(it, list, negated) => {
                 let mut value = self.boxed(it, scope, with, calls)?;
@@ -133,8 +134,11 @@ impl Binder<'_> {
                 Ok(Expr::In(value, members, *negated))
             }
             ExprKind::InQuery(it, query, negated) => {
-                let value = self.boxed(it, scope, with, calls)?;
+                let mut value = self.boxed(it, scope, with, calls)?;
                 let plan = self.one_column(query, span, scope, with)?;
+                if !self.dialect.is_sqlite() {
+                    self.adapt(&mut value, &mut Expr::Column(plan.columns[0]), span)?;
+                }
                 Ok(Expr::InQuery(value, plan, *negated))
             }
             ExprKind::Like(all, how) => {
@@ -175,7 +179,24 @@ impl Binder<'_> {
             let message = format!("a query here gives one column, not {}", plan.columns.len());
             return Err(Problem::at(span, message));
         }
+        self.settle(&plan);
         Ok(push(plan, Vec::new()).into())
+    }
+
+    /// A comparison of rows, written out value by value: each may stand there several times.
+    fn written_out(
+        &mut self,
+        all: &ast::Expr,
+        scope: &Scope<'_>,
+        with: Option<&With<'_>>,
+        calls: &mut Calls,
+    ) -> Outcome<PlanExpr> {
+        self.rows += 1;
+        if self.rows > limit::ROWS {
+            let message = format!("a statement compares rows more than {} times", limit::ROWS);
+            return Err(Problem::at(all.span, message));
+        }
+        self.expression(all, scope, with, calls)
     }
 
     fn conditions(
@@ -207,7 +228,7 @@ impl Binder<'_> {
             && [first, right].iter().any(|it| matches!(it.kind, ExprKind::Row(_)))
         {
             let all = rows::compared(*how, first, right, span)?;
-            return self.expression(&all, scope, with, calls);
+            return self.written_out(&all, scope, with, calls);
         }
         let mut left = self.expression(first, scope, with, calls)?;
         if let [(Infix::Compare(how), right)] = rest {
@@ -385,6 +406,12 @@ impl Binder<'_> {
         let mut given = Vec::new();
         for argument in call.arguments.iter().chain(&call.filter) {
             given.push(self.expression(argument, scope, with, &mut inner)?);
+        }
+        let mut named = Ids::default();
+        given.iter().for_each(|it| named.add_named(it));
+        if !self.dialect.is_sqlite() && scope.is_outside(&named) {
+            let message = format!("{name} names only columns of the query round this one");
+            return Err(Problem::at(span, message).hint("work it out there, and name it with AS"));
         }
         let filter = if call.filter.is_some() { given.pop() } else { None };
         let separator = if given.len() == 2 { given.pop() } else { None };

@@ -43,6 +43,8 @@ pub struct Binder<'c> {
     pub columns: Vec<Known>,
     /// How many tables were named.
     tables: usize,
+    /// How often rows were compared.
+    rows: usize,
     /// How many views are open in each other.
     depth: u16,
     /// How many recursive queries there are.
@@ -81,6 +83,7 @@ impl<'c> Binder<'c> {
             dialect,
             columns: Vec::new(),
             tables: 0,
+            rows: 0,
             depth: 0,
             recursive: 0,
             given,
@@ -93,8 +96,8 @@ impl<'c> Binder<'c> {
         self.query(query, &Scope::default(), None)
     }
 
-    /// The rows of a table, each with its number as the last column.
-    pub fn scan(&mut self, table: &Arc<Table>) -> Outcome<Plan> {
+    /// Counts a table, a view or a query that is named.
+    fn count(&mut self) -> Outcome<()> {
         self.tables += 1;
         if self.tables > limit::TABLES {
             let message = format!(
@@ -103,6 +106,19 @@ impl<'c> Binder<'c> {
             );
             return Err(Problem::new(message));
         }
+        Ok(())
+    }
+
+    /// What a query gives to another one is a text, unless it has a type by then.
+    fn settle(&mut self, plan: &Plan) {
+        for id in plan.columns.iter().filter(|_| !self.dialect.is_sqlite()) {
+            self.columns[*id as usize].kind.get_or_insert(Type::Text);
+        }
+    }
+
+    /// The rows of a table, each with its number as the last column.
+    pub fn scan(&mut self, table: &Arc<Table>) -> Outcome<Plan> {
+        self.count()?;
         let first = self.columns.len() as ColumnId;
         let mut columns = Vec::with_capacity(table.columns.len() + 1);
         let kinds = table.columns.iter().map(|it| (it.name.as_str(), it.kind));

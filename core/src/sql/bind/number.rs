@@ -122,6 +122,8 @@ impl Binder<'_> {
             kind,
         ) {
             (Some(own), Some(kind)) => own.is_held_like(*kind) || !own.is_like(*kind),
+            // It was written out as a text.
+            (None, Some(kind)) => *kind == Type::Text,
             _ => true,
         };
         if self.dialect.is_sqlite() || plan.columns.iter().zip(kinds).all(is_held) {
@@ -130,8 +132,12 @@ impl Binder<'_> {
         let (mut exprs, mut columns) = (Vec::new(), Vec::new());
         for (id, kind) in plan.columns.iter().zip(kinds) {
             let mut expr = Expr::Column(*id);
-            if let Some(kind) = kind {
-                self.convert(&mut expr, *kind, span)?;
+            match (self.kind(&expr), kind) {
+                (None, Some(kind)) if *kind != Type::Text => {
+                    expr = Expr::Cast(expr.into(), kind.unbound());
+                }
+                (_, Some(kind)) => self.convert(&mut expr, *kind, span)?,
+                _ => {}
             }
             if matches!(expr, Expr::Column(_)) {
                 columns.push(*id);

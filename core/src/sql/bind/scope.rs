@@ -2,7 +2,7 @@
 
 use crate::sql::catalog::Table;
 use crate::sql::parse::ast::Name;
-use crate::sql::plan::ColumnId;
+use crate::sql::plan::{ColumnId, Ids};
 use crate::sql::problem::{Outcome, Problem};
 use crate::text::nearest;
 use alloc::format;
@@ -86,6 +86,17 @@ impl<'s> Scope<'s> {
             }
         }
         Ok(found)
+    }
+
+    /// Whether some columns are of sources further out, and none is of one here.
+    pub(super) fn is_outside(&self, named: &Ids) -> bool {
+        let is_here = self.sources.iter().flat_map(|it| &it.columns).any(|it| named.has(it.id));
+        !is_here && self.up.is_some_and(|up| up.has(named))
+    }
+
+    fn has(&self, named: &Ids) -> bool {
+        self.sources.iter().flat_map(|it| &it.columns).any(|it| named.has(it.id))
+            || self.up.is_some_and(|up| up.has(named))
     }
 
     fn unknown(&self, table: Option<&Name>, name: &Name) -> Problem {

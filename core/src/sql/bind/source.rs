@@ -139,19 +139,17 @@ impl Binder<'_> {
                 let same = source.columns.iter_mut().filter(|it| it.id == one || it.id == other);
                 same.filter(|it| it.name == name).for_each(|it| it.how = How::Qualified);
             }
-            let id = match join.kind {
+            let (mut one, mut other) = (Expr::Column(one), Expr::Column(other));
+            self.alike(&mut [&mut one, &mut other], join.source.span)?;
+            let either = match join.kind {
                 JoinKind::Inner | JoinKind::Left => one,
                 JoinKind::Right => other,
-                JoinKind::Full => {
-                    let either = Expr::Call(
-                        Function::Coalesce,
-                        vec![Expr::Column(one), Expr::Column(other)],
-                    );
-                    let id = self.made(&name, &either);
-                    plan = with_column(plan, either, id);
-                    id
-                }
+                JoinKind::Full => Expr::Call(Function::Coalesce, vec![one, other]),
             };
+            let id = if let Expr::Column(id) = either { id } else { self.made(&name, &either) };
+            if either != Expr::Column(id) {
+                plan = with_column(plan, either, id);
+            }
             columns.push(Seen { name, id, how: How::Plainly });
         }
         seen.insert(0, Visible { name: None, columns });
@@ -187,7 +185,17 @@ impl Binder<'_> {
                         return Err(self.no_table(name));
                     };
                     let table = Arc::clone(table);
+                    let is_it =
+                        |it: &Known| it.source.as_ref().is_some_and(|it| it.0.name == table.name);
+                    let is_again = self.columns.iter().any(is_it);
                     let plan = self.scan(&table)?;
+                    // A plan tells the same table apart by its other name.
+                    for (id, alias) in
+                        plan.columns.iter().zip(alias.iter().cycle()).filter(|_| is_again)
+                    {
+                        let known = &mut self.columns[*id as usize].name;
+                        *known = format!("{alias}{}", &known[table.name.len()..]);
+                    }
                     let names = renamed(table.columns.iter().map(|it| it.name.as_str()), source)?;
                     let names = names.iter().map(String::as_str);
                     let name = alias.unwrap_or_else(|| name.text.clone());
@@ -196,6 +204,7 @@ impl Binder<'_> {
                 }
             },
         };
+        self.settle(&bound.plan);
         let names = renamed(bound.names.iter().map(String::as_str), source)?;
         // As in PostgreSQL, the name of a source of numbers names its column too.
         let names = match (&source.kind, &alias) {
@@ -306,6 +315,7 @@ impl Binder<'_> {
         span: Span,
         bind: impl FnOnce(&mut Self) -> Outcome<Bound>,
     ) -> Outcome<Bound> {
+        self.count()?;
         self.depth += 1;
         if self.depth > limit::QUERIES {
             let message =

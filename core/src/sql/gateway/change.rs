@@ -8,9 +8,12 @@ use super::reshape::Reshape;
 use super::serial::looks;
 use super::write::{Change, Wish, Write};
 use super::{Gateway, Reply, default};
+use crate::base::Rng;
+use crate::base::hash::Fold;
 use crate::sql::bind::Binder;
 use crate::sql::catalog::Table;
 use crate::sql::csv;
+use crate::sql::dialect::Dialect;
 use crate::sql::parse::ast::{Name, Part, Query};
 use crate::sql::parse::statement::{Csv, Explain, Insert};
 use crate::sql::plan::{Known, Operation, Plan, PlanExpr};
@@ -58,7 +61,8 @@ impl Gateway {
         let plan = push(plan, Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
         let is_told = explains || self.settings.explains;
-        let mut planner = Planner::new(shards, &self.sizes, known, dialect, is_told);
+        let mut planner =
+            Planner::new(shards, (&self.sizes, &self.statistics), known, dialect, is_told);
         (planner.forced, planner.rewrites) = (self.options().join, self.options().rewrites);
         let schedule = planner.schedule(&plan)?;
         let mut read = Read::new(schedule, self.settings);
@@ -254,6 +258,18 @@ impl Gateway {
         for (at, value) in places.iter().zip(given) {
             row[*at] = value.clone();
         }
+        for (at, column) in table.columns.iter().enumerate() {
+            if column.counts && row[at].is_null() && table.numbered != Some(at) {
+                let name = format!("{}\0{}", table.name, column.name);
+                let next = self.numbers.of(name.clone());
+                *next += 1;
+                row[at] = if column.kind.is_whole() {
+                    Value::Integer(*next)
+                } else {
+                    uuid(&name, *next)?
+                };
+            }
+        }
         let next = self.numbers.at(table.name.clone(), || 1);
         let mut number = *next;
         if let Some(at) = table.numbered {
@@ -307,12 +323,19 @@ impl Gateway {
     }
 }
 
+/// A UUID that looks as if drawn by chance, and is the same in every run.
+fn uuid(column: &str, number: i64) -> Outcome<Value> {
+    let mut rng = Rng::derive(Fold::of(&Value::text(column)), number as u64);
+    let (high, low) = (rng.bits() & !0xf000 | 0x4000, rng.bits() >> 2 | 1 << 63);
+    cast(&Value::text(&format!("{high:016x}{low:016x}")), Type::Uuid, Dialect::Postgres)
+}
+
 /// What SQLite makes of a value in a column of a type: it keeps what it cannot turn without loss.
 fn lent(value: &Value, kind: Type) -> Value {
     match (kind, value) {
         (Type::Any, _) => value.clone(),
         (Type::Text, Value::Integer(_) | Value::Real(_)) => {
-            Value::Text(value.shown(crate::sql::dialect::Dialect::Sqlite).into())
+            Value::Text(value.shown(Dialect::Sqlite).into())
         }
         (Type::Text, _) => value.clone(),
         (Type::Real, _) => match prefer_number(value) {

@@ -10,8 +10,8 @@ use alloc::vec::Vec;
 /// A gateway with its shards.
 #[derive(Clone, Debug)]
 pub struct Cluster {
-    gateway: Gateway,
-    shards: Vec<Store>,
+    pub(super) gateway: Gateway,
+    pub(super) shards: Vec<Store>,
     /// Statements that wait for other sessions, in the order in which they began to.
     waiting: Vec<(u32, Job)>,
     /// How many rows the shards have gone through.

@@ -95,6 +95,7 @@ impl Gateway {
                     kind,
                     required: false,
                     default: Value::Null,
+                    counts: false,
                 };
                 columns = bound.names.iter().zip(kinds).map(new).collect();
             }
@@ -153,12 +154,17 @@ impl Gateway {
                 default = Binder::new(&self.catalog, self.settings.dialect).value(expr)?;
             }
             let name = spec.name.text.clone();
-            columns.push(Column { name, kind: spec.kind, required: spec.required, default });
+            let (kind, counts) = (spec.kind, spec.counts);
+            if counts && !kind.is_whole() && !matches!(kind, Type::Uuid | Type::Text) {
+                let message = format!("{} cannot be counted up", kind.word());
+                return Err(Problem::at(spec.name.span, message));
+            }
+            columns.push(Column { name, kind, required: spec.required, default, counts });
         }
         Ok(columns)
     }
 
-    fn add_key(
+    pub(super) fn add_key(
         &self,
         table: &mut Table,
         create: &CreateTable,
@@ -170,7 +176,10 @@ impl Gateway {
             return Err(Problem::at(names[0].span, "there is a primary key already"));
         }
         if let ([at], true) = (&*columns, primary)
-            && create.columns.get(*at).is_some_and(|it| it.is_integer)
+            && create
+                .columns
+                .get(*at)
+                .is_some_and(|it| it.is_integer && it.name.text == names[0].text)
         {
             table.numbered = Some(*at);
         }
@@ -341,7 +350,8 @@ impl Gateway {
                 self.needs_no(&drop.name)?;
                 if let Some(table) = self.catalog.tables.remove(name) {
                     self.sizes.remove(name);
-                    self.numbers.remove(name);
+                    self.statistics.remove(name);
+                    self.numbers.retain(|it, _| it.split('\0').next() != Some(name));
                     let mut rounds = vec![self.to_all(&Request::Forget(name.clone()))];
                     rounds.extend(table.indexes.iter().filter_map(|it| self.forget(it)));
                     return Ok(tell(rounds, "DROP TABLE"));

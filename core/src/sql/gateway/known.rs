@@ -34,15 +34,15 @@ pub(super) struct Known {
 }
 
 /// A lookup: what it selects, from which table, by which column, and which number.
-struct Lookup<'q> {
-    select: &'q Select,
-    table: &'q Name,
-    column: &'q Name,
+pub(super) struct Lookup<'q> {
+    pub(super) select: &'q Select,
+    pub(super) table: &'q Name,
+    pub(super) column: &'q Name,
     number: i32,
 }
 
 impl<'q> Lookup<'q> {
-    fn of(query: &'q Query) -> Option<Self> {
+    pub(super) fn of(query: &'q Query) -> Option<Self> {
         let Part::Select(select) = &query.first else { return None };
         let is_plain = query.with.is_empty()
             && query.rest.is_empty()

@@ -21,6 +21,7 @@ mod known;
 mod lock;
 mod merge;
 mod options;
+mod prepared;
 mod read;
 mod reply;
 mod reshape;
@@ -35,11 +36,13 @@ mod write;
 pub use cluster::{Cluster, Progress};
 pub use job::{Job, Turn};
 pub use options::SCATTERS;
+pub use prepared::Prepared;
 pub use reply::{Reply, Traffic};
 pub use settings::{Settings, Spread};
 pub use transaction::Transactions;
 
 use super::catalog::Catalog;
+use super::statistics::Statistics;
 use crate::base::vec_map::VecMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -52,6 +55,8 @@ pub struct Gateway {
     catalog: Catalog,
     /// How many rows of each table lie on each shard.
     sizes: VecMap<String, Vec<u64>>,
+    /// What is known of the columns of each table.
+    statistics: VecMap<String, Statistics>,
     /// The number of the next row of each table.
     numbers: VecMap<String, i64>,
     /// Lookups whose plans are known.

@@ -1,4 +1,4 @@
-//! ALTER TABLE: a column more or less, or another shard key. The gateway reads all rows first, so a statement that is refused
+//! ALTER TABLE: a column more or less, a constraint more, or another shard key. The gateway reads all rows first, so a statement that is refused
 //! has changed nothing. A new key moves only the rows that get another shard; other columns rewrite the table.
 
 use super::Gateway;
@@ -110,6 +110,16 @@ impl Gateway {
                     let message = format!("a table has at most {} columns", limit::COLUMNS);
                     return Err(Problem::at(name.span, message));
                 }
+                for (names, primary) in &part.keys {
+                    self.add_key(&mut new, part, names, *primary)?;
+                }
+                let is_empty = self.sizes(&new.name).is_none_or(|it| it.iter().all(|it| *it == 0));
+                if !part.foreign.is_empty() && !is_empty {
+                    let message = "a foreign key can be added only while its table has no rows";
+                    return Err(Problem::at(name.span, message));
+                }
+                let foreign = self.foreign(&new, part)?;
+                new.foreign.extend(foreign);
                 new = Arc::unwrap_or_clone(self.with_checks(new, part)?);
             }
         }
@@ -159,6 +169,8 @@ impl Gateway {
                 let values = sources.iter().map(|(at, default)| at.map_or(*default, |at| &row[at]));
                 let values: Vec<Value> = values.chain(row.last()).cloned().collect();
                 *row = self.checked(&new, values)?;
+            } else if old.sharding == new.sharding {
+                self.checked(&new, row.to_vec())?;
             }
             let after = self.holders(&new, row);
             for shard in before.clone().filter(|it| !after.contains(it)) {
@@ -187,6 +199,8 @@ impl Gateway {
             }
         }
         self.sizes.insert(new.name.clone(), sizes);
+        self.statistics.remove(&new.name);
+        self.statistics.of(new.name.clone()).see(&rows);
         self.catalog = catalog;
         Ok(tell(rounds, "ALTER TABLE"))
     }

@@ -384,6 +384,7 @@ impl Write {
         }
         let mut each: Vec<(Vec<i64>, Vec<Row>)> = vec![Default::default(); shards];
         let change = core::mem::take(&mut self.change);
+        gateway.statistics.of(self.table.name.clone()).see(&change.come);
         let (mut rounds, mut queued) = (Vec::new(), Vec::new());
         for index in &self.table.indexes {
             let Some(entries) = &index.entries else { continue };

@@ -21,7 +21,7 @@ impl Parser<'_> {
             }
         }
         self.needs("into")?;
-        let table = self.name("a table")?;
+        let table = self.table()?;
         let alias = if self.takes("as") { Some(self.name("the table here")?) } else { None };
         let columns = if self.is_sign("(") && !self.begins_query() {
             self.names("a column")?
@@ -143,7 +143,7 @@ impl Parser<'_> {
         if self.dialect.is_sqlite() && self.takes("or") {
             conflict = self.resolution()?;
         }
-        let table = self.name("a table")?;
+        let table = self.table()?;
         let alias = self.own_name()?;
         self.needs("set")?;
         let set = self.assignments()?;
@@ -166,7 +166,7 @@ impl Parser<'_> {
     pub(super) fn delete(&mut self) -> Outcome<Statement> {
         self.needs("delete")?;
         self.needs("from")?;
-        let table = self.name("a table")?;
+        let table = self.table()?;
         let alias = self.own_name()?;
         let from = if self.takes("using") { self.sources()? } else { Vec::new() };
         let filter = if self.takes("where") { Some(self.expression()?) } else { None };

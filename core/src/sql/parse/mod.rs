@@ -174,6 +174,20 @@ impl<'t> Parser<'t> {
             "insert" | "replace" => self.insert(),
             "update" => self.update(),
             "delete" => self.delete(),
+            "truncate" => {
+                self.at += 1;
+                self.takes("table");
+                let (with, from, returning) = (Vec::new(), Vec::new(), Vec::new());
+                let (table, alias, filter) = (self.table()?, None, None);
+                Ok(Statement::Delete(statement::Delete {
+                    with,
+                    table,
+                    alias,
+                    from,
+                    filter,
+                    returning,
+                }))
+            }
             "reindex" => {
                 self.at += 1;
                 let is_named = !self.is_sign(";") && self.peek().kind != Kind::End;
@@ -281,6 +295,14 @@ impl<'t> Parser<'t> {
         self.takes_name().ok_or_else(|| self.unexpected(&format!("the name of {what}")))
     }
 
+    /// The name of a table. There is one schema, which may be named.
+    fn table(&mut self) -> Outcome<Name> {
+        if self.is("public") && matches!(self.ahead(1).kind, Kind::Sign(".")) {
+            self.at += 2;
+        }
+        self.name("a table")
+    }
+
     /// Names in parentheses.
     fn names(&mut self, what: &str) -> Outcome<Vec<Name>> {
         self.needs_sign("(")?;
@@ -319,7 +341,11 @@ impl<'t> Parser<'t> {
         let problem = Problem::at(self.peek().span, self.found(wanted));
         let near = |word: &str| {
             let known = RESERVED.into_iter().filter(|known| known.len() > 3);
-            let is_word = word.len() > 2 && !Self::is_reserved(word);
+            let small = word.to_ascii_lowercase();
+            let is_ours = BEGINNINGS.contains(&small.as_str())
+                || small == "index"
+                || super::value::Type::named(&small, self.dialect).is_some();
+            let is_word = word.len() > 2 && !Self::is_reserved(word) && !is_ours;
             nearest(word, known).filter(|_| is_word).map(str::to_ascii_uppercase)
         };
         let before = self.said(self.last());

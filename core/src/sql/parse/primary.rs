@@ -11,6 +11,9 @@ use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
+/// The clock stands still, so that the same text has the same answers.
+const NOW: &str = "2026-01-01 00:00:00";
+
 impl Parser<'_> {
     /// An operand.
     pub(super) fn primary(&mut self) -> Outcome<Expr> {
@@ -166,6 +169,17 @@ impl Parser<'_> {
             "timestamp" if self.is_ahead(2, "time") && self.is_ahead(3, "zone") => self.time(from),
             "time" if is_typed => Err(Problem::at(from, format!("there is no type {word} yet"))
                 .hint("there are DATE, TIMESTAMP and INTERVAL")),
+            "now" | "current_timestamp" | "current_date"
+                if (is_call || word != "now") && !self.dialect.is_sqlite() =>
+            {
+                self.at += 1;
+                if self.takes_sign("(") {
+                    self.needs_sign(")")?;
+                }
+                let kind = if word == "current_date" { Type::Date } else { Type::Zoned };
+                let now = cast(&Value::text(NOW), kind, self.dialect)?;
+                self.node(ExprKind::Literal(now), from, 0)
+            }
             "extract" if is_call && !self.dialect.is_sqlite() => self.extract(from),
             _ if is_call && !Self::is_reserved(&word) => self.call(),
             // These are functions too, though their names are words of the language.

@@ -208,7 +208,7 @@ impl Parser<'_> {
         }
         let is_dotted = matches!(self.ahead(1).kind, Kind::Sign("."));
         if is_dotted && matches!(self.ahead(2).kind, Kind::Sign("*")) {
-            let table = self.name("a table")?;
+            let table = self.table()?;
             self.at += 2;
             return Ok(Item::Star(Some(table), span.upto(self.last())));
         }
@@ -253,7 +253,7 @@ impl Parser<'_> {
 
     /// `SELECT * FROM` a table that is only named.
     pub(super) fn whole_table(&mut self) -> Outcome<Query> {
-        let name = self.name("a table")?;
+        let name = self.table()?;
         let span = name.span;
         let kind = SourceKind::Named(name);
         let source = Source { kind, alias: None, columns: Vec::new(), lateral: false, span };

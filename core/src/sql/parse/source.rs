@@ -93,7 +93,7 @@ impl Parser<'_> {
                 SourceKind::Joined(inside.into())
             }
         } else {
-            let name = self.name("a table")?;
+            let name = self.table()?;
             if self.takes_sign("(") {
                 let arguments =
                     if self.is_sign(")") { Vec::new() } else { self.listed(Self::expression)? };

@@ -43,7 +43,7 @@ pub enum Statement {
 /// What ALTER TABLE does.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Alteration {
-    /// ADD COLUMN: the column with its checks, as a table that has nothing else.
+    /// ADD: a column or a constraint, as a table that has nothing else.
     Add(Box<CreateTable>),
     /// DROP COLUMN.
     Drop(Name),
@@ -200,6 +200,8 @@ pub struct ColumnSpec {
     pub kind: Type,
     /// Whether it numbers the rows if it is the primary key: SQLite's INTEGER, PostgreSQL's SERIAL.
     pub is_integer: bool,
+    /// SERIAL, AS IDENTITY, or DEFAULT gen_random_uuid().
+    pub counts: bool,
     /// NOT NULL.
     pub required: bool,
     /// DEFAULT.

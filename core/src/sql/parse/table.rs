@@ -59,9 +59,12 @@ impl Parser<'_> {
 
     fn create_index(&mut self, unique: bool) -> Outcome<Statement> {
         let unless_exists = self.unless_exists()?;
-        let name = self.name("the index")?;
+        let name = self.takes_name();
         self.needs("on")?;
-        let table = self.name("a table")?;
+        let table = self.table()?;
+        if self.takes("using") && !self.takes("hash") {
+            self.needs("btree")?;
+        }
         self.needs_sign("(")?;
         let columns = self.listed(|parser| {
             let column = parser.name("a column")?;
@@ -72,6 +75,10 @@ impl Parser<'_> {
             Ok(column)
         })?;
         self.needs_sign(")")?;
+        let name = name.unwrap_or_else(|| {
+            let parts: Vec<&str> = columns.iter().map(|it| it.text.as_str()).collect();
+            Name { text: format!("{}_{}_idx", table.text, parts.join("_")), span: table.span }
+        });
         let filter = if self.takes("where") { Some(self.expression()?) } else { None };
         let scope = if self.takes("global") {
             if self.takes("async") { IndexScope::Async } else { IndexScope::Global }
@@ -92,7 +99,7 @@ impl Parser<'_> {
 
     fn create_table(&mut self) -> Outcome<Statement> {
         let unless_exists = self.unless_exists()?;
-        let name = self.name("the table")?;
+        let name = self.table()?;
         let mut table = CreateTable { unless_exists, ..CreateTable::named(name) };
         if self.takes_sign("(") {
             self.listed(|parser| parser.table_part(&mut table))?;
@@ -148,7 +155,7 @@ impl Parser<'_> {
 
     /// What stands behind REFERENCES.
     fn references(&mut self, columns: Vec<Name>) -> Outcome<ForeignKey> {
-        let table = self.name("a table")?;
+        let table = self.table()?;
         let targets = if self.is_sign("(") { self.names("a column")? } else { Vec::new() };
         let (mut on_delete, mut on_update) = (Orphan::Refuse, Orphan::Refuse);
         loop {
@@ -188,9 +195,11 @@ impl Parser<'_> {
         } else {
             self.is("serial") || self.is("bigserial")
         };
+        let counts = is_integer && !self.dialect.is_sqlite();
         let ends = self.is_sign(",") || self.is_sign(")") || Self::is_reserved(self.word());
         let kind = if self.dialect.is_sqlite() && ends { Type::Any } else { self.kind()? };
-        let mut column = ColumnSpec { name, kind, is_integer, required: false, default: None };
+        let mut column =
+            ColumnSpec { name, kind, is_integer, counts, required: false, default: None };
         loop {
             let own = || vec![column.name.clone()];
             if self.takes("constraint") {
@@ -209,8 +218,18 @@ impl Parser<'_> {
                 column.required = true;
             } else if self.takes("null") {
                 column.required = false;
+            } else if self.takes_all(&["generated", "always", "as", "identity"])
+                || self.takes_all(&["generated", "by", "default", "as", "identity"])
+            {
+                column.counts = true;
             } else if self.takes("default") {
-                column.default = Some(self.signed_operand()?);
+                if self.takes("gen_random_uuid") || self.takes("uuid_generate_v4") {
+                    self.needs_sign("(")?;
+                    self.needs_sign(")")?;
+                    column.counts = true;
+                } else {
+                    column.default = Some(self.signed_operand()?);
+                }
             } else if self.takes("check") {
                 table.checks.push(self.check()?);
             } else if self.takes("references") {
@@ -260,7 +279,7 @@ impl Parser<'_> {
             None => {
                 self.needs("colocate")?;
                 self.needs("with")?;
-                ShardHow::With(self.name("a table")?)
+                ShardHow::With(self.table()?)
             }
         };
         Ok(ShardBy { span: from.upto(self.last()), columns, how, sub: None })
@@ -286,15 +305,11 @@ impl Parser<'_> {
     pub(super) fn alter(&mut self) -> Outcome<Statement> {
         self.needs("alter")?;
         self.needs("table")?;
-        let name = self.name("a table")?;
+        let name = self.table()?;
         let alteration = if self.takes("add") {
             self.takes("column");
             let mut part = CreateTable::named(name.clone());
-            self.column(&mut part)?;
-            if !part.keys.is_empty() || !part.foreign.is_empty() {
-                let problem = Problem::at(self.last(), "a new column cannot be a key yet");
-                return Err(problem.hint("CREATE UNIQUE INDEX makes it unique"));
-            }
+            self.table_part(&mut part)?;
             Alteration::Add(part.into())
         } else if self.takes("drop") {
             self.takes("column");
@@ -302,7 +317,7 @@ impl Parser<'_> {
         } else if self.is("shard") {
             Alteration::Shard(self.shard_by()?)
         } else {
-            return Err(self.unexpected("ADD COLUMN, DROP COLUMN or SHARD BY"));
+            return Err(self.unexpected("ADD, DROP COLUMN or SHARD BY"));
         };
         Ok(Statement::Alter(name, alteration))
     }
@@ -320,7 +335,7 @@ impl Parser<'_> {
             return Err(self.unexpected("TABLE, VIEW or INDEX"));
         };
         let if_exists = self.takes_all(&["if", "exists"]);
-        let name = self.name("what is dropped")?;
+        let name = self.table()?;
         if !self.takes("cascade") {
             self.takes("restrict");
         }

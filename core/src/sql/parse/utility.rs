@@ -54,7 +54,7 @@ impl Parser<'_> {
     /// `COPY t (a, b) FROM CSV HEADER '…'`. The engine has no files, so the records stand in the statement.
     pub(super) fn copy(&mut self) -> Outcome<Statement> {
         self.needs("copy")?;
-        let table = self.name("a table")?;
+        let table = self.table()?;
         let columns = if self.is_sign("(") { self.names("a column")? } else { Vec::new() };
         self.needs("from")?;
         self.needs("csv").map_err(|it| it.hint("write COPY t FROM CSV $$1,ann$$"))?;

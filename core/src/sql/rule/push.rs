@@ -93,6 +93,13 @@ pub fn has_query(expr: &PlanExpr) -> bool {
     found
 }
 
+/// Whether a query in an expression names columns of a source.
+fn asks_each(expr: &PlanExpr, source: &Plan) -> bool {
+    let mut found = expr.own_query().is_some_and(|it| Ids::of_plan(it).has_any(&source.columns));
+    expr.parts(&mut |part| found = found || asks_each(part, source));
+    found
+}
+
 /// Conditions that name the columns of one source alone go to it.
 fn below_inner(inputs: Vec<Plan>, mut on: Vec<PlanExpr>) -> Operation {
     factor(&mut on);
@@ -104,7 +111,7 @@ fn below_inner(inputs: Vec<Plan>, mut on: Vec<PlanExpr>) -> Operation {
         let mut about = (0..inputs.len()).filter(|at| named.has_any(&inputs[*at].columns));
         match (about.next(), about.next()) {
             // What asks a query for each row asks best once the others have spoken.
-            (Some(at), None) if inputs.len() == 1 || !has_query(&condition) => {
+            (Some(at), None) if inputs.len() == 1 || !asks_each(&condition, &inputs[at]) => {
                 down[at].push(condition);
             }
             _ => stay.push(condition),
@@ -198,6 +205,13 @@ impl Turn<ColumnId, Box<Plan>, ColumnId, Box<Plan>> for Below<'_> {
     }
 }
 
+/// How many parts an expression has.
+fn size(expr: &PlanExpr) -> usize {
+    let mut all = 1;
+    expr.parts(&mut |part| all += size(part));
+    all
+}
+
 /// Conditions in terms of what their columns are made of; and those that cannot be said so.
 fn substituted(
     conditions: Vec<PlanExpr>,
@@ -216,8 +230,9 @@ fn substituted(
             above.push(condition);
         } else {
             match condition.turn(&mut Below(pairs)) {
-                Ok(turned) => down.push(turned),
-                Err(_) => above.push(condition),
+                // Each level may multiply it.
+                Ok(turned) if size(&turned) <= size(&condition) + 256 => down.push(turned),
+                _ => above.push(condition),
             }
         }
     }

@@ -1,10 +1,10 @@
 //! Rows in chunks, with the columns that queries go through as vectors beside them.
 //!
 //! A chunk is made when a query wants it, and dropped when one of its rows changes; all others stay. Copies of a shard share
-//! their chunks. Rows are the truth: a column that has no short form is read from them.
+//! their chunks. Rows are the truth: a column that was not made is read from them.
 
 use crate::base::paged::PagedMap;
-use crate::sql::step::Keys;
+use crate::sql::step::Lane;
 use crate::sql::value::{Row, Value};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -15,26 +15,13 @@ const SIZE: usize = 4096;
 /// Smaller tables are read row by row: they would be through before a chunk is made.
 const FROM: usize = 512;
 
-/// The values of a column, one for each row of a chunk.
-#[derive(Debug)]
-pub enum Column {
-    /// Whole numbers, and which of them are NULL; nothing there if none is.
-    Whole(Vec<i64>, Vec<bool>),
-    /// The same with a fraction.
-    Real(Vec<f64>, Vec<bool>),
-    /// Texts or NULL: which of these values each row has.
-    Coded(Vec<u32>, Vec<Value>),
-    /// It has no short form.
-    Plain,
-}
-
 /// Some rows that lie side by side, with columns.
 #[derive(Clone, Debug)]
 pub struct Chunk {
-    /// The rows.
+    /// The rows; none in a chunk that a query has made of columns alone.
     pub rows: Arc<[Row]>,
     /// The columns that somebody has wanted.
-    columns: Vec<Option<Arc<Column>>>,
+    columns: Vec<Option<Arc<Lane<'static>>>>,
 }
 
 /// The chunks of a table, in the order of their rows.
@@ -46,18 +33,22 @@ pub(super) struct Chunks {
 }
 
 impl Chunk {
-    /// A chunk of some rows, with these columns.
+    /// A chunk of some rows, without columns so far.
     #[must_use]
-    pub fn of(rows: Vec<Row>, wanted: &[usize]) -> Self {
-        let mut chunk = Self { rows: rows.into(), columns: Vec::new() };
-        chunk.want(wanted);
-        chunk
+    pub fn of(rows: Vec<Row>) -> Self {
+        Self { rows: rows.into(), columns: Vec::new() }
     }
 
-    /// A column, if it has a short form.
+    /// A column, if it was made.
     #[must_use]
-    pub fn column(&self, at: usize) -> &Column {
-        self.columns.get(at).and_then(Option::as_deref).unwrap_or(&Column::Plain)
+    pub fn column(&self, at: usize) -> Option<&Lane<'static>> {
+        self.columns.get(at)?.as_deref()
+    }
+
+    /// Gives it a column.
+    pub fn put(&mut self, at: usize, lane: Lane<'static>) {
+        self.columns.resize(self.columns.len().max(at + 1), None);
+        self.columns[at] = Some(Arc::new(lane));
     }
 
     fn has(&self, wanted: &[usize]) -> bool {
@@ -66,11 +57,10 @@ impl Chunk {
 
     fn want(&mut self, wanted: &[usize]) {
         for at in wanted {
-            if self.columns.len() <= *at {
-                self.columns.resize(at + 1, None);
-            }
-            if self.columns[*at].is_none() {
-                self.columns[*at] = Some(Arc::new(Column::of(&self.rows, *at)));
+            if self.column(*at).is_none() {
+                let values =
+                    self.rows.iter().map(|row| row.get(*at).cloned().unwrap_or(Value::Null));
+                self.put(*at, Lane::packed(values.collect()));
             }
         }
     }
@@ -78,50 +68,6 @@ impl Chunk {
     fn numbers(&self) -> (i64, i64) {
         let number = |row: Option<&Row>| row.map_or(0, super::store::number);
         (number(self.rows.first()), number(self.rows.last()))
-    }
-}
-
-impl Column {
-    fn of(rows: &[Row], at: usize) -> Self {
-        let values = || rows.iter().map(|row| row.get(at).unwrap_or(&Value::Null));
-        let first = values().find(|value| !value.is_null());
-        let is_null = |value: &Value| value.is_null();
-        let nulls = || {
-            let has_null = values().any(is_null);
-            if has_null { values().map(is_null).collect() } else { Vec::new() }
-        };
-        let found = match first {
-            Some(Value::Integer(_)) => {
-                let whole = |value: &Value| match value {
-                    Value::Integer(number) => Some(*number),
-                    value => value.is_null().then_some(0),
-                };
-                values().map(whole).collect::<Option<_>>().map(|all| Self::Whole(all, nulls()))
-            }
-            Some(Value::Real(_)) => {
-                let real = |value: &Value| match value {
-                    Value::Real(number) => Some(*number),
-                    value => value.is_null().then_some(0.0),
-                };
-                values().map(real).collect::<Option<_>>().map(|all| Self::Real(all, nulls()))
-            }
-            Some(Value::Text(_)) => Self::coded(values()),
-            _ => None,
-        };
-        found.unwrap_or(Self::Plain)
-    }
-
-    /// Texts by their numbers, unless there are too many different ones.
-    fn coded<'v>(values: impl ExactSizeIterator<Item = &'v Value>) -> Option<Self> {
-        let (mut keys, mut codes) = (Keys::default(), Vec::with_capacity(values.len()));
-        for value in values {
-            if !matches!(value, Value::Text(_) | Value::Null) || keys.len() > 64 + codes.len() / 8 {
-                return None;
-            }
-            codes.push(keys.enter(core::slice::from_ref(value)).0 as u32);
-        }
-        let known = (0..keys.len()).flat_map(|number| keys.key(number));
-        Some(Self::Coded(codes, known.cloned().collect()))
     }
 }
 

@@ -11,7 +11,7 @@ mod sight;
 mod store;
 mod wire;
 
-pub use chunk::{Chunk, Column};
+pub use chunk::Chunk;
 pub use open::{LOST, Open};
 pub use product::Product;
 pub use sharding::{Rule, Sharding, Sub};

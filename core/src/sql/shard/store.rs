@@ -162,6 +162,19 @@ impl Store {
         Ok(found)
     }
 
+    /// Shows the rows that have a value in the first column of an index, as they are now.
+    pub fn look_up(
+        &self,
+        table: &str,
+        index: usize,
+        value: &Value,
+        see: &mut dyn FnMut(&Row),
+    ) -> Outcome<()> {
+        let found = self.known(table)?.within(index, core::slice::from_ref(value), None, None)?;
+        found.for_each(|(_, row)| see(row));
+        Ok(())
+    }
+
     pub(super) fn known(&self, table: &str) -> Outcome<&Part> {
         self.part(table).ok_or_else(|| unknown(table))
     }
@@ -261,7 +274,9 @@ impl Part {
             return Err(Problem::new(format!("{} has no index {index}", self.table.name)));
         };
         let from: Key = equal.iter().chain(low).cloned().collect();
-        Ok(rows.from(&from).take_while(move |(key, _)| {
+        let number =
+            |key: &Key| if let Some(Value::Integer(it)) = key.first() { Some(*it) } else { None };
+        Ok(rows.near_from(&from, number).take_while(move |(key, _)| {
             key.starts_with(equal)
                 && high.is_none_or(|high| key.get(equal.len()).is_some_and(|it| it <= high))
         }))

@@ -2,6 +2,7 @@
 
 use super::by::Pairs;
 use super::order::pair;
+use super::price::Price;
 use super::{By, Place, Placed, Planner, Ship, Stage, Work};
 use crate::sql::plan::{ColumnId, Expr, Ids, Outer, PlanExpr, shown};
 use crate::sql::problem::Outcome;
@@ -107,7 +108,12 @@ impl Planner<'_> {
         let place = match self.together(&left, &right, &pairs, keeps) {
             Some(place) if self.is_joined_there(&left, &right, &place, on) => place,
             _ => {
-                let way = self.choose(&left, &right, &pairs, keeps, rows, on, &mut choices);
+                let load = [
+                    self.load(left.rows, &left.columns, &wanted),
+                    self.load(right.rows, &right.columns, &wanted),
+                    self.load(rows, &[&left.columns[..], &right.columns].concat(), needed),
+                ];
+                let way = self.choose(&left, &right, &pairs, keeps, load, on, &mut choices);
                 let lookup = self.lookup(&left, &right, &pairs, keeps, way);
                 (left, right) = self.bring(left, right, &pairs, way, &wanted);
                 match (lookup, way) {
@@ -200,9 +206,11 @@ impl Planner<'_> {
 
     fn joined_rows(&self, left: &Placed, right: &Placed, on: &[&PlanExpr], keeps: Keeps) -> u64 {
         let mut rows = left.rows.saturating_mul(right.rows);
-        for (at, condition) in on.iter().enumerate() {
-            rows = if at == 0 { self.matches(left.rows, right.rows, condition) } else { rows / 3 };
+        // The condition that says most counts in full. Others often say much the same.
+        for condition in on {
+            rows = rows.min(self.matches(left.rows, right.rows, condition));
         }
+        rows = on.iter().skip(1).fold(rows, |rows, _| rows / 3);
         // Costs are sums of such estimates, times the number of shards.
         let rows = rows.min(1 << 40);
         match keeps {
@@ -296,7 +304,7 @@ impl Planner<'_> {
         !(is_bound && *place == Place::Free) && on.iter().all(|it| self.is_known(it, &both))
     }
 
-    /// The way on which the fewest rows travel. The others are told with what they would cost.
+    /// The way on which the fewest bytes travel, and of those the one with the fewest rounds. The others are told with what they would cost.
     #[expect(clippy::too_many_arguments, reason = "all of it decides")]
     fn choose(
         &self,
@@ -304,16 +312,22 @@ impl Planner<'_> {
         right: &Placed,
         pairs: &Pairs<'_>,
         keeps: Keeps,
-        rows: u64,
+        [of_left, of_right, joined]: [Price; 3],
         on: &[&PlanExpr],
         told: &mut Vec<super::Note>,
     ) -> Way {
         // Rows that are at the gateway already need not come.
-        let comes = |side: &Placed| {
-            if matches!(side.place, Place::Gateway | Place::Free) { 0 } else { side.rows }
+        let comes = |side: &Placed, load: Price| match &side.place {
+            Place::Gateway | Place::Free => Price::default(),
+            Place::Copied => load.asked(1),
+            Place::Shards(shards, _) => load.asked(shards.len()),
         };
-        let (from_left, from_right) = (comes(left), comes(right));
-        let mut ways = vec![(Way::Gather, from_left + from_right)];
+        let (from_left, from_right) = (comes(left, of_left), comes(right, of_right));
+        let mut ways = vec![(Way::Gather, from_left.beside(from_right))];
+        // What is sent goes with the question for the joined rows.
+        let then = |first: Price, sent: Price, copies: usize, shards: usize| {
+            first.then(sent.times(copies).beside(joined.asked(shards)))
+        };
         // What the gateway has may be for one row only, if this is a query for each row.
         let moves = |side: &Placed| {
             self.frames.is_empty() || matches!(side.place, Place::Copied | Place::Shards(..))
@@ -322,21 +336,21 @@ impl Planner<'_> {
         let leads = |by: &Option<By>| by.as_ref().is_some_and(|by| by.partner(pairs).is_some());
         if let (Place::Shards(shards, by), true) = (&left.place, is_plain && moves(right)) {
             if keeps != Keeps::Both {
-                ways.push((Way::SendRight, from_right + right.rows * shards.len() as u64 + rows));
+                ways.push((Way::SendRight, then(from_right, of_right, shards.len(), shards.len())));
             }
             // A shard that was left out has no such rows, so nobody may be sent there.
             let is_all = shards.len() == self.shards || keeps != Keeps::Both;
             if is_all && leads(by) {
-                ways.push((Way::SplitRight, from_right + right.rows + rows));
+                ways.push((Way::SplitRight, then(from_right, of_right, 1, shards.len())));
             }
         }
         if let (Place::Shards(shards, by), true) = (&right.place, is_plain && moves(left)) {
             if keeps == Keeps::None {
-                ways.push((Way::SendLeft, from_left + left.rows * shards.len() as u64 + rows));
+                ways.push((Way::SendLeft, then(from_left, of_left, shards.len(), shards.len())));
             }
             let is_all = shards.len() == self.shards || keeps == Keeps::None;
             if is_all && leads(by) {
-                ways.push((Way::SplitLeft, from_left + left.rows + rows));
+                ways.push((Way::SplitLeft, then(from_left, of_left, 1, shards.len())));
             }
         }
         let both = pairs.iter().find_map(|pair| match pair {
@@ -346,15 +360,16 @@ impl Planner<'_> {
         if let (Some(way), true) =
             (both, is_plain && self.shards > 1 && moves(left) && moves(right))
         {
-            let cost = from_left + from_right + left.rows + right.rows + rows;
+            let cost = then(from_left.beside(from_right), of_left.beside(of_right), 1, self.shards);
             ways.push((way, cost));
         }
         let is_forced = |way: Way| match self.forced {
             Some(JoinStrategy::Lookup) => self.lookup(left, right, pairs, keeps, way).is_some(),
             forced => forced == Some(way.strategy()),
         };
-        let best = ways.iter().min_by_key(|(way, cost)| (!is_forced(*way), *cost));
-        let best = best.copied().unwrap_or((Way::Gather, 0));
+        let best =
+            ways.iter().min_by_key(|(way, cost)| (!is_forced(*way), cost.bytes, cost.rounds));
+        let best = best.copied().unwrap_or((Way::Gather, Price::default()));
         if self.explains {
             if self.forced.is_some() {
                 let how = if is_forced(best.0) { "forces" } else { "does not fit this join, so" };
@@ -363,14 +378,15 @@ impl Planner<'_> {
                 );
             }
             let others = ways.iter().filter(|(way, _)| *way != best.0);
-            let line = |(way, cost): &(Way, u64)| super::Note {
+            let line = |(way, cost): &(Way, Price)| super::Note {
                 rejected: Some(way.strategy()),
                 estimate: 0,
                 stage: None,
                 text: format!(
-                    "not: {}: about {cost} rows would travel, not {}",
+                    "not: {}: about {} would travel, not {}",
                     way.word(),
-                    best.1
+                    cost.shown(),
+                    best.1.shown()
                 ),
                 below: Vec::new(),
             };

@@ -11,6 +11,7 @@ mod lateral;
 mod lookup;
 mod note;
 mod order;
+mod price;
 mod prune;
 mod recursive;
 mod resolve;
@@ -27,6 +28,7 @@ use super::dialect::Dialect;
 use super::plan::{ColumnId, Expr, Ids, Known, Operation, Plan, PlanExpr};
 use super::problem::Outcome;
 use super::shard::Sharding;
+use super::statistics::Statistics;
 use super::step::{Code, Probe, Slot, Step};
 use crate::base::vec_map::VecMap;
 use alloc::format;
@@ -144,6 +146,8 @@ pub struct Planner<'p> {
     pub shards: usize,
     /// How many rows of each table lie on each shard.
     pub sizes: &'p VecMap<String, Vec<u64>>,
+    /// How many different values their columns have.
+    pub statistics: &'p VecMap<String, Statistics>,
     /// What is known of the columns.
     pub known: &'p [Known],
     /// Whose rules hold.
@@ -169,7 +173,7 @@ impl<'p> Planner<'p> {
     #[must_use]
     pub fn new(
         shards: usize,
-        sizes: &'p VecMap<String, Vec<u64>>,
+        (sizes, statistics): (&'p VecMap<String, Vec<u64>>, &'p VecMap<String, Statistics>),
         known: &'p [Known],
         dialect: Dialect,
         explains: bool,
@@ -177,6 +181,7 @@ impl<'p> Planner<'p> {
         Self {
             shards,
             sizes,
+            statistics,
             known,
             dialect,
             explains,

@@ -81,14 +81,14 @@ impl Planner<'_> {
     ) -> usize {
         let rank = |at: &usize| {
             let (bit, source) = &sources[*at];
-            let mut linked = links.iter().filter(|it| {
+            let linked = links.iter().filter(|it| {
                 it.is_equality
                     && it.about & bit != 0
                     && it.about & joined != 0
                     && it.about & !(joined | bit) == 0
             });
-            match linked.next() {
-                Some(link) => (false, self.matches(rows, source.rows, link.condition)),
+            match linked.map(|link| self.matches(rows, source.rows, link.condition)).min() {
+                Some(rows) => (false, rows),
                 None => (true, rows.saturating_mul(source.rows)),
             }
         };

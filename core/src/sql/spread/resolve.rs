@@ -57,11 +57,12 @@ impl Turn<ColumnId, Box<Plan>, Slot, Inner> for Resolve<'_, '_> {
         self.ships.append(&mut placed.ships);
         let note = planner.note(|| "for each such row:".into(), alloc::vec![placed.note]);
         planner.queries.push(note);
-        Ok(Inner::Run(placed.step.into()))
+        let own = (0..self.columns.len()).filter(|at| named.has(self.columns[*at]));
+        Ok(Inner::Run(placed.step.into(), own.collect()))
     }
 
     fn whole(&mut self, part: &PlanExpr) -> Option<Code> {
-        self.is_set = matches!(part, Expr::InQuery(..));
+        self.is_set |= matches!(part, Expr::InQuery(..));
         None
     }
 }

@@ -29,6 +29,22 @@ pub(super) fn covers(index: &Index, columns: &[ColumnId], conditions: &[PlanExpr
     index.partial.as_ref().is_none_or(|it| it.follows_from(&Expr::All(known())))
 }
 
+/// Whether conditions want one column to be two values.
+fn contradict(conditions: &[PlanExpr]) -> bool {
+    let mut wanted = Vec::new();
+    for condition in conditions.iter().take(64) {
+        if let Expr::Compare(Comparison::Equal, both) = condition
+            && let (Expr::Column(id), Expr::Literal(value)) = &**both
+        {
+            if wanted.iter().any(|(other, known)| *other == id && *known != value) {
+                return true;
+            }
+            wanted.push((id, value));
+        }
+    }
+    false
+}
+
 impl Planner<'_> {
     /// Reads a table. The conditions are not applied, but say where to look.
     pub(super) fn scan(
@@ -48,6 +64,7 @@ impl Planner<'_> {
             (Place::Free, all)
         } else {
             let found = pruned(rule, &key, self.shards, conditions);
+            let found = if contradict(conditions) { Some(Vec::new()) } else { found };
             let shards = found.unwrap_or_else(|| (0..self.shards).collect());
             let rows = shards.iter().filter_map(|it| sizes?.get(*it)).sum();
             (Place::Shards(shards, Some(By::new(rule, key))), rows)
@@ -270,7 +287,8 @@ impl Planner<'_> {
         let Some((table, column, _)) = source else { return rows.max(1) };
         let copies = if table.sharding.rule == Rule::Reference { self.shards as u64 } else { 1 };
         let all: u64 = self.sizes.get(&table.name).map_or(0, |it| it.iter().sum()) / copies;
-        if table.is_unique(*column) { all.max(1) } else { (all / 10).max(1) }
+        let seen = self.statistics.get(&table.name).and_then(|it| it.different(*column));
+        if table.is_unique(*column) { all } else { seen.unwrap_or(all / 10).min(all) }.max(1)
     }
 
     /// The columns that expressions name, added to those that are needed.

@@ -1,61 +1,19 @@
 //! Grouping, sifting and finding the first rows, a batch at a time.
 
-use super::batch::{Batch, grouped, runs};
+use super::batch::{Batch, grouped, runs, whole};
 use super::group::{Groups, State};
-use super::lane::{Lane, TRUE, is_null};
+use super::lane::{Lane, Unit, is_null, picks};
+use super::numbering::Numbering;
 use super::sort::First;
+use super::work::TRUE;
 use super::{Call, Code, Go, Group, Key, Phase, Run, See, Seen, Step};
 use crate::sql::plan::Aggregate;
 use crate::sql::problem::Outcome;
-use crate::sql::shard::{Access, Chunk};
-use crate::sql::value::Value;
+use crate::sql::shard::Chunk;
+use crate::sql::value::Decimal;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
-
-/// Rows that differ in some words get different numbers, in the order in which they come.
-struct Apart {
-    /// The number of each row.
-    numbers: Vec<u32>,
-    /// The first row of each number.
-    firsts: Vec<u32>,
-    /// A place for each number by its digest: the number and one; 0 is free.
-    places: Vec<u32>,
-}
-
-impl Apart {
-    fn new(rows: usize) -> Self {
-        let places = vec![0; (rows * 2).next_power_of_two().max(2)];
-        Self { numbers: vec![0; rows], firsts: vec![0], places }
-    }
-
-    /// Tells rows apart by a further word.
-    fn tell(&mut self, words: &[u64]) {
-        self.firsts.clear();
-        self.places.fill(0);
-        let mask = self.places.len() - 1;
-        let old = core::mem::take(&mut self.numbers);
-        self.numbers.reserve(old.len());
-        for (row, word) in words.iter().enumerate() {
-            let mixed =
-                (word ^ u64::from(old[row]).rotate_left(40)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            let mut at = (mixed >> 32) as usize & mask;
-            let number = loop {
-                let Some(number) = self.places[at].checked_sub(1) else {
-                    self.firsts.push(row as u32);
-                    self.places[at] = self.firsts.len() as u32;
-                    break self.firsts.len() as u32 - 1;
-                };
-                let first = self.firsts[number as usize] as usize;
-                if words[first] == *word && old[first] == old[row] {
-                    break number;
-                }
-                at = (at + 1) & mask;
-            };
-            self.numbers.push(number);
-        }
-    }
-}
 
 impl Run<'_> {
     /// Whether rows can be grouped batch by batch.
@@ -66,57 +24,35 @@ impl Run<'_> {
             && !group.keys.iter().chain(calls).any(runs)
     }
 
-    pub(super) fn bulk(&self, group: &Group) -> Outcome<Groups> {
-        let mut groups = Groups::new(group);
+    pub(super) fn bulk(&self, group: &Group, groups: &mut Groups) -> Outcome<()> {
+        // For each number of a key, where the states of its group begin.
+        let (mut numbering, mut firsts) = (Numbering::default(), Vec::new());
         self.batches(&group.input, &grouped(group), &mut |batch| {
-            let numbers = self.of_groups(group, batch, &mut groups)?;
+            let lanes = self.lanes(&mut group.keys.iter(), batch)?;
+            if !numbering.fits(&lanes) {
+                numbering = Numbering::new(&lanes, false);
+                firsts.clear();
+            }
+            let numbers = numbering.numbers(&lanes, batch.len, true);
+            let (mut row, mut key) = (0, Vec::new());
+            let new = numbering.len() - firsts.len();
+            groups.states.reserve(new * group.calls.len());
+            groups.keys.reserve(new, lanes.len());
+            while firsts.len() < numbering.len() {
+                if numbers[row] as usize == firsts.len() {
+                    key.clear();
+                    key.extend(lanes.iter().map(|lane| lane.value(row)));
+                    firsts.push((groups.enter(self, group, &key)? * group.calls.len()) as u32);
+                }
+                row += 1;
+            }
+            let firsts =
+                if lanes.is_empty() { numbers.into() } else { picks(&firsts, Some(&numbers)) };
             for (at, call) in group.calls.iter().enumerate() {
-                self.count_all((at, call), batch, &numbers, &mut groups)?;
+                self.count_all((at, call), batch, &firsts, groups)?;
             }
             Ok(())
-        })?;
-        Ok(groups)
-    }
-
-    /// The number of each row's group; nothing if there is one group alone.
-    fn of_groups(
-        &self,
-        group: &Group,
-        batch: &Batch<'_>,
-        groups: &mut Groups,
-    ) -> Outcome<Vec<usize>> {
-        if group.keys.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut lanes = Vec::with_capacity(group.keys.len());
-        for key in &group.keys {
-            lanes.push(self.lane(key, batch)?);
-        }
-        let mut enter = |row: usize| {
-            let key: Vec<Value> = lanes.iter().map(|lane| lane.value(row)).collect();
-            groups.enter(self, group, &key)
-        };
-        if lanes.iter().any(|lane| matches!(lane, Lane::Real(..) | Lane::Each(_))) {
-            return (0..batch.len).map(enter).collect();
-        }
-        let mut apart = Apart::new(batch.len);
-        for lane in &lanes {
-            match lane {
-                Lane::Whole(values, nulls) => {
-                    apart.tell(&values.iter().map(|it| *it as u64).collect::<Vec<_>>());
-                    if !nulls.is_empty() {
-                        apart.tell(&nulls.iter().map(|it| u64::from(*it)).collect::<Vec<_>>());
-                    }
-                }
-                Lane::Coded(codes, _) => {
-                    apart.tell(&codes.iter().map(|it| u64::from(*it)).collect::<Vec<_>>());
-                }
-                _ => {}
-            }
-        }
-        let known = apart.firsts.iter().map(|row| enter(*row as usize));
-        let known = known.collect::<Outcome<Vec<usize>>>()?;
-        Ok(apart.numbers.iter().map(|number| known[*number as usize]).collect())
+        })
     }
 
     /// Lets all rows of a batch count for one function.
@@ -124,49 +60,62 @@ impl Run<'_> {
         &self,
         (at, call): (usize, &Call),
         batch: &Batch<'_>,
-        numbers: &[usize],
+        firsts: &[u32],
         groups: &mut Groups,
     ) -> Outcome<()> {
-        let calls = groups.seen.len();
-        let first = |row: usize| numbers.get(row).copied().unwrap_or(0) * calls;
+        let states = &mut groups.states[at..];
         if call.distinct || matches!(call.function, Aggregate::First | Aggregate::Join) {
             let mut spare = Vec::new();
-            for row in 0..batch.len {
-                let (first, seen) = (first(row), &mut groups.seen[at]);
-                let state = &mut groups.states[first + at];
-                self.count(call, batch.row(row, &mut spare), first, state, seen)?;
+            for (row, first) in firsts.iter().enumerate() {
+                let (row, first) = (batch.seen(row, &mut spare).values, *first as usize);
+                self.count(call, row, first, &mut states[first], &mut groups.seen[at])?;
             }
             return Ok(());
         }
-        let states = &mut groups.states;
-        let filter = call.filter.as_ref().map(|it| self.truths(it, batch)).transpose()?;
-        let counts = |row: usize| filter.as_ref().is_none_or(|truths| truths[row] == TRUE);
+        // Rows that do not count.
+        let mut left_out = match &call.filter {
+            Some(filter) => self.truths(filter, batch)?.into_iter().map(|it| it != TRUE).collect(),
+            None => Vec::new(),
+        };
         let Some(argument) = &call.argument else {
-            for row in (0..batch.len).filter(|row| counts(*row)) {
-                if let State::Count(count) = &mut states[first(row) + at] {
-                    *count += 1;
+            for (row, first) in firsts.iter().enumerate() {
+                if let State::Count(count) = &mut states[*first as usize] {
+                    *count += i64::from(!is_null(&left_out, row));
                 }
             }
             return Ok(());
         };
         let lane = self.lane(argument, batch)?;
-        for row in (0..batch.len).filter(|row| counts(*row)) {
-            match (&mut states[first(row) + at], &lane) {
-                (_, Lane::Whole(_, nulls) | Lane::Real(_, nulls)) if is_null(nulls, row) => {}
-                (State::Sum(count, whole, _), Lane::Whole(values, _)) => {
+        let none = vec![0; if let Lane::Coded(..) = lane { batch.len } else { 0 }];
+        let (unit, words) = match &lane {
+            Lane::Words(words) => (Some(words.unit), &words.values[..]),
+            Lane::Coded(..) => (None, &none[..]),
+        };
+        if !matches!(&lane, Lane::Words(words) if words.nulls.is_empty()) {
+            left_out =
+                (0..batch.len).map(|row| is_null(&left_out, row) || lane.is_null(row)).collect();
+        }
+        for row in 0..firsts.len() {
+            if is_null(&left_out, row) {
+                continue;
+            }
+            let word = words[row];
+            match (&mut states[firsts[row] as usize], unit) {
+                (State::Sum(count, whole, _), Some(Unit::Integer)) => {
                     *count += 1;
-                    *whole += i128::from(values[row]);
+                    *whole += i128::from(word);
                 }
-                (State::Sum(count, _, real), Lane::Real(values, _)) => {
+                (State::Exact(count, Decimal::Short(parts, own)), Some(Unit::Exact(scale)))
+                    if *own == scale && parts.checked_add(word).is_some() =>
+                {
                     *count += 1;
-                    *real = Some(real.unwrap_or(0.0) + values[row]);
+                    *parts += word;
                 }
-                (state, lane) => {
-                    let value = lane.value(row);
-                    if !value.is_null() {
-                        state.add(call.function, value, self.dialect)?;
-                    }
+                (State::Sum(count, _, real), Some(Unit::Real)) => {
+                    *count += 1;
+                    *real = Some(real.unwrap_or(0.0) + f64::from_bits(word as u64));
                 }
+                (state, _) => state.add(call.function, lane.value(row), self.dialect)?,
             }
         }
         Ok(())
@@ -174,9 +123,7 @@ impl Run<'_> {
 
     /// The chunks of a table of which a query wants some rows. A query within another is often content with the first.
     pub(super) fn sifted(&self, input: &Step, conditions: &[Code]) -> Option<&[Arc<Chunk>]> {
-        let Step::Scan(table, Access::All) = input else { return None };
-        let is_free = self.outer.is_none() && !conditions.iter().any(runs);
-        if is_free { self.chunks(table) } else { None }
+        self.chunks(input).filter(|_| self.outer.is_none() && !conditions.iter().any(runs))
     }
 
     /// Shows the rows for which conditions hold.
@@ -188,7 +135,7 @@ impl Run<'_> {
     ) -> Outcome<Go> {
         for chunk in chunks {
             let rows = &chunk.rows;
-            let Some(batch) = self.tried(|| self.kept(conditions, &Batch::all(chunk))) else {
+            let Ok(batch) = self.kept(conditions, Batch::all(chunk)) else {
                 for row in rows.iter() {
                     self.works(1)?;
                     if self.hold(conditions, row)? && see(Seen::kept(row))? == Go::Stop {
@@ -212,34 +159,38 @@ impl Run<'_> {
         Ok(Go::On)
     }
 
-    /// The first rows in an order. Those whose first value lies behind are not even looked at.
-    pub(super) fn first<'k>(
+    /// Offers the rows of a step to an order. Those whose first value lies behind what it wants are not even looked at.
+    pub(super) fn first(
         &self,
         input: &Step,
-        keys: &'k [Key],
-        limit: usize,
-    ) -> Outcome<First<'k>> {
-        let mut found = First::new(keys, Some(limit));
+        key: Option<&Key>,
+        found: &mut First<'_>,
+    ) -> Outcome<()> {
         let mut spare = Vec::new();
-        let looks: Vec<usize> = keys.iter().take(1).map(|key| key.at).collect();
-        self.batches(input, &looks, &mut |batch| {
-            let lane = keys.first().map(|key| (batch.column(key.at), key.descending));
-            let mut bound = found.bound();
-            for at in 0..batch.len {
-                if let (Some(bound), Some((Lane::Whole(values, nulls), descending))) =
-                    (bound, &lane)
-                {
-                    let is_behind =
-                        if *descending { values[at] < bound } else { values[at] > bound };
-                    if is_behind && !is_null(nulls, at) {
-                        continue;
+        self.batches(input, &whole(input), &mut |batch| {
+            let words = key.and_then(|key| batch.words(key.at)).unwrap_or_default();
+            let (values, nulls) = (&words.values[..], &words.nulls[..]);
+            let bound = |found: &First<'_>| {
+                let bound = found.bound().and_then(Unit::of).filter(|_| !values.is_empty());
+                match bound.filter(|it| it.0 == words.unit && it.0 != Unit::Real) {
+                    Some((_, word)) if key.is_some_and(|key| key.descending) => {
+                        Some((word, i64::MAX))
                     }
+                    bound => bound.map(|(_, word)| (i64::MIN, word)),
+                }
+            };
+            let mut wanted = bound(found);
+            for at in 0..batch.len {
+                if let Some((low, high)) = wanted
+                    && values.get(at).is_some_and(|it| *it < low || *it > high)
+                    && !is_null(nulls, at)
+                {
+                    continue;
                 }
                 found.take(self, batch.seen(at, &mut spare))?;
-                bound = found.bound();
+                wanted = bound(found);
             }
             Ok(())
-        })?;
-        Ok(found)
+        })
     }
 }

@@ -138,7 +138,7 @@ impl Run<'_> {
             }
             Expr::Exists(query) => Some(match query {
                 Inner::Done(stage) => !self.given(*stage)?.rows().is_empty(),
-                Inner::Run(step) => {
+                Inner::Run(step, _) => {
                     let mut found = false;
                     let outer = Outer { row, up: self.outer };
                     Run { outer: Some(&outer), ..*self }.each(step, &mut |_| {
@@ -171,7 +171,7 @@ impl Run<'_> {
     fn is_in(&self, value: &Value, query: &Inner, row: &[Value]) -> Outcome<Option<bool>> {
         let step = match query {
             Inner::Done(stage) => return Ok(self.given(*stage)?.has(value)),
-            Inner::Run(step) => step,
+            Inner::Run(step, _) => step,
         };
         let mut found = Some(false);
         let outer = Outer { row, up: self.outer };
@@ -208,7 +208,7 @@ impl Run<'_> {
                 let mut value = self.evaluate(first, row)?;
                 for (infix, next) in rest {
                     let next = self.look(next, row, &mut spare)?;
-                    value = operate(*infix, &value, next, self.dialect)?;
+                    value = self.made(operate(*infix, &value, next, self.dialect)?)?;
                 }
                 Ok(value)
             }
@@ -262,7 +262,7 @@ impl Run<'_> {
                 for it in given {
                     values.push(self.evaluate(it, row)?);
                 }
-                super::function::call(*function, &values, self.dialect)
+                self.made(super::function::call(*function, &values, self.dialect)?)
             }
             Expr::Query(query) => self.one_value(query, row),
             _ => Ok(match self.truth(code, row)? {
@@ -271,6 +271,16 @@ impl Run<'_> {
                 Some(truth) => Value::Boolean(truth),
             }),
         }
+    }
+
+    /// Counts the room that a long text takes.
+    fn made(&self, value: Value) -> Outcome<Value> {
+        match &value {
+            Value::Text(text) if text.len() > 1024 => self.holds(text.len() / 8)?,
+            Value::Bytes(bytes) if bytes.len() > 1024 => self.holds(bytes.len() / 8)?,
+            _ => {}
+        }
+        Ok(value)
     }
 
     /// A whole number that must fit into its type, after each step of a chain.
@@ -319,7 +329,7 @@ impl Run<'_> {
                     }
                 }
             }
-            Inner::Run(step) => {
+            Inner::Run(step, _) => {
                 let outer = Outer { row, up: self.outer };
                 let inner = Run { outer: Some(&outer), ..*self };
                 inner.each(step, &mut |row| take(row.values))?;

@@ -31,6 +31,12 @@ pub(super) fn call(function: Function, given: &[Value], dialect: Dialect) -> Out
     }
     let first = given.first().unwrap_or(&Value::Null);
     let second = given.get(1);
+    let is_draw = matches!(function, Function::Uniform | Function::Zipf);
+    if let (Value::Bytes(bytes), false) = (first, dialect.is_sqlite() || knows_null || is_draw) {
+        let message = format!("{} takes no bytea", function.word());
+        let length = Value::Integer(bytes.len() as i64);
+        return if function == Function::Length { Ok(length) } else { Err(Problem::new(message)) };
+    }
     Ok(match function {
         Function::Abs => match number(function, first, dialect)? {
             Value::Integer(number) if number < 0 => negate(&Value::Integer(number), dialect)?,

@@ -111,8 +111,10 @@ impl Groups {
 
 impl Run<'_> {
     pub(super) fn group(&self, group: &Group, see: &mut See<'_>) -> Outcome<Go> {
-        let bulk = if self.is_bulk(group) { self.tried(|| self.bulk(group)) } else { None };
-        let groups = bulk.map_or_else(|| self.by_rows(group), Ok)?;
+        let mut groups = Groups::new(group);
+        if !self.is_bulk(group) || !self.tried(&mut || self.bulk(group, &mut groups)) {
+            groups = self.by_rows(group)?;
+        }
         let (keys, states) = (groups.keys, groups.states);
         let mut row = Vec::new();
         for number in 0..keys.len() {

@@ -50,7 +50,7 @@ pub(super) const END: u32 = u32::MAX;
 
 impl Run<'_> {
     pub(super) fn join(&self, join: &Join, see: &mut See<'_>) -> Outcome<Go> {
-        let kept = self.keep(join)?;
+        let kept = self.hashed(&join.right, &join.keys)?;
         if kept.rows.is_empty() && join.keeps == Keeps::None {
             return Ok(Go::On);
         }
@@ -108,10 +108,6 @@ impl Run<'_> {
             }
         }
         Ok(Go::On)
-    }
-
-    pub(super) fn keep(&self, join: &Join) -> Outcome<Kept> {
-        self.hashed(&join.right, &join.keys)
     }
 
     /// The rows of a source by the second code of each key.

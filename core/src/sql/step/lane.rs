@@ -1,251 +1,228 @@
-//! What an expression is for many rows: vectors for what is frequent, and for all else what it is for each row.
+//! The values of many rows in one column, as vectors.
 
-use super::batch::{Batch, named};
-use super::{Code, Run, Slot};
-use crate::sql::operator::{Comparison, Infix};
-use crate::sql::plan::Expr;
-use crate::sql::problem::{Outcome, Problem};
-use crate::sql::value::{Type, Value, fitted};
+use super::Keys;
+use crate::sql::value::{Decimal, Value};
 use alloc::borrow::Cow;
-use alloc::vec;
 use alloc::vec::Vec;
 
-/// The values of an expression, one for each row.
-pub(super) enum Lane<'b> {
-    /// Whole numbers, and which of them are NULL; nothing there if none is.
-    Whole(Cow<'b, [i64]>, Cow<'b, [bool]>),
-    /// The same with a fraction.
-    Real(Cow<'b, [f64]>, Cow<'b, [bool]>),
-    /// Which of these values it is.
-    Coded(Cow<'b, [u32]>, &'b [Value]),
-    /// One for all.
-    Same(Value),
-    /// Any values.
-    Each(Vec<Value>),
+/// What the 64 bits of a word stand for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Unit {
+    /// A whole number.
+    #[default]
+    Integer,
+    /// An exact number with so many digits behind its point.
+    Exact(u16),
+    /// Days.
+    Date,
+    /// Microseconds.
+    Timestamp,
+    /// The same in UTC.
+    Zoned,
+    /// The bits of a number with a fraction. Only here the order of words is not that of values.
+    Real,
 }
 
-/// How it stands with a condition. AND is the least of two, OR the greatest.
-pub(super) const FALSE: u8 = 0;
-pub(super) const UNKNOWN: u8 = 1;
-pub(super) const TRUE: u8 = 2;
+/// Values of one kind that fit into a word each.
+#[derive(Clone, Debug, Default)]
+pub struct Words<'b> {
+    pub(super) unit: Unit,
+    /// No word is further from 0. So it is known beforehand whether sums and products fit.
+    pub(super) most: u64,
+    pub(super) values: Cow<'b, [i64]>,
+    /// Which of them are NULL; nothing there if none is.
+    pub(super) nulls: Cow<'b, [bool]>,
+}
 
-fn truth(truth: Option<bool>) -> u8 {
-    truth.map_or(UNKNOWN, |it| if it { TRUE } else { FALSE })
+/// A value for each row.
+#[derive(Clone, Debug)]
+pub enum Lane<'b> {
+    /// Numbers or times of one kind.
+    Words(Words<'b>),
+    /// Which of these values it is. They need not be different.
+    Coded(Cow<'b, [u32]>, Cow<'b, [Value]>),
+}
+
+impl Unit {
+    /// A value as a word.
+    pub(super) fn of(value: &Value) -> Option<(Self, i64)> {
+        Some(match value {
+            Value::Integer(number) => (Self::Integer, *number),
+            Value::Numeric(Decimal::Short(parts, scale)) => (Self::Exact(*scale), *parts),
+            Value::Date(day) => (Self::Date, (*day).into()),
+            Value::Timestamp(moment) => (Self::Timestamp, *moment),
+            Value::Zoned(moment) => (Self::Zoned, *moment),
+            Value::Real(number) => (Self::Real, number.to_bits() as i64),
+            _ => return None,
+        })
+    }
+
+    /// A word as a value.
+    pub(super) fn value(self, word: i64) -> Value {
+        match self {
+            Self::Integer => Value::Integer(word),
+            Self::Exact(scale) => Value::Numeric(Decimal::Short(word, scale)),
+            Self::Date => Value::Date(word as i32),
+            Self::Timestamp => Value::Timestamp(word),
+            Self::Zoned => Value::Zoned(word),
+            Self::Real => Value::Real(f64::from_bits(word as u64)),
+        }
+    }
 }
 
 /// Whether a value is NULL.
+#[inline(always)]
 pub(super) fn is_null(nulls: &[bool], at: usize) -> bool {
-    nulls.get(at).copied().unwrap_or(false)
+    at < nulls.len() && nulls[at]
+}
+
+/// Those of some items that are picked; all if nothing is said, and none of none.
+pub(super) fn picks<'b, T: Copy + Default>(all: &'b [T], picked: Option<&[u32]>) -> Cow<'b, [T]> {
+    let Some(picked) = picked.filter(|_| !all.is_empty()) else { return Cow::Borrowed(all) };
+    let mut found = alloc::vec![T::default(); picked.len()];
+    let room = &mut found[..];
+    for at in 0..picked.len() {
+        room[at] = all[picked[at] as usize];
+    }
+    found.into()
+}
+
+impl Words<'static> {
+    /// Values as words, if all are of one kind.
+    pub(super) fn of(values: &[Value]) -> Option<Self> {
+        let (mut unit, mut most) = (None, 0);
+        let (mut words, mut nulls) = (Vec::with_capacity(values.len()), Vec::new());
+        for value in values {
+            let mut word = 0;
+            if value.is_null() {
+                nulls.resize(values.len(), false);
+                nulls[words.len()] = true;
+            } else {
+                let kind;
+                (kind, word) = Unit::of(value)?;
+                if *unit.get_or_insert(kind) != kind {
+                    return None;
+                }
+            }
+            most = word.unsigned_abs().max(most);
+            words.push(word);
+        }
+        let unit = unit.unwrap_or_default();
+        Some(Self { unit, most, values: words.into(), nulls: nulls.into() })
+    }
+}
+
+impl Default for Lane<'_> {
+    fn default() -> Self {
+        Self::Words(Words::default())
+    }
+}
+
+impl Lane<'static> {
+    /// Any values.
+    pub(super) fn of(values: Vec<Value>) -> Self {
+        Words::of(&values).map_or_else(|| Self::each(values), Self::Words)
+    }
+
+    fn each(values: Vec<Value>) -> Self {
+        Self::Coded((0..values.len() as u32).collect(), values.into())
+    }
+
+    /// Values that are to be gone through often: texts that come again and again are there once.
+    #[must_use]
+    pub fn packed(values: Vec<Value>) -> Self {
+        let (mut keys, mut codes) = (Keys::default(), Vec::new());
+        for value in &values {
+            let is_plain = matches!(value, Value::Text(_) | Value::Boolean(_) | Value::Null);
+            if !is_plain || keys.len() > 256 + codes.len() / 8 {
+                return Self::of(values);
+            }
+            codes.push(keys.enter(core::slice::from_ref(value)).0 as u32);
+        }
+        let known = (0..keys.len()).map(|number| keys.key(number)[0].clone());
+        Self::Coded(codes.into(), known.collect())
+    }
+
+    /// Puts further values behind these.
+    pub(super) fn append(&mut self, more: &Lane<'_>) {
+        if let (Self::Words(own), Lane::Words(more)) = (&mut *self, more) {
+            let had = own.values.len();
+            if had == 0 {
+                own.unit = more.unit;
+            }
+            if own.unit == more.unit || !more.nulls.is_empty() && !more.nulls.contains(&false) {
+                own.most = own.most.max(more.most);
+                own.values.to_mut().extend_from_slice(&more.values);
+                if own.nulls.len() + more.nulls.len() > 0 {
+                    let nulls = own.nulls.to_mut();
+                    nulls.resize(had, false);
+                    nulls.extend_from_slice(&more.nulls);
+                    nulls.resize(own.values.len(), false);
+                }
+                return;
+            }
+        }
+        if let Self::Words(own) = &*self {
+            *self = Self::each((0..own.values.len()).map(|at| self.value(at)).collect());
+        }
+        let Self::Coded(codes, known) = self else { return };
+        let (codes, known) = (codes.to_mut(), known.to_mut());
+        if let Some((few, values)) = more.few() {
+            let from = known.len() as u32;
+            codes.extend(few.iter().map(|code| from + code));
+            known.extend_from_slice(values);
+            return;
+        }
+        for at in 0..more.len() {
+            codes.push(known.len() as u32);
+            known.push(more.value(at));
+        }
+    }
 }
 
 impl Lane<'_> {
+    fn len(&self) -> usize {
+        match self {
+            Self::Words(words) => words.values.len(),
+            Self::Coded(codes, _) => codes.len(),
+        }
+    }
+
     /// One of the values.
     pub(super) fn value(&self, at: usize) -> Value {
         match self {
-            Self::Whole(_, nulls) | Self::Real(_, nulls) if is_null(nulls, at) => Value::Null,
-            Self::Whole(values, _) => Value::Integer(values[at]),
-            Self::Real(values, _) => Value::Real(values[at]),
+            Self::Words(words) if is_null(&words.nulls, at) => Value::Null,
+            Self::Words(words) => words.unit.value(words.values[at]),
             Self::Coded(codes, known) => known[codes[at] as usize].clone(),
-            Self::Same(value) => value.clone(),
-            Self::Each(values) => values[at].clone(),
         }
     }
 
-    /// Whole numbers; a single one counts for all rows.
-    fn wholes(&self) -> (&[i64], &[bool]) {
+    /// Whether one of them is NULL.
+    pub(super) fn is_null(&self, at: usize) -> bool {
         match self {
-            Self::Whole(values, nulls) => (values, nulls),
-            Self::Same(Value::Integer(value)) => (core::slice::from_ref(value), &[]),
-            _ => (&[], &[]),
-        }
-    }
-}
-
-/// Whether numbers lie between two others, or whether they do not.
-fn within(lane: &Lane<'_>, (low, high): (i64, i64), negated: bool, len: usize) -> Vec<u8> {
-    let (values, nulls) = lane.wholes();
-    let one = |value: &i64| {
-        let is_within = (low <= *value) & (*value <= high);
-        if is_within == negated { FALSE } else { TRUE }
-    };
-    let mut truths: Vec<u8> = values.iter().map(one).collect();
-    truths.resize(len, truths.first().copied().unwrap_or(UNKNOWN));
-    for (truth, _) in truths.iter_mut().zip(nulls).filter(|(_, is_null)| **is_null) {
-        *truth = UNKNOWN;
-    }
-    truths
-}
-
-fn compared(how: Comparison, one: &Lane<'_>, other: &Lane<'_>, len: usize) -> Vec<u8> {
-    if let Lane::Same(_) = one
-        && !matches!(other, Lane::Same(_))
-    {
-        return compared(how.turned(), other, one, len);
-    }
-    let ((ones, nulls), (others, more)) = (one.wholes(), other.wholes());
-    // The numbers for which it holds lie side by side, or all others do.
-    let bounds = match (how, other) {
-        (Comparison::Equal | Comparison::NotEqual, Lane::Same(Value::Integer(it))) => {
-            Some((*it, *it))
-        }
-        (Comparison::Less | Comparison::GreaterEqual, Lane::Same(Value::Integer(it))) => {
-            Some((*it, i64::MAX))
-        }
-        (Comparison::LessEqual | Comparison::Greater, Lane::Same(Value::Integer(it))) => {
-            Some((i64::MIN, *it))
-        }
-        _ => None,
-    };
-    if let Some(bounds) = bounds {
-        let others = matches!(how, Comparison::NotEqual | Comparison::Less | Comparison::Greater);
-        return within(one, bounds, others, len);
-    }
-    let holds = (0..len).map(|at| {
-        let is_known = !is_null(nulls, at) && !is_null(more, at);
-        truth(is_known.then(|| how.holds(ones[at].cmp(&others[at]))))
-    });
-    holds.collect()
-}
-
-impl Run<'_> {
-    /// What an expression is for each row.
-    pub(super) fn lane<'b>(&self, code: &Code, batch: &'b Batch<'_>) -> Outcome<Lane<'b>> {
-        match code {
-            Expr::Literal(value) => return Ok(Lane::Same(value.clone())),
-            Expr::Column(Slot::Here(at)) => return Ok(batch.column(*at)),
-            Expr::Column(Slot::Up(..)) => return Ok(Lane::Same(self.evaluate(code, &[])?)),
-            Expr::Chain(first, rest) if self.is_whole(code, batch) => {
-                return self.chain((first, rest), None, batch);
-            }
-            Expr::Prefer(it, kind) if self.is_whole(code, batch) => match &**it {
-                Expr::Chain(first, rest) => return self.chain((first, rest), Some(*kind), batch),
-                _ => return self.lane(it, batch),
-            },
-            _ => {}
-        }
-        let (mut values, mut spare) = (Vec::with_capacity(batch.len), Vec::new());
-        for at in 0..batch.len {
-            values.push(self.evaluate(code, batch.row(at, &mut spare))?);
-        }
-        Ok(Lane::Each(values))
-    }
-
-    /// Whether an expression is a whole number or NULL for each row, and vectors of such numbers are enough for it.
-    fn is_whole(&self, code: &Code, batch: &Batch<'_>) -> bool {
-        match code {
-            Expr::Literal(value) => matches!(value, Value::Integer(_)),
-            Expr::Column(Slot::Here(at)) => batch.is_whole(*at),
-            Expr::Chain(first, rest) => {
-                let is_plain = |(infix, it): &(Infix, Code)| {
-                    matches!(infix, Infix::Add | Infix::Subtract | Infix::Multiply)
-                        && self.is_whole(it, batch)
-                };
-                self.is_whole(first, batch) && rest.iter().all(is_plain)
-            }
-            Expr::Prefer(it, _) => {
-                !self.dialect.is_sqlite()
-                    && matches!(**it, Expr::Chain(..))
-                    && self.is_whole(it, batch)
-            }
-            _ => false,
+            Self::Words(words) => is_null(&words.nulls, at),
+            Self::Coded(codes, known) => known[codes[at] as usize].is_null(),
         }
     }
 
-    /// A chain of operators between whole numbers, each result of which fits into a type.
-    fn chain<'b>(
-        &self,
-        (first, rest): (&Code, &[(Infix, Code)]),
-        kind: Option<Type>,
-        batch: &'b Batch<'_>,
-    ) -> Outcome<Lane<'b>> {
-        let mut lane = self.lane(first, batch)?;
-        for (infix, next) in rest {
-            let next = self.lane(next, batch)?;
-            let ((ones, nulls), (others, more)) = (lane.wholes(), next.wholes());
-            let is_unknown = |at: usize| is_null(nulls, at) || is_null(more, at);
-            let of = |values: &[i64], at: usize| values[if values.len() == 1 { 0 } else { at }];
-            let mut values = Vec::with_capacity(batch.len);
-            for at in 0..batch.len {
-                if is_unknown(at) {
-                    values.push(0);
-                    continue;
-                }
-                let (one, other) = (of(ones, at), of(others, at));
-                let value = match infix {
-                    Infix::Add => one.checked_add(other),
-                    Infix::Subtract => one.checked_sub(other),
-                    _ => one.checked_mul(other),
-                };
-                let value = value.ok_or_else(|| Problem::new("out of range"))?;
-                if let Some(kind) = kind {
-                    fitted(Value::Integer(value), kind)?;
-                }
-                values.push(value);
-            }
-            let has_null = !nulls.is_empty() || !more.is_empty();
-            let nulls =
-                if has_null { (0..batch.len).map(is_unknown).collect() } else { Vec::new() };
-            lane = Lane::Whole(values.into(), nulls.into());
+    /// Codes and their values, if there are fewer values than rows: then it pays to work something out for each value.
+    pub(super) fn few(&self) -> Option<(&[u32], &[Value])> {
+        match self {
+            Self::Coded(codes, known) if known.len() < codes.len() => Some((codes, known)),
+            _ => None,
         }
-        Ok(lane)
     }
 
-    /// How it stands with a condition for each row.
-    pub(super) fn truths(&self, code: &Code, batch: &Batch<'_>) -> Outcome<Vec<u8>> {
-        match code {
-            Expr::All(parts) | Expr::Any(parts) => {
-                let is_all = matches!(code, Expr::All(_));
-                let mut truths = vec![if is_all { TRUE } else { FALSE }; batch.len];
-                for part in parts {
-                    for (truth, more) in truths.iter_mut().zip(self.truths(part, batch)?) {
-                        *truth = if is_all { more.min(*truth) } else { more.max(*truth) };
-                    }
-                }
-                return Ok(truths);
-            }
-            Expr::Not(it) => {
-                let truths = self.truths(it, batch)?;
-                return Ok(truths.into_iter().map(|it| TRUE - it).collect());
-            }
-            Expr::Compare(how, both)
-                if self.is_whole(&both.0, batch) && self.is_whole(&both.1, batch) =>
-            {
-                let (one, other) = (self.lane(&both.0, batch)?, self.lane(&both.1, batch)?);
-                return Ok(compared(*how, &one, &other, batch.len));
-            }
-            Expr::Between(all, negated) => {
-                if self.is_whole(&all.0, batch)
-                    && let (Some(Value::Integer(low)), Some(Value::Integer(high))) =
-                        (all.1.literal(), all.2.literal())
-                {
-                    let lane = self.lane(&all.0, batch)?;
-                    return Ok(within(&lane, (*low, *high), *negated, batch.len));
-                }
-            }
-            _ => {}
+    /// Those of the values that are picked.
+    pub(super) fn those(&self, picked: Option<&[u32]>) -> Lane<'_> {
+        match self {
+            Self::Words(words) => Lane::Words(Words {
+                unit: words.unit,
+                most: words.most,
+                values: picks(&words.values, picked),
+                nulls: picks(&words.nulls, picked),
+            }),
+            Self::Coded(codes, known) => Lane::Coded(picks(codes, picked), Cow::Borrowed(known)),
         }
-        if let Some(truths) = self.of_codes(code, batch)? {
-            return Ok(truths);
-        }
-        let (mut truths, mut spare) = (Vec::with_capacity(batch.len), Vec::new());
-        for at in 0..batch.len {
-            truths.push(truth(self.truth(code, batch.row(at, &mut spare))?));
-        }
-        Ok(truths)
-    }
-
-    /// A condition on one column of which the different values are known: it is worked out for each of these.
-    fn of_codes(&self, code: &Code, batch: &Batch<'_>) -> Outcome<Option<Vec<u8>>> {
-        let mut columns = Vec::new();
-        named(code, &mut columns);
-        let [column] = columns[..] else { return Ok(None) };
-        let Lane::Coded(codes, known) = batch.column(column) else { return Ok(None) };
-        let mut row = vec![Value::Null; column + 1];
-        let mut truths = Vec::with_capacity(known.len());
-        for value in known {
-            row[column] = value.clone();
-            truths.push(truth(self.truth(code, &row)?));
-        }
-        Ok(Some(codes.iter().map(|code| truths[*code as usize]).collect()))
     }
 }

@@ -34,7 +34,7 @@ impl Run<'_> {
                         }
                     }
                 }
-                Inner::Run(step) => {
+                Inner::Run(step, _) => {
                     let outer = Outer { row: left.values, up: self.outer };
                     let run = Run { outer: Some(&outer), ..*self };
                     run.each(step, &mut |row| join(row.values))?;

@@ -15,6 +15,7 @@ mod join;
 mod keys;
 mod lane;
 mod lateral;
+mod numbering;
 mod pairs;
 mod probe;
 mod set;
@@ -22,6 +23,7 @@ mod sketch;
 mod sort;
 mod variance;
 mod window;
+mod work;
 
 pub use batch::scanned;
 pub use evaluate::constant;
@@ -29,6 +31,7 @@ pub use given::Given;
 pub use group::{Call, Group, Phase};
 pub use join::{Join, Keeps};
 pub use keys::Keys;
+pub use lane::Lane;
 pub use probe::Probe;
 pub use sort::Key;
 pub use window::Window;
@@ -59,8 +62,8 @@ pub enum Slot {
 /// A query within an expression.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Inner {
-    /// It is run for each row.
-    Run(Box<Step>),
+    /// It is run for each row, of which it names these columns.
+    Run(Box<Step>, Box<[usize]>),
     /// It was run before, at this stage.
     Done(usize),
 }
@@ -169,6 +172,8 @@ pub struct Meter {
     /// How many values it holds.
     held: Cell<u64>,
     built: RefCell<probe::Built>,
+    /// Batches have failed.
+    by_rows: Cell<bool>,
 }
 
 impl Meter {
@@ -186,6 +191,7 @@ impl Meter {
             most,
             held: Cell::new(held),
             built: RefCell::default(),
+            by_rows: Cell::new(false),
         }
     }
 
@@ -242,6 +248,18 @@ impl Run<'_> {
     /// The rows of a step.
     pub fn all(&self, step: &Step) -> Outcome<Vec<Row>> {
         let mut rows = Vec::new();
+        let mut pairs = || {
+            let mut spare = Vec::new();
+            self.batches(step, &batch::whole(step), &mut |batch| {
+                self.holds(batch.len * batch.width())?;
+                rows.extend((0..batch.len).map(|at| batch.seen(at, &mut spare).keep()));
+                Ok(())
+            })
+        };
+        if batch::joins(step) && self.has_batches(step) && self.tried(&mut pairs) {
+            return Ok(rows);
+        }
+        rows.clear();
         self.each(step, &mut |row| {
             self.holds(row.values.len())?;
             rows.push(row.keep());

@@ -1,25 +1,36 @@
 //! A correlated subquery finds its rows in a hash table that is built once, instead of reading all for each outer row.
 
 use super::join::{END, Kept};
-use super::{Code, Go, Run, See, Seen, Slot, Step};
+use super::pairs::Index;
+use super::{Code, Go, Lane, Run, See, Seen, Slot, Step};
 use crate::sql::operator::Comparison;
 use crate::sql::plan::Expr;
 use crate::sql::problem::Outcome;
 use crate::sql::shard::Access;
 use alloc::sync::Arc;
+use alloc::vec;
 use alloc::vec::Vec;
 
 /// The rows of a source that are equal to the outer row in some columns.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Probe {
     /// The source, which is the same for all outer rows.
-    input: Step,
+    pub(super) input: Step,
     /// What must be equal: of the outer row, and of a row of the source.
-    keys: Vec<(Code, Code)>,
+    pub(super) keys: Vec<(Code, Code)>,
 }
 
 /// The hash tables that a node has built for a statement.
-pub(super) type Built = Vec<(Arc<Probe>, Arc<Kept>)>;
+pub(super) type Built = Vec<(Arc<Probe>, Found)>;
+
+/// The rows of a probe's source by their keys.
+#[derive(Clone, Debug)]
+pub(super) enum Found {
+    /// Each row is held.
+    Rows(Arc<Kept>),
+    /// They stay in their chunks; and how many lie before each of these.
+    Chunks(Index, Vec<usize>),
+}
 
 impl Probe {
     /// A probe that gives at least those rows of a source for which conditions hold, if they allow one.
@@ -43,28 +54,65 @@ impl Probe {
 
 impl Run<'_> {
     pub(super) fn probe(&self, probe: &Arc<Probe>, see: &mut See<'_>) -> Outcome<Go> {
-        let kept = self.built(probe)?;
+        let (own, built) = (self.built(probe)?, &self.meter.built);
         let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
         let key = key.collect::<Outcome<Vec<_>>>()?;
-        let mut at = kept.keys.find(&key).map_or(END, |number| kept.first[number]);
+        let mut at = match &mut built.borrow_mut()[own].1 {
+            Found::Rows(kept) => kept.keys.find(&key).map_or(END, |number| kept.first[number]),
+            Found::Chunks(index, _) => {
+                let lanes: Vec<_> = key.into_iter().map(|it| Lane::of(vec![it])).collect();
+                index.partners(&lanes, 1)[0]
+            }
+        };
+        let chunks = self.chunks(&probe.input).unwrap_or_default();
         while at != END {
             self.works(1)?;
-            if see(Seen::kept(&kept.rows[at as usize]))? == Go::Stop {
+            // Who sees the row may build a table of its own.
+            let (number, held) = (at as usize, built.borrow());
+            let is_stopped = match &held[own].1 {
+                Found::Rows(kept) => {
+                    let row = Arc::clone(&kept.rows[number]);
+                    at = kept.next[number];
+                    drop(held);
+                    see(Seen::kept(&row))?
+                }
+                Found::Chunks(index, before) => {
+                    let chunk = before.partition_point(|it| *it <= number) - 1;
+                    let row = &chunks[chunk].rows[number - before[chunk]];
+                    at = index.next[number];
+                    drop(held);
+                    see(Seen::kept(row))?
+                }
+            } == Go::Stop;
+            if is_stopped {
                 return Ok(Go::Stop);
             }
-            at = kept.next[at as usize];
         }
         Ok(Go::On)
     }
 
-    fn built(&self, probe: &Arc<Probe>) -> Outcome<Arc<Kept>> {
-        if let Some((_, kept)) =
-            self.meter.built.borrow().iter().find(|it| Arc::ptr_eq(&it.0, probe))
-        {
-            return Ok(Arc::clone(kept));
+    /// The place of a probe's table among those that are built.
+    fn built(&self, probe: &Arc<Probe>) -> Outcome<usize> {
+        let built = &self.meter.built;
+        if let Some(at) = built.borrow().iter().position(|it| Arc::ptr_eq(&it.0, probe)) {
+            return Ok(at);
         }
-        let kept = Arc::new(self.hashed(&probe.input, &probe.keys)?);
-        self.meter.built.borrow_mut().push((Arc::clone(probe), Arc::clone(&kept)));
-        Ok(kept)
+        let mut found = None;
+        if let Some(chunks) = self.chunks(&probe.input) {
+            self.tried(&mut || {
+                let mut before = vec![0];
+                chunks.iter().for_each(|it| before.push(before[before.len() - 1] + it.rows.len()));
+                found =
+                    Some(Found::Chunks(self.indexed(&probe.input, &[], &probe.keys)?.1, before));
+                Ok(())
+            });
+        }
+        let found = match found {
+            Some(found) => found,
+            None => Found::Rows(self.hashed(&probe.input, &probe.keys)?.into()),
+        };
+        let mut built = built.borrow_mut();
+        built.push((Arc::clone(probe), found));
+        Ok(built.len() - 1)
     }
 }

@@ -1,5 +1,6 @@
 //! Rows in an order, or only the first of them.
 
+use super::batch::joins;
 use super::{Go, Run, See, Seen, Step};
 use crate::base::order;
 use crate::sql::problem::Outcome;
@@ -66,12 +67,9 @@ impl<'k> First<'k> {
         Self { keys, limit, rows: Vec::new(), number: 0, last: None }
     }
 
-    /// The first value of the last row, if that is a whole number: rows behind it are not wanted.
-    pub(super) fn bound(&self) -> Option<i64> {
-        match self.last.as_ref()?.get(self.keys.first()?.at)? {
-            Value::Integer(number) => Some(*number),
-            _ => None,
-        }
+    /// The first value of the last row: rows behind it are not wanted.
+    pub(super) fn bound(&self) -> Option<&Value> {
+        self.last.as_ref()?.get(self.keys.first()?.at)
     }
 
     pub(super) fn take(&mut self, run: &Run<'_>, row: Seen<'_>) -> Outcome<()> {
@@ -102,15 +100,12 @@ impl Run<'_> {
         limit: Option<usize>,
         see: &mut See<'_>,
     ) -> Outcome<Go> {
-        let bulk = limit.filter(|_| self.has_batches(input));
-        let mut found = match bulk.and_then(|most| self.tried(|| self.first(input, keys, most))) {
-            Some(found) => found,
-            None => {
-                let mut found = First::new(keys, limit);
-                self.each(input, &mut |row| found.take(self, row).map(|()| Go::On))?;
-                found
-            }
-        };
+        let mut found = First::new(keys, limit);
+        let is_bulk = (limit.is_some() || joins(input)) && self.has_batches(input);
+        if !is_bulk || !self.tried(&mut || self.first(input, keys.first(), &mut found)) {
+            found = First::new(keys, limit);
+            self.each(input, &mut |row| found.take(self, row).map(|()| Go::On))?;
+        }
         put_in_order(&mut found.rows, keys);
         for (_, row) in found.rows.iter().take(limit.unwrap_or(usize::MAX)) {
             if see(Seen::kept(row))? == Go::Stop {

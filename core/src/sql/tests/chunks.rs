@@ -7,8 +7,9 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 const TABLES: &str = "
-    CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, b BIGINT, c TEXT, d NUMERIC, e DOUBLE PRECISION, f BOOLEAN, g TEXT);
-    CREATE TABLE u (id INTEGER PRIMARY KEY, a INTEGER, w TEXT);
+    CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, b BIGINT, c TEXT, d NUMERIC, e DOUBLE PRECISION, f BOOLEAN, g TEXT,
+        m NUMERIC(18, 2), day DATE);
+    CREATE TABLE u (id INTEGER PRIMARY KEY, a INTEGER, w TEXT, n NUMERIC(6, 1), at DATE);
 ";
 
 fn pick<'s>(rng: &mut Rng, all: &[&'s str]) -> &'s str {
@@ -29,13 +30,20 @@ fn row(rng: &mut Rng, id: u64) -> String {
         value(format!("{}e{}", other.below(1_000), other.below(9))),
         value((other.below(2) == 0).to_string()),
         value(format!("'g{}'", other.below(100_000))),
+        value(format!(
+            "{}.{}",
+            other.below(if id < 12_500 { 40 } else { 1 << 52 }),
+            other.below(3) * 25
+        )),
+        value(format!("'2024-01-{}'", 1 + other.below(28))),
     ];
     format!("({id}, {})", values.join(", "))
 }
 
 fn number(rng: &mut Rng, depth: u32) -> String {
     if depth == 0 || rng.below(3) == 0 {
-        let column = pick(rng, &["a", "b", "a", "id", "d", "e", "length(c)", "NULL"]);
+        let column =
+            pick(rng, &["a", "b", "a", "id", "d", "e", "m", "m", "1.5", "length(c)", "NULL"]);
         return if rng.below(3) == 0 { rng.below(45).to_string() } else { column.into() };
     }
     let (one, other) = (number(rng, depth - 1), number(rng, depth - 1));
@@ -56,7 +64,7 @@ fn condition(rng: &mut Rng, depth: u32) -> String {
         };
     }
     let how = pick(rng, &["=", "<>", "<", "<=", ">", ">="]);
-    match rng.below(11) {
+    match rng.below(15) {
         0..=3 => format!("{} {how} {}", number(rng, 1), number(rng, 1)),
         4 => format!("a BETWEEN {} AND {}", rng.below(20), rng.below(50)),
         5 => format!("a NOT IN (3, {}, {})", rng.below(40), pick(rng, &["5", "NULL"])),
@@ -68,6 +76,12 @@ fn condition(rng: &mut Rng, depth: u32) -> String {
         ),
         8 => format!("{} IS {}NULL", number(rng, 0), pick(rng, &["", "NOT "])),
         9 => pick(rng, &["f", "f IS NOT TRUE", "c || g > 'm'", "a IS DISTINCT FROM 4"]).into(),
+        10 => format!("day {how} '2024-01-{}'", 1 + rng.below(28)),
+        11 => format!("m NOT BETWEEN {}.125 AND a", rng.below(20)),
+        12 => format!(
+            "EXISTS (SELECT 1 FROM u x WHERE x.{})",
+            pick(rng, &["id = t.a", "n = t.a AND x.at = day"])
+        ),
         _ => "a IN (SELECT a FROM u WHERE w = 'x')".into(),
     }
 }
@@ -92,12 +106,16 @@ fn query(rng: &mut Rng) -> String {
     let keys: Vec<String> = (0..rng.below(4))
         .map(|_| match rng.below(4) {
             0 => number(rng, 1),
-            _ => pick(rng, &["a", "c", "f", "g", "d", "a % 3", "b", "e"]).into(),
+            _ => pick(rng, &["a", "c", "f", "g", "d", "a % 3", "b", "e", "m", "day", "upper(c)"])
+                .into(),
         })
         .collect();
     let calls = [aggregate(rng), aggregate(rng)].join(", ");
-    let order = pick(rng, &["a", "b DESC", "c", "e DESC", "d", "a DESC NULLS LAST", "g DESC"]);
-    match rng.below(8) {
+    let order = pick(
+        rng,
+        &["a", "b DESC", "c", "e DESC", "d", "a DESC NULLS LAST", "g DESC", "m DESC", "day"],
+    );
+    match rng.below(13) {
         0 => format!("SELECT * FROM t{filter}"),
         1 => format!("SELECT id, {} FROM t{filter} LIMIT {}", number(rng, 1), rng.below(30)),
         2 | 3 => format!(
@@ -108,6 +126,33 @@ fn query(rng: &mut Rng) -> String {
         5 => {
             let join = pick(rng, &["JOIN", "LEFT JOIN", "JOIN"]);
             format!("SELECT w, count(*), sum(t.a), max(b) FROM t {join} u ON t.a = u.a GROUP BY w")
+        }
+        6..=10 => {
+            let on = [
+                "a = n",
+                "m = k",
+                "m = n AND day = at",
+                "t.id = k",
+                "c = w AND a = k",
+                "e = k",
+                "d = n AND k < a",
+            ];
+            let (join, on) =
+                (pick(rng, &["JOIN", "LEFT JOIN", "JOIN", "RIGHT JOIN"]), pick(rng, &on));
+            let from = format!(
+                "t {join} (SELECT id AS k, w, n, at FROM u WHERE id < {}) v ON {on}{}{filter}",
+                rng.below(70),
+                pick(rng, &["", " JOIN (SELECT id AS l, w || 'x' AS z FROM u) y ON l = k"]),
+            );
+            match rng.below(4) {
+                0 => format!("SELECT id, g, at, n * m FROM {from}"),
+                1 => format!("SELECT id, w, n FROM {from} ORDER BY {order}, id, k LIMIT 50"),
+                2 => format!(
+                    "SELECT max(x), count(y) FROM (SELECT {} AS x, w AS y FROM {from}) s",
+                    number(rng, 2)
+                ),
+                _ => format!("SELECT w, at, sum(n), {calls} FROM {from} GROUP BY w, at"),
+            }
         }
         _ if keys.is_empty() => format!("SELECT {calls} FROM t{filter}"),
         _ => format!("SELECT {0}, {calls} FROM t{filter} GROUP BY {0}", keys.join(", ")),
@@ -132,7 +177,17 @@ fn chunks_answer_what_rows_answer() {
         run(TABLES);
         let all: Vec<String> = (0..rows).map(|id| row(&mut rng, 3 * id)).collect();
         run(&format!("INSERT INTO t VALUES {}", all.join(", ")));
-        let all = (0..900).map(|id| format!("({id}, {}, '{}')", id % 50, ["x", "y"][id % 2]));
+        let all = (0..900).map(|id| {
+            let at =
+                if id % 11 == 0 { "NULL".into() } else { format!("'2024-01-{}'", 1 + id % 28) };
+            format!(
+                "({id}, {}, '{}', {}.{}, {at})",
+                id % 50,
+                ["x", "y", "red"][id % 3],
+                id % 37,
+                id % 2 * 5
+            )
+        });
         run(&format!("INSERT INTO u VALUES {}", all.collect::<Vec<_>>().join(", ")));
         for round in 0..300 {
             failed += u32::from(run(&query(&mut rng)));

@@ -47,3 +47,44 @@ fn a_known_plan_gives_the_same_answer() {
         }
     }
 }
+
+#[test]
+fn a_prepared_lookup_gives_what_its_text_gives() {
+    for (shards, by) in
+        [(1, "hash (id)"), (5, "hash (id)"), (3, "range (a) at (3, 5)"), (3, "reference")]
+    {
+        let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
+        let table = format!(
+            "create table t (id int primary key, a int, w text) shard by {by}; create index on t (a);
+             insert into t select i * i / 50 + i, i % 7, 'w' || i from generate_series(1, 900) i"
+        );
+        cluster.run(&table).unwrap();
+        let texts = [
+            "select * from t where id = $1",
+            "select w, id from t where a = $1",
+            "select a + $1 from t where id = 2",
+        ];
+        let prepared = texts.map(|it| cluster.prepare(it).unwrap());
+        let changes =
+            ["select 1", "begin; delete from t where a = 3", "commit", "alter table t add b int"];
+        let mut found = 0;
+        for change in changes {
+            cluster.run(change).unwrap();
+            for (text, prepared) in texts.iter().zip(&prepared) {
+                for number in (-1..9).chain((0..60).map(|it| it * it * 2 + it * 10)) {
+                    let mut rows = cluster.execute(prepared, number).unwrap();
+                    let mut wanted = cluster
+                        .run(&text.replace("$1", &format!("{number}")))
+                        .unwrap()
+                        .remove(0)
+                        .rows;
+                    rows.sort();
+                    wanted.sort();
+                    assert_eq!(rows, wanted, "{by}: {text} with {number} after {change}");
+                    found += usize::from(!rows.is_empty());
+                }
+            }
+        }
+        assert!(found > 400, "{found}");
+    }
+}

@@ -2,6 +2,7 @@
 
 mod agreed;
 mod answers;
+mod audited;
 mod chunks;
 mod deep;
 mod foreign;

@@ -24,6 +24,12 @@ pub fn operate(infix: Infix, one: &Value, other: &Value, dialect: Dialect) -> Ou
             })
         }
         Infix::Concat => {
+            if !dialect.is_sqlite() && [one, other].iter().any(|it| matches!(it, Value::Bytes(_))) {
+                let bytes = |it| super::cast(it, super::Type::Bytes, dialect);
+                if let (Value::Bytes(one), Value::Bytes(other)) = (bytes(one)?, bytes(other)?) {
+                    return Ok(Value::Bytes([&*one, &*other].concat().into()));
+                }
+            }
             let mut text = String::new();
             for value in [one, other] {
                 match value {

@@ -3,6 +3,11 @@
 /// Whether a text is like a pattern. Work grows with the product of both lengths at most.
 #[must_use]
 pub fn like(text: &str, pattern: &str, escape: Option<char>, any_case: bool) -> bool {
+    let is_special =
+        |sign: u8| sign == b'_' || escape.is_some_and(|it| !it.is_ascii() || it as u8 == sign);
+    if !any_case && !pattern.bytes().any(is_special) {
+        return has_parts(text.as_bytes(), pattern.as_bytes());
+    }
     let same = |one: char, other: char| {
         one == other || any_case && one.to_lowercase().eq(other.to_lowercase())
     };
@@ -37,6 +42,25 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, any_case: bool) -> 
     }
 }
 
+/// The same for a pattern whose only special sign is `%`: what stands between these comes in its order.
+fn has_parts(mut text: &[u8], pattern: &[u8]) -> bool {
+    let mut parts = pattern.split(|sign| *sign == b'%');
+    let first = parts.next().unwrap_or_default();
+    let Some(last) = parts.next_back() else { return text == first };
+    let Some(rest) = text.strip_prefix(first).and_then(|it| it.strip_suffix(last)) else {
+        return false;
+    };
+    text = rest;
+    for part in parts.filter(|part| !part.is_empty()) {
+        let (head, tail) = (part[0], part[part.len() - 1]);
+        // Two signs at once, and without a branch between them: one alone is there too often.
+        let is_it = |it: &[u8]| (it[0] == head) & (it[it.len() - 1] == tail) && it == part;
+        let Some(at) = text.windows(part.len()).position(is_it) else { return false };
+        text = &text[at + part.len()..];
+    }
+    true
+}
+
 #[cfg(test)]
 mod tests {
     use super::like;
@@ -55,6 +79,9 @@ mod tests {
             ("abc", "a_", false),
             ("aXbXc", "a%b%c", true),
             ("aab", "%ab", true),
+            ("a", "a%a", false),
+            ("abab", "%ab%ab%", true),
+            ("aba", "%ab%ba%", false),
             ("50%", "50!%", true),
             ("500", "50!%", false),
             ("ABC", "abc", false),

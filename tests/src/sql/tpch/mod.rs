@@ -30,7 +30,7 @@ pub enum Key {
 /// How much is generated, and where it lies.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Tpch {
-    /// The scale factor, from 0.01 (60,000 line items) to 0.5.
+    /// The scale factor, from 0.01 (60,000 line items) to 0.4.
     #[arg(long, default_value_t = 0.01)]
     pub scale: f64,
     /// How many shards there are.
@@ -52,8 +52,8 @@ fn lines(rows: impl Iterator<Item = impl Display>) -> String {
 
 /// The rows that dbgen makes.
 pub fn generate(scale: f64) -> Result<Tables, String> {
-    if !(0.01..=0.5).contains(&scale) {
-        return Err(format!("the scale can be 0.01 to 0.5, not {scale}"));
+    if !(0.01..=0.4).contains(&scale) {
+        return Err(format!("the scale can be 0.01 to 0.4, not {scale}"));
     }
     macro_rules! rows {
         ($generator:ident, $record:ident) => {

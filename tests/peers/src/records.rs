@@ -1,0 +1,126 @@
+//! The records of sqllogictest, if they lie beside the repository: our time on one shard beside SQLite's, and what our parser
+//! makes of them beside what sqlparser does.
+//!
+//! sqlparser's tree is written out with parentheses round each operator, and read by us. If both parsers agree on what belongs
+//! together, that gives the tree that we make of the text itself.
+
+#[allow(dead_code, reason = "only the texts of the records are wanted here")]
+#[path = "../../src/sql/file.rs"]
+mod file;
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use rusqlite::Connection;
+use shardlab::sql::parse::parse;
+use shardlab::sql::{Cluster, Dialect, Settings};
+use sqlparser::ast::{BinaryOperator, Expr, visit_expressions_mut};
+use sqlparser::dialect::SQLiteDialect;
+use sqlparser::parser::Parser;
+
+use crate::measure::say;
+use crate::sql::took;
+
+fn files(folder: &Path, found: &mut Vec<PathBuf>) {
+    for path in folder.read_dir().into_iter().flatten().flatten().map(|it| it.path()) {
+        // What only SQLite has is neither timed nor read.
+        if path.is_dir() && !path.ends_with("evidence") {
+            files(&path, found);
+        } else if path.extension().is_some_and(|end| end == "test") {
+            found.push(path);
+        }
+    }
+}
+
+/// Operators of one rank are one chain for us, which is worked out from left to right.
+fn rank(expr: &Expr) -> Option<u8> {
+    let Expr::BinaryOp { op, .. } = expr else { return None };
+    match op {
+        BinaryOperator::Or => Some(1),
+        BinaryOperator::And => Some(2),
+        BinaryOperator::Plus | BinaryOperator::Minus => Some(3),
+        BinaryOperator::Multiply | BinaryOperator::Divide | BinaryOperator::Modulo => Some(4),
+        _ => None,
+    }
+}
+
+/// A text as sqlparser understands it.
+fn spelled_out(text: &str) -> Option<String> {
+    let parser = Parser::new(&SQLiteDialect {}).with_recursion_limit(400);
+    let mut statements = parser.try_with_sql(text).ok()?.parse_statements().ok()?;
+    let _ = visit_expressions_mut(&mut statements, |expr| {
+        let own = rank(expr);
+        let parts = match expr {
+            Expr::BinaryOp { left, right, .. } if own.is_some() && rank(left) == own => vec![right],
+            Expr::BinaryOp { left, right, .. } => vec![left, right],
+            Expr::Between { expr, low, high, .. } => vec![expr, low, high],
+            Expr::UnaryOp { expr, .. } if matches!(**expr, Expr::Value(_)) => Vec::new(),
+            Expr::UnaryOp { expr, .. }
+            | Expr::IsNull(expr)
+            | Expr::IsNotNull(expr)
+            | Expr::InList { expr, .. }
+            | Expr::InSubquery { expr, .. } => vec![expr],
+            _ => Vec::new(),
+        };
+        for part in parts {
+            let inner = std::mem::replace(&mut **part, Expr::value(sqlparser::ast::Value::Null));
+            **part = Expr::Nested(inner.into());
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    Some(statements.iter().map(|it| format!("{it};")).collect())
+}
+
+/// Our tree of a text, without places.
+fn tree(text: &str) -> Option<String> {
+    let statements = parse(text, Dialect::Sqlite).ok()?;
+    let said = format!("{statements:?}");
+    let is_place = |word: &&str| ["from:", "to:", "height:"].contains(word);
+    let mut before = "";
+    let words = said.split(' ').filter(|word| {
+        let is_number = word.starts_with(|it: char| it.is_ascii_digit());
+        !(is_place(&std::mem::replace(&mut before, word)) && is_number)
+    });
+    Some(words.collect())
+}
+
+pub(crate) fn records() -> bool {
+    let mut paths = Vec::new();
+    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/slt"), &mut paths);
+    if paths.is_empty() {
+        println!("skipped: the records of sqllogictest, which do not lie beside the repository");
+        return true;
+    }
+    let (mut ours, mut theirs, mut count, mut refused, mut differ) = (0.0, 0.0, 0, 0, 0);
+    for path in paths {
+        let text = std::fs::read(path).expect("a file");
+        let records = file::records(&String::from_utf8_lossy(&text), "sqlite").expect("records");
+        let mut cluster =
+            Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
+        let lite = Connection::open_in_memory().expect("SQLite");
+        for some in records.chunks(500) {
+            ours += took(|| some.iter().for_each(|it| drop(cluster.run(&it.sql)))).0;
+            let all = |text: &str| {
+                lite.prepare(text)?.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()
+            };
+            theirs += took(|| some.iter().for_each(|it| drop(all(&it.sql)))).0;
+        }
+        for record in &records {
+            count += 1;
+            let Some(other) = spelled_out(&record.sql) else {
+                refused += 1;
+                continue;
+            };
+            if tree(&record.sql).is_none_or(|own| Some(own) != tree(&other)) {
+                differ += 1;
+                if differ <= 5 {
+                    println!("{}\n  sqlparser reads: {other}", record.sql.trim());
+                }
+            }
+        }
+    }
+    let (ratio, wanted) = (ours / theirs, format!("5x at most; {:.1} s", theirs / 1e3));
+    let read = format!("none; of {count}, of which sqlparser refuses {refused}");
+    say("sqllogictest on one shard beside SQLite", &format!("{ratio:.2}x"), &wanted, ratio <= 5.0)
+        & say("statements that sqlparser reads otherwise", &differ.to_string(), &read, differ == 0)
+}

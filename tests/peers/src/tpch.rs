@@ -1,0 +1,61 @@
+//! TPC-H's 22 queries at scale 0.1 on one shard, beside DuckDB. `cargo lab tpch` compares the answers digit by digit.
+
+use std::fmt::Display;
+
+use shardlab::sql::{Cluster, Settings};
+use tpchgen::{csv, generators};
+
+use crate::duckdb::DuckDb;
+use crate::measure::say;
+use crate::sql::{median, took};
+
+const SCHEMA: &str = include_str!("../../src/sql/tpch/schema.sql");
+const QUERIES: &str = include_str!("../../src/sql/tpch/queries.sql");
+const ROUNDS: usize = 5;
+
+pub(crate) fn tpch() -> bool {
+    let Some(mut duck) = DuckDb::new() else { return true };
+    let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
+    cluster.run(SCHEMA).expect("tables");
+    duck.ask(&SCHEMA.replace(" shard by reference", ""));
+    let mut load = |table: &str, rows: &mut dyn Iterator<Item = Box<dyn Display + '_>>| {
+        let rows: Vec<String> = rows.map(|row| format!("{row}\n")).collect();
+        duck.load(table, &rows.concat());
+        for some in rows.chunks(50_000) {
+            cluster.run(&format!("copy {table} from csv $${}$$", some.concat())).expect("rows");
+        }
+    };
+    macro_rules! load {
+        ($($table:literal $generator:ident $record:ident),*) => {$(
+            let made = generators::$generator::new(0.1, 1, 1);
+            load($table, &mut made.iter().map(|row| Box::new(csv::$record::new(row)) as _));
+        )*};
+    }
+    load!(
+        "region" RegionGenerator RegionCsv, "nation" NationGenerator NationCsv,
+        "supplier" SupplierGenerator SupplierCsv, "customer" CustomerGenerator CustomerCsv,
+        "part" PartGenerator PartCsv, "partsupp" PartSuppGenerator PartSuppCsv,
+        "orders" OrderGenerator OrderCsv, "lineitem" LineItemGenerator LineItemCsv
+    );
+    println!("TPC-H at 0.1 beside DuckDB {}, processor time of one thread", duck.version);
+    let mut logs = Vec::new();
+    for query in QUERIES.split_terminator(";\n") {
+        let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+        for _ in 0..=ROUNDS {
+            let (time, rows) = took(|| cluster.run(query).expect("an answer")[0].rows.len());
+            let (other, wanted) = duck.ask(query);
+            assert_eq!(rows, wanted, "{query}");
+            ours.push(time);
+            theirs.push(other);
+        }
+        let (ours, theirs) = (median(&ours), median(&theirs));
+        logs.push((ours / theirs).ln());
+        println!(
+            "  Q{:<2} {ours:>7.1} ms   DuckDB {theirs:>7.1} ms   {:>5.2}x",
+            logs.len(),
+            ours / theirs
+        );
+    }
+    let mean = (logs.iter().sum::<f64>() / logs.len() as f64).exp();
+    say("TPC-H beside DuckDB, geometric mean", &format!("{mean:.2}x"), "1.5x at most", mean <= 1.5)
+}
