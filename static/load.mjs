@@ -145,12 +145,12 @@ const gatherer = () => {
 };
 
 /** Fetches and compiles a part of the engine. The finished page knows how many bytes come; else the answer is asked. */
-const part = async (address, length) => {
+const part = async (address, length, asked = fetch(address)) => {
   progress.all += Number(length ?? 0);
   progress.last = performance.now();
   const watched = watch();
   try {
-    const answer = await fetch(address);
+    const answer = await asked;
     if (!answer.ok) throw new Error(`${answer.url.split("/").pop()}: ${answer.status} ${answer.statusText}`);
     if (!length) progress.all += Number(answer.headers.get("content-length"));
     const file = address.endsWith(".lzma") ? unpacker() : gatherer();
@@ -252,7 +252,7 @@ globalThis.shardlabPart = (number) => {
   }
 };
 
-/** The engine is asked for when the first words are painted; a hidden page is not, and waits a moment. */
+/** The engine is read when the first words are painted; a hidden page is not, and waits a moment. */
 const painted = new Promise((go) => {
   requestAnimationFrame(() => setTimeout(go));
   setTimeout(go, 250);
@@ -271,12 +271,15 @@ let mount;
 globalThis.shardlabReady = (ready) => (mount = ready);
 
 const load = async () => {
+  // It is on its way meanwhile, which takes nothing from the painting.
+  const asked = fetch(engine.href);
+  asked.catch(() => {});
   await painted;
   dress();
   if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
   // A link leads into a lab.
   const all = shared && location.hash.length > 1;
-  const compiled = part(engine.href, bytes);
+  const compiled = part(engine.href, bytes, asked);
   const other = all ? part(shared.address, shared.bytes) : null;
   other?.catch(() => {});
   const [module, wasm] = await Promise.all([import(new URL(address, document.baseURI)), compiled]);

@@ -10,12 +10,16 @@ use crate::pages::gallery::Gallery;
 use crate::pages::lab::{self, Lab};
 use crate::pages::scenarios;
 use crate::player::fact::Session;
+use crate::player::run::wall;
 use crate::player::{Player, StageMode};
 use crate::url::{self, Address};
 use crate::widgets::notice::{Notice, Tone};
 
 /// How often the address follows a playing run, in milliseconds.
 const FOLLOW_MS: u64 = 700;
+
+/// A run that takes so many milliseconds to open is drawn in another task, so that the page hears in between.
+const OPEN_MS: f64 = 25.0;
 
 /// What the window shows.
 // There is one of them in the whole page, so its size does not matter.
@@ -86,11 +90,25 @@ pub fn App() -> View {
             return;
         }
         let mine = root.clone().map_or_else(Owner::new, |root| root.child());
+        let began = wall();
         let player = mine.with(|| lab::open(&text, &address));
         let before = owner.with_value(Clone::clone);
         owner.set_value(Some(mine));
         shown.set_value(address.link.clone());
-        page.set(Page::Lab { player, told, embed: address.embed });
+        let lab = Page::Lab { player, told, embed: address.embed };
+        if wall() - began < OPEN_MS {
+            page.set(lab);
+        } else {
+            page.set(Page::Coming);
+            let link = address.link.clone();
+            // Who has gone on in the meantime is not called back.
+            let show = move || {
+                if url::present().link == link && player.clock.try_get_untracked().is_some() {
+                    page.set(lab);
+                }
+            };
+            set_timeout(show, Duration::ZERO);
+        }
         scroll(0.0, 0);
         if let Some(before) = before {
             before.cleanup();

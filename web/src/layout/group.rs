@@ -29,7 +29,11 @@ pub fn parts(frame: Frame, rows: usize) -> (Frame, Frame) {
         let logs = Frame { x: frame.x + left, y, width: frame.width - left, height: low };
         return (Frame { width: left, ..frame }, logs);
     }
-    let low = wanted.min(frame.height * 0.5);
+    // On a phone the words below the logs take a second line, and the round gives way a little.
+    let low = match frame.width < 480.0 {
+        true => (wanted + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
+        false => wanted.min(frame.height * 0.5),
+    };
     // Of many groups none has room for its logs; a round that can be read is worth more.
     let low = if rows > 0 && frame.height - low < ROUND_LEAST { 0.0 } else { low };
     let high = frame.height - low;

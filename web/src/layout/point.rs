@@ -108,21 +108,44 @@ pub fn short(value: f64) -> String {
 /// are held to what an `i64` can.
 #[must_use]
 pub fn fixed(value: f64, decimals: u32) -> String {
-    let scale = 10_i64.pow(decimals);
-    let parts = (value * scale as f64).round() as i64;
-    let sign = if parts < 0 { "-" } else { "" };
-    let (whole, rest) =
-        (parts.unsigned_abs() / scale.unsigned_abs(), parts.unsigned_abs() % scale.unsigned_abs());
-    if rest == 0 {
-        return format!("{sign}{whole}");
+    let mut text = String::with_capacity(8);
+    push_fixed(&mut text, value, decimals);
+    text
+}
+
+/// Appends the same to a text. Paths have thousands of numbers, and `format!` takes five times as long.
+pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
+    let parts = (value * 10_i64.pow(decimals) as f64).round() as i64;
+    let (mut left, mut decimals) = (parts.unsigned_abs(), decimals as usize);
+    while decimals > 0 && left % 10 == 0 {
+        (left, decimals) = (left / 10, decimals - 1);
     }
-    let digits = format!("{rest:0width$}", width = decimals as usize);
-    format!("{sign}{whole}.{}", digits.trim_end_matches('0'))
+    let (mut digits, mut count) = ([0; 20], 0);
+    while left > 0 || count <= decimals {
+        digits[count] = b'0' + (left % 10) as u8;
+        (left, count) = (left / 10, count + 1);
+    }
+    if parts < 0 {
+        text.push('-');
+    }
+    for at in (0..count).rev() {
+        if at + 1 == decimals {
+            text.push('.');
+        }
+        text.push(char::from(digits[at]));
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn numbers_have_no_idle_decimals() {
+        let said = [0.0, -0.004, 0.05, -0.5, 12.0, 100.1, 3.256, f64::NAN].map(|it| fixed(it, 2));
+        assert_eq!(said, ["0", "0", "0.05", "-0.5", "12", "100.1", "3.26", "0"]);
+        assert_eq!(fixed(f64::NEG_INFINITY, 0), i64::MIN.to_string());
+    }
 
     #[test]
     fn twelve_o_clock_is_zero_and_it_runs_clockwise() {

@@ -3,7 +3,7 @@
 use std::f64::consts::TAU;
 use std::fmt::Write as _;
 
-use super::point::{Point, angle, fixed, short};
+use super::point::{Point, angle, push_fixed, short};
 
 /// A stretch of the ring that belongs to one owner, as angles; `end` may exceed a full turn.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -104,26 +104,24 @@ pub fn sector(path: &mut String, center: Point, inner: f64, outer: f64, start: f
     if (end - start) * outer < 0.05 {
         return;
     }
-    let large = u8::from(end - start > TAU / 2.0);
-    let (a, b) = (center.polar(start, outer), center.polar(end, outer));
-    let (c, d) = (center.polar(end, inner), center.polar(start, inner));
-    let (r, s) = (short(outer), short(inner));
-    let _ = write!(
-        path,
-        "M{} {}A{r} {r} 0 {large} 1 {} {}",
-        fixed(a.x, 2),
-        fixed(a.y, 2),
-        fixed(b.x, 2),
-        fixed(b.y, 2)
-    );
-    let _ = write!(
-        path,
-        "L{} {}A{s} {s} 0 {large} 0 {} {}Z",
-        fixed(c.x, 2),
-        fixed(c.y, 2),
-        fixed(d.x, 2),
-        fixed(d.y, 2)
-    );
+    let large = if end - start > TAU / 2.0 { " 0 1 " } else { " 0 0 " };
+    for (begin, radius, from, sweep, to) in
+        [("M", outer, start, "1 ", end), ("L", inner, end, "0 ", start)]
+    {
+        let (from, to) = (center.polar(from, radius), center.polar(to, radius));
+        for (before, value, decimals) in
+            [(begin, from.x, 2), (" ", from.y, 2), ("A", radius, 1), (" ", radius, 1)]
+        {
+            path.push_str(before);
+            push_fixed(path, value, decimals);
+        }
+        path.push_str(large);
+        for (before, value) in [(sweep, to.x), (" ", to.y)] {
+            path.push_str(before);
+            push_fixed(path, value, 2);
+        }
+    }
+    path.push('Z');
 }
 
 /// Short strokes across the ring, one for each position.

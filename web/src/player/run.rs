@@ -61,7 +61,7 @@ fn wants_stillness() -> bool {
         .is_some_and(|query| query.matches())
 }
 
-fn wall() -> f64 {
+pub(crate) fn wall() -> f64 {
     window().performance().map_or(0.0, |performance| performance.now())
 }
 
@@ -166,7 +166,13 @@ impl Player {
             }
         });
         if underway {
-            self.wake();
+            // A crowd takes as long to be drawn as to be worked out, so that is another task.
+            let wake = move || {
+                if self.motion.try_get_value().is_some() {
+                    self.wake();
+                }
+            };
+            set_timeout(wake, std::time::Duration::ZERO);
         }
         done
     }

@@ -60,13 +60,19 @@ fn on_ring(desk: Desk, cluster: usize, fact: &SurveyFact, plan: &Plan) -> View {
     let slices = ring::slices(&points);
     let owners = if crowded { 8 } else { fact.nodes.len() };
     let mut arcs = vec![String::new(); owners];
+    let mut start = slices.first().map_or(0.0, |slice| slice.start);
     for slice in &slices {
+        // In a crowd, slices that share a pixel are drawn as the last of them.
+        if crowded && (0.0..1.0).contains(&((slice.end - start) * radius)) {
+            continue;
+        }
+        let start = std::mem::replace(&mut start, slice.end);
         ring::sector(
             &mut arcs[slice.owner % owners],
             center,
             radius - band / 2.0,
             radius + band / 2.0,
-            slice.start,
+            if crowded { start.min(slice.start) } else { slice.start },
             slice.end,
         );
     }
