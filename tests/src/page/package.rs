@@ -1,6 +1,7 @@
 //! The engine as a JavaScript package with types, for pages and programs of other people.
 
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use super::{optimize, origin};
 use crate::tool::{Need, Toolbox};
@@ -13,8 +14,14 @@ const LICENCES: [&str; 2] = ["LICENSE-MIT", "LICENSE-APACHE"];
 /// What `wasm-bindgen` makes, and what the entries call it.
 const MADE: [(&str, &str); 2] = [("glue_bg.wasm", "engine.wasm"), ("glue.js", "glue.js")];
 
+/// The package, once this process has made it.
+static PACKED: OnceLock<PathBuf> = OnceLock::new();
+
 /// Packs the engine into `dist-package/` and returns that folder.
 pub fn package() -> Result<PathBuf, String> {
+    if let Some(folder) = PACKED.get() {
+        return Ok(folder.clone());
+    }
     let toolbox = Toolbox::with(&[Need::WasmTarget, Need::WasmBindgen])?;
     let folder = place::root().join("dist-package");
     let made = bound(&toolbox)?;
@@ -39,7 +46,7 @@ pub fn package() -> Result<PathBuf, String> {
     }
     origin::check(&folder)?;
     say::step("The package is in dist-package/");
-    Ok(folder)
+    Ok(PACKED.get_or_init(|| folder).clone())
 }
 
 /// Compiles the engine for JavaScript and returns the folder with what came of it.

@@ -72,10 +72,10 @@ pub fn test(parts: &[Part], choice: &Choice) -> Result<bool, String> {
     let all = Part::value_variants();
     let mut total = Tally::default();
     let is_wanted = |part: &Part| parts.is_empty() || parts.contains(part);
-    // The page for visitors is built on one core, and most of the first parts leave one free. If that fails, its own part
-    // builds it again and says why.
-    let is_ahead = is_wanted(&Part::Page) && is_wanted(&Part::Lint);
-    let mut ahead = is_ahead.then(|| std::thread::spawn(page::release));
+    // The page for visitors and the package are built on one core, and most of the first parts leave one free. If that fails,
+    // their own parts build them again and say why.
+    let is_ahead = [Part::Lint, Part::Package, Part::Page].iter().all(is_wanted);
+    let mut ahead = is_ahead.then(|| std::thread::spawn(|| page::release().and(page::package())));
     for part in all.iter().filter(|part| is_wanted(part)) {
         if let Some(building) = ahead.take_if(|_| matches!(part, Part::Package | Part::Page)) {
             drop(building.join());
