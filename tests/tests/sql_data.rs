@@ -28,19 +28,7 @@ fn duckdb_gives_the_answers_that_are_written_down() {
         let text = serde_json::to_string_pretty(&theirs).expect("texts are JSON") + "\n";
         std::fs::write(place::root().join(ANSWERS), text).expect("the file can be written");
     }
-    // Its quotients are doubles, whose last digit differs from version to version.
-    let cells = |all: &[Vec<String>]| -> Vec<String> {
-        all.iter().flatten().flat_map(|row| row.split('|')).map(String::from).collect()
-    };
-    let (theirs, written) = (cells(&theirs), cells(&answers()));
-    assert_eq!(theirs.len(), written.len());
-    for (one, other) in theirs.iter().zip(&written) {
-        let near = |(one, other): (f64, f64)| (one - other).abs() <= other.abs() * 1e-14;
-        assert!(
-            one == other || one.parse().ok().zip(other.parse().ok()).is_some_and(near),
-            "{one}, not {other}"
-        );
-    }
+    assert_eq!(theirs, answers());
 }
 
 #[test]
