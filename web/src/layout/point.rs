@@ -113,7 +113,7 @@ pub fn fixed(value: f64, decimals: u32) -> String {
     text
 }
 
-/// Appends the same to a text. Paths have thousands of numbers, and `format!` takes five times as long.
+/// Appends the same to a text. Paths have thousands of numbers, and `format!` is slow at them.
 pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
     let parts = (value * 10_i64.pow(decimals) as f64).round() as i64;
     let (mut left, mut decimals) = (parts.unsigned_abs(), decimals as usize);
