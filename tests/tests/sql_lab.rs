@@ -502,7 +502,8 @@ fn day_of_sessions(seed: u64, prepares: bool) -> String {
 fn sessions_are_right_on_bad_days() {
     let days: u64 = std::env::var("DAYS").ok().and_then(|days| days.parse().ok()).unwrap_or(40);
     let mut wrong = Vec::new();
-    for seed in 1..=days {
+    // On day 441 an INSERT overtook an earlier waiter.
+    for seed in (1..=days).chain([441]) {
         let text = day_of_sessions(seed, seed % 4 == 1);
         let session = run(&text);
         let verdicts = session.verdicts();
@@ -513,6 +514,15 @@ fn sessions_are_right_on_bad_days() {
         }
     }
     assert!(wrong.is_empty(), "{} of {days} days: {}", wrong.len(), wrong[0]);
+}
+
+#[test]
+fn a_statement_without_a_transaction_is_seen_to_wait() {
+    let session = run(&format!(
+        "sql 4 shards\n{ACCOUNTS}at 2s ann: run \"begin; update accounts set id = id\"\n\
+        at 3s bob: run \"delete from accounts\"\nend 4s"
+    ));
+    assert_eq!(fact(&session).open, ["ann is in a transaction", "bob waits for ann"]);
 }
 
 #[test]

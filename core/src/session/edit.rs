@@ -68,11 +68,19 @@ impl Session {
     /// Writes a statement at the present moment into the text. At the end of a run with machines, where nothing would
     /// come of it, the run becomes longer.
     pub fn act(&mut self, statement: &str) {
+        self.act_at(self.goal(), statement);
+    }
+
+    /// The same a microsecond later. So it comes behind all that has happened, and none of that is worked out again.
+    pub fn act_next(&mut self, statement: &str) {
+        self.act_at(Time(self.goal().0 + 1), statement);
+    }
+
+    fn act_at(&mut self, now: Time, statement: &str) {
         let mut text = self.text.clone();
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');
         }
-        let now = self.goal();
         let line = format!("{:<8} {statement}\n", format!("at {now}"));
         // Expectations stand at the end; what happens stands before them.
         let at =

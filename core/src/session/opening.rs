@@ -156,7 +156,7 @@ impl Session {
             .agrees_until(&script)
             .filter(|_| !waits && self.script.key_cache.is_full() && !self.is_starting())
         {
-            Some(moment) => self.timeline.rewrite(moment),
+            Some(moment) => self.timeline.rewrite(moment, &self.view),
             None => self.timeline = timeline(&script, self.stepwise),
         }
         (self.judged, self.judging) = (None, None);
@@ -165,7 +165,7 @@ impl Session {
         self.script = script;
         self.problems = problems;
         self.filling = waits.then_some(filling);
-        self.view = self.timeline.checkpoint_at(Time::ZERO).clone();
+        self.view = self.timeline.checkpoint_at(now).clone();
         self.seek(now.min(self.script.end));
     }
 

@@ -203,13 +203,23 @@ impl Timeline {
 
     /// Goes on under another script from the last checkpoint before a moment; what was known of
     /// later times is forgotten.
-    pub fn rewrite(&mut self, moment: Time) {
+    ///
+    /// The run that is looked at becomes a checkpoint if it is before that moment: one event may have taken seconds.
+    pub fn rewrite(&mut self, moment: Time, view: &Run) {
         let kept = self.checkpoints.partition_point(|run| run.now() < moment).max(1);
         self.checkpoints.truncate(kept);
+        let is_known = view.now() < moment && view.world.seq() <= self.front.world.seq();
+        let is_further = view.world.seq() > self.checkpoints[kept - 1].world.seq();
+        if is_known && is_further && view.ended.is_none() && view.preparing().is_none() {
+            if kept >= HEAVY_MAX {
+                self.forget_a_checkpoint();
+            }
+            self.checkpoints.push(view.clone());
+        }
         if self.front.now() < moment && self.front.ended.is_none() {
             return;
         }
-        self.front = self.checkpoints[kept - 1].clone();
+        self.front = self.checkpoint_at(moment).clone();
         let len = self.front.world.seq();
         self.trace.truncate(len);
         self.marks.forget(len);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use super::{optimize, origin};
+use super::{optimize, origin, split};
 use crate::tool::{Need, Toolbox};
 use crate::{place, say};
 
@@ -55,7 +55,8 @@ fn bound(toolbox: &Toolbox) -> Result<PathBuf, String> {
     let label = "Compiling the engine for JavaScript";
     let mut command = toolbox.command("cargo");
     command.args(["build", "--package", "shardlab-js", "--release", "--target", WASM]);
-    origin::hide(&mut command, &[]);
+    // With the flags of the page, the engine is compiled once for both.
+    origin::hide(&mut command, &split::FLAGS);
     say::watch(label, &mut command)?.expect(label)?;
     let folder = place::scratch().join("package");
     let label = "Joining it with its JavaScript";
@@ -63,7 +64,7 @@ fn bound(toolbox: &Toolbox) -> Result<PathBuf, String> {
     // The entries say where the engine is, and the types are written by hand: those that would be made here
     // speak of the document.
     command.args(["--target", "web", "--no-typescript", "--omit-default-module-path"]);
-    command.args(["--out-name", "glue", "--out-dir"]).arg(&folder);
+    command.args(["--remove-name-section", "--out-name", "glue", "--out-dir"]).arg(&folder);
     command.arg(place::target().join(WASM).join("release/shardlab_js.wasm"));
     say::watch(label, &mut command)?.expect(label)?;
     Ok(folder)

@@ -1,10 +1,12 @@
 //! The end-to-end part: every visit in every engine that can be had.
 
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::json;
 
+use super::cargo::join;
 use super::{Report, Tally};
 use crate::site::Site;
 use crate::tool::Toolbox;
@@ -50,44 +52,47 @@ type Planned = &'static (&'static str, visit::Make);
 
 pub(super) fn browser(choice: &Choice) -> Result<Report, String> {
     let wanted = |(name, _): &Planned| name.contains(&choice.only);
-    let mut report = Report::default();
     let visits: Vec<Planned> = VISITS.iter().filter(wanted).collect();
     let page = page::finished().map_or_else(page::quick, Ok)?;
-    tours(&mut report, &page, &visits, choice)?;
-    Ok(report)
+    tours(&page, &visits, choice)
 }
 
 /// Builds the page for visitors, weighs it, and visits it where hosts and links are bad.
 pub(super) fn released(choice: &Choice) -> Result<Report, String> {
     page::build(None)?;
-    let mut report = Report { tally: Tally::passed(), ..Report::default() };
+    let built = Report { tally: Tally::passed(), ..Report::default() };
     let visits = OF_FINISHED.iter().filter(|(name, _)| name.contains(&choice.only));
     let visits: Vec<Planned> = visits.collect();
-    tours(&mut report, &page::release()?, &visits, choice)?;
-    Ok(report)
+    Ok(join([built, tours(&page::release()?, &visits, choice)?]))
 }
 
-/// The visits in every engine that is wanted and can be had.
-fn tours(
-    report: &mut Report,
-    dist: &Path,
-    visits: &[Planned],
-    choice: &Choice,
-) -> Result<(), String> {
-    let toolbox = Toolbox::open()?;
-    let site = Site::open(dist)?;
-    for engine in ENGINES.into_iter().filter(|engine| choice.wants(*engine)) {
-        match choice.window(engine, &toolbox) {
-            Ok(window) => tour(report, window, &site, visits, &toolbox, choice),
-            Err(problem) => {
-                let count = visits.len() as u64;
-                report.tally.skipped += count;
-                let engine = engine.name();
-                report.remarks.push(format!("skipped {count} in {engine}: {problem}"));
+/// The visits in every engine that is wanted and can be had. The engines go side by side: each waits for its page much of
+/// the time.
+fn tours(dist: &Path, visits: &[Planned], choice: &Choice) -> Result<Report, String> {
+    let (toolbox, second_tries) = (&Toolbox::open()?, &AtomicU64::new(0));
+    std::thread::scope(|scope| {
+        let (mut report, mut tours) = (Report::default(), Vec::new());
+        // Windows are opened one after the other, as an engine may have to be installed first.
+        for engine in ENGINES.into_iter().filter(|engine| choice.wants(*engine)) {
+            match choice.window(engine, toolbox) {
+                Ok(window) => {
+                    let site = Site::open(dist)?;
+                    let go = move || tour(window, &site, visits, toolbox, choice, second_tries);
+                    tours.push(scope.spawn(go));
+                }
+                Err(problem) => {
+                    let count = visits.len() as u64;
+                    report.tally.skipped += count;
+                    let engine = engine.name();
+                    report.remarks.push(format!("skipped {count} in {engine}: {problem}"));
+                }
             }
         }
-    }
-    Ok(())
+        for tour in tours {
+            report = join([report, tour.join().map_err(|_| "a visit has panicked")?]);
+        }
+        Ok(report)
+    })
 }
 
 /// How many visits of a part may need a second try. WebKit now and then loses a page before it lives, or
@@ -101,14 +106,14 @@ const STOPPED: Duration = Duration::from_secs(10);
 /// to draw, is made once more in a new window, aloud; a visit that had its page in an engine that draws never
 /// is.
 fn tour(
-    report: &mut Report,
     mut window: Window,
     site: &Site,
     visits: &[Planned],
     toolbox: &Toolbox,
     choice: &Choice,
-) {
-    let engine = window.engine;
+    second_tries: &AtomicU64,
+) -> Report {
+    let (engine, mut report) = (window.engine, Report::default());
     for (name, make) in visits {
         let begun = Instant::now();
         let mut go = |remarks: &mut Vec<String>| {
@@ -132,9 +137,8 @@ fn tour(
         let (mut result, alive) = go(&mut remarks);
         if let Err(problem) = &result
             && !alive
-            && report.second_tries < SECOND_TRIES
+            && second_tries.fetch_add(1, Ordering::Relaxed) < SECOND_TRIES
         {
-            report.second_tries += 1;
             report.output.push_str(problem);
             remarks = vec![format!("tried again in a new window, as it failed: {problem}")];
             (result, _) = go(&mut remarks);
@@ -154,6 +158,7 @@ fn tour(
             }
         }
     }
+    report
 }
 
 /// What a failed visit leaves behind: a picture, the address, the console.

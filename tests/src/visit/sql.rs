@@ -35,8 +35,12 @@ pub(super) fn asks(visit: &mut Visit<'_>) -> Result<(), String> {
         let script = "return document.querySelector('[data-role=sql-answer] td')?.textContent";
         Ok(lab.0.window.run(script, &[])? == "60")
     })?;
+    lab.shows("[data-role=sql-bytes]", "1.44 kB in all")?;
     let lanes = lab.0.window.all("[data-role='sql-lanes'] li")?.len();
     ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
+    // What is refused takes no time, and comes behind the last answer all the same.
+    types(&lab, "select m from t", "Control+Enter")?;
+    lab.shows("[data-role=sql-one]", "there is no column m")?;
     let lab::Lab(visit) = lab;
     reach::clean_in_both(visit)
 }
@@ -66,6 +70,8 @@ pub(super) fn compares(visit: &mut Visit<'_>) -> Result<(), String> {
     types(&lab, "select count(*) from t a join t b on a.id = b.n", "Control+Enter")?;
     window.click("[data-role=sql-force]")?;
     lab.shows("[data-role=sql-plan] mark", "join_strategy forces")?;
+    let focus = window.run("return document.activeElement.dataset.sheet", &[])?;
+    ensure(focus == "sql", "the focus went away with the button")?;
     let lab::Lab(visit) = lab;
     reach::clean(visit)
 }
@@ -75,12 +81,17 @@ pub(super) fn scrolls(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.press(".lanes")?;
     types(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
     lab.shows("[data-role=sql-place]", "Rows 1 to 9 of 1,000,000")?;
-    lab.0.window.run("document.querySelector('[data-role=sql-answer]').scrollTop = 9e6", &[])?;
+    lab.0.window.run("document.querySelector('[data-role=sql-answer]').focus()", &[])?;
+    lab.0.window.key("End")?;
     lab.shows("[data-role=sql-answer] td", "1000000")?;
     types(
         &lab,
         "create table shop (id int, owner int); select create_distributed_table('shop', 'owner')",
         "Control+Enter",
     )?;
-    lab.shows("[data-role=sql-tables]", "owner, using citus")
+    lab.shows("[data-role=sql-tables]", "owner, using citus")?;
+    // Another key keeps the product's hash, or the table would lie with no other.
+    lab.0.window.click("[data-role=sql-rekey] summary")?;
+    lab.0.window.click("[data-role=sql-rekey] button")?;
+    lab.shows("[data-role=sql-tables]", "of id, using citus")
 }

@@ -53,8 +53,8 @@ pub fn Timeline(
         Scale::new(start, last, size.get().0)
     });
     let share = Signal::memo(move || scale.get().x(player.clock.get()) / scale.get().width);
-    let said = Signal::memo(move || unit::clock(player.clock.get()));
-    let values = Signal::memo(move || (player.clock.get() as f64 / 1e3, end.get().0 as f64 / 1e3));
+    let said = Signal::memo(move || unit::clock(player.scene_time()));
+    let values = Signal::memo(move || (player.scene_time() as f64 / 1e3, end.get().0 as f64 / 1e3));
     let scrub = move |wish: Scrub| {
         let scale = scale.get_untracked();
         let now = player.clock.get_untracked() as f64;

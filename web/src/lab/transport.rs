@@ -34,7 +34,7 @@ pub fn Transport(
                     on_press=move |()| player.step_message() />
             </div>
             <p class="transport-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
-                <span class="mono">{move || unit::clock(player.clock.get())}</span>
+                <span class="mono">{move || unit::clock(player.scene_time())}</span>
                 <span class="quiet wide-only">{move || format!(" of {}", unit::time(end.get() as f64))}</span>
             </p>
             <Speed player=player />

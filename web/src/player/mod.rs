@@ -210,7 +210,8 @@ impl Player {
         if self.revision.get_untracked() != revision && (beats || !self.rushed.get_untracked()) {
             self.revision.set(revision);
         }
-        if self.beat.get_untracked() != revision && beats {
+        let is_read = if self.rushed.get_untracked() { self.is_offbeat() } else { beats };
+        if self.beat.get_untracked() != revision && is_read {
             self.beat.set(revision);
         }
         // What took long may be done by now, whoever has done it: a step of time as well as a look ahead.
@@ -256,6 +257,12 @@ impl Player {
         if was_over && self.read(|session| session.now() < session.end()) {
             self.play();
         }
+    }
+
+    /// Adds a statement just behind the present moment.
+    pub fn act_next(self, statement: &str) {
+        self.change(|session| session.act_next(statement));
+        self.follow_text();
     }
 
     /// Takes out of the text what it has planned for later.

@@ -44,6 +44,8 @@ pub struct Motion {
     left_over: f64,
     beat_at: f64,
     beat_seq: u32,
+    /// When what is read was last renewed in a rush.
+    read_at: f64,
     /// Its time is that of another run.
     follows: bool,
     /// How many milliseconds less it looks ahead, because frames were late.
@@ -100,6 +102,16 @@ impl Player {
         }
         self.motion.update_value(|motion| (motion.beat_at, motion.beat_seq) = (now, seq));
         true
+    }
+
+    /// Whether what is read is due in a rush: now and then, between two beats, as both in one frame would be too much for it.
+    pub(crate) fn is_offbeat(self) -> bool {
+        let (now, Some(motion)) = (wall(), self.motion.try_get_value()) else { return false };
+        let is_due = now - motion.read_at > 2.5 * BEAT_MS && now - motion.beat_at > BEAT_MS / 3.0;
+        if is_due {
+            self.motion.update_value(|motion| motion.read_at = now);
+        }
+        is_due
     }
 
     fn ask(self) {

@@ -107,7 +107,7 @@ pub fn Scrubber(
                 aria-valuetext=move || said.get()
                 data-role="playhead"
                 on:keydown=key
-                style:left=move || format!("{}%", millis(share.get() * 100.0))
+                style:transform=move || format!("translateX({}cqw)", millis(share.get() * 100.0))
                 style:display=move || if (0.0..=1.0).contains(&share.get()) { "block" } else { "none" }
             ></div>
         </div>

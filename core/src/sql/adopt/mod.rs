@@ -109,6 +109,7 @@ fn is_ours(statement: &[Token]) -> bool {
 
 /// Whether a text is a schema of another database, which is to be taken over before it is run.
 #[must_use]
+#[inline(never)]
 pub fn is_foreign(text: &str) -> bool {
     // Few texts have one of these, and only those are looked at closely.
     let tokens = lexer::tokens(text);

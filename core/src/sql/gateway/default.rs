@@ -6,7 +6,7 @@ use alloc::borrow::Cow;
 
 /// The value that a column becomes.
 pub(super) fn value<'e>(expr: &'e Expr, table: &Table, at: usize) -> Cow<'e, Expr> {
-    if expr.kind != ExprKind::Default {
+    if !matches!(expr.kind, ExprKind::Default) {
         return Cow::Borrowed(expr);
     }
     let kind = ExprKind::Literal(table.columns[at].default.clone());
@@ -15,7 +15,7 @@ pub(super) fn value<'e>(expr: &'e Expr, table: &Table, at: usize) -> Cow<'e, Exp
 
 /// The rows of an INSERT; `places` are the columns that their values are for.
 pub(super) fn rows<'q>(query: &'q Query, table: &Table, places: &[usize]) -> Cow<'q, Query> {
-    let is_default = |it: &Expr| it.kind == ExprKind::Default;
+    let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
     let (Part::Values(rows, span), true) = (&query.first, query.rest.is_empty()) else {
         return Cow::Borrowed(query);
     };

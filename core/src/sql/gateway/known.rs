@@ -26,7 +26,7 @@ const MOST: usize = 16;
 /// A lookup with its plan.
 #[derive(Clone, Debug)]
 pub(super) struct Known {
-    select: Select,
+    form: String,
     /// The table as it was then: it is another one when it has changed.
     table: Arc<Table>,
     schedule: Schedule,
@@ -66,12 +66,32 @@ impl<'q> Lookup<'q> {
         is_lookup.then_some(Self { select, table, column, number })
     }
 
-    /// Whether this is another one with perhaps another number.
-    fn is_like(&self, other: &Select) -> bool {
-        let column = other.filter.as_ref().and_then(equality).map(|(column, _)| column);
-        column == Some(self.column)
-            && self.select.items == other.items
-            && self.select.from == other.from
+    /// All that it says but for its number.
+    fn form(&self) -> String {
+        let mut form = String::new();
+        let mut say = |sign: char, name: Option<&Name>| {
+            form.push('\0');
+            form.push(sign);
+            form += name.map_or("", |it| &it.text);
+        };
+        let source = &self.select.from[0].first;
+        say('t', Some(self.table));
+        say('a', source.alias.as_ref());
+        source.columns.iter().for_each(|it| say('r', Some(it)));
+        say('=', Some(self.column));
+        for item in &self.select.items {
+            match item {
+                Item::Star(table, ..) => say('*', table.as_ref()),
+                Item::Expr(expr, alias) => {
+                    if let ExprKind::Column(table, name) = &expr.kind {
+                        say('.', table.as_ref());
+                        say('c', Some(name));
+                    }
+                    say('n', alias.as_ref());
+                }
+            }
+        }
+        form
     }
 }
 
@@ -98,7 +118,7 @@ impl Known {
         let Work::Ask { step, shards: asked, ships } = &mut stage.work else { return None };
         let is_shown = match &self.schedule.last {
             Step::Given(0) => true,
-            Step::Project(input, codes) => **input == Step::Given(0) && are_columns(codes),
+            Step::Project(input, codes) => matches!(**input, Step::Given(0)) && are_columns(codes),
             _ => false,
         };
         let mut step = Arc::make_mut(step);
@@ -151,7 +171,8 @@ impl Gateway {
         }
         let lookup = Lookup::of(query)?;
         let table = self.catalog.tables.get(&lookup.table.text)?;
-        let known = self.known.iter_mut().find(|it| lookup.is_like(&it.select))?;
+        let form = lookup.form();
+        let known = self.known.iter_mut().find(|it| it.form == form)?;
         let is_same = Arc::ptr_eq(table, &known.table);
         // A table that has become small is read row by row.
         let rows: u64 = self.sizes.get(&lookup.table.text)?.iter().sum();
@@ -171,13 +192,13 @@ impl Gateway {
         let Some(lookup) = Lookup::of(query) else { return };
         let Some(table) = self.catalog.tables.get(&lookup.table.text) else { return };
         let mut known = Known {
-            select: lookup.select.clone(),
+            form: lookup.form(),
             table: Arc::clone(table),
             schedule: read.schedule().clone(),
             names: names.to_vec(),
         };
         if known.with(lookup.number, self.settings.shards).is_some() {
-            self.known.retain(|it| !lookup.is_like(&it.select));
+            self.known.retain(|it| it.form != known.form);
             self.known.truncate(MOST - 1);
             self.known.insert(0, known);
         }

@@ -348,12 +348,6 @@ impl Transactions {
         own.sizes
     }
 
-    /// Whom a session waits for.
-    #[must_use]
-    pub fn waits_for(&self, session: u32) -> Vec<u32> {
-        self.blocking(self.sessions.get(&session).copied())
-    }
-
     /// The sessions for which a transaction waits.
     #[must_use]
     pub fn blocking(&self, transaction: Option<u64>) -> Vec<u32> {

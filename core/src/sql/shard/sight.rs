@@ -101,6 +101,12 @@ impl<'s> Rows<'s> {
         self.part.chunks().filter(|_| self.cover.is_none())
     }
 
+    /// So many rows are seen at least.
+    #[must_use]
+    pub fn least(&self) -> usize {
+        self.part.len().saturating_sub(self.cover.map_or(0, |it| it.hidden.len()))
+    }
+
     /// Shows all rows, in the order of their numbers.
     pub fn all(&self, show: Show<'_>) -> Outcome<Go> {
         if let Some(cover) = self.cover {

@@ -44,6 +44,8 @@ pub struct Part {
     indexes: Vec<PagedMap<Key, Row>>,
     /// The same rows for those who go through many.
     chunks: Chunks,
+    /// How many bytes the values of its rows have.
+    pub bytes: u64,
 }
 
 impl Store {
@@ -197,6 +199,11 @@ fn key(index: &Index, row: &Row) -> Key {
     key
 }
 
+/// The bytes of a row, without its number.
+fn bytes(row: &Row) -> u64 {
+    row.iter().rev().skip(1).map(Value::bytes).sum()
+}
+
 /// The number of a row.
 pub(super) fn number(row: &Row) -> i64 {
     if let Some(Value::Integer(number)) = row.last() { *number } else { 0 }
@@ -204,13 +211,19 @@ pub(super) fn number(row: &Row) -> i64 {
 
 impl Part {
     fn new(table: Arc<Table>) -> Self {
-        Self { table, rows: PagedMap::new(), indexes: Vec::new(), chunks: Chunks::default() }
+        Self {
+            table,
+            rows: PagedMap::new(),
+            indexes: Vec::new(),
+            chunks: Chunks::default(),
+            bytes: 0,
+        }
     }
 
     /// A part without rows that has the indexes of its table.
     pub(super) fn of(table: Arc<Table>) -> Self {
         let indexes = table.indexes.iter().map(|_| PagedMap::new()).collect();
-        Self { table, rows: PagedMap::new(), indexes, chunks: Chunks::default() }
+        Self { table, rows: PagedMap::new(), indexes, chunks: Chunks::default(), bytes: 0 }
     }
 
     /// The chunks that have all rows, if there are such chunks.
@@ -300,7 +313,7 @@ impl Part {
 
     fn remove(&mut self, row: &Row) {
         self.chunks.touch(number(row));
-        self.rows.remove(&number(row));
+        self.bytes -= self.rows.remove(&number(row)).as_ref().map_or(0, bytes);
         for (index, rows) in self.table.indexes.iter().zip(&mut self.indexes) {
             rows.remove(&key(index, row));
         }
@@ -316,7 +329,8 @@ impl Part {
     /// Puts a row in that is known to be unique.
     pub(super) fn put(&mut self, row: &Row) {
         self.chunks.touch(number(row));
-        self.rows.insert(number(row), Arc::clone(row));
+        self.bytes += bytes(row);
+        self.bytes -= self.rows.insert(number(row), Arc::clone(row)).as_ref().map_or(0, bytes);
         for (index, rows) in self.table.indexes.iter().zip(&mut self.indexes) {
             if index.has(row) {
                 rows.insert(key(index, row), Arc::clone(row));

@@ -53,7 +53,7 @@ impl Planner<'_> {
         }
         sources.push((bit, Placed { columns: own, rows: (part.rows / 10).max(1), ..part }));
         let needed = Ids::of(&columns);
-        let joined = self.in_turn(sources, inputs, on, &needed)?;
+        let joined = self.in_turn(sources, inputs, on, &needed, u64::MAX)?;
         Ok(Some(self.gather(Self::aligned(joined, &columns), &needed)))
     }
 }

@@ -41,14 +41,25 @@ impl Planner<'_> {
             let rows = if group.keys.is_empty() { 1 } else { part.rows };
             return Ok(self.merged(plan, group, Placed { rows, ..part }, &by));
         }
-        let mut input = self.place(&group.input, &wanted)?;
+        let is_split = group.calls.iter().all(|it| it.function.is_split() && !it.distinct);
+        // What shards join does not travel, if they can sum it up: each sends a row for each group.
+        let mut most = if is_split { self.shards as u64 } else { u64::MAX };
+        for key in &group.keys {
+            let values =
+                if let Expr::Column(id) = key { self.different(*id, u64::MAX) } else { u64::MAX };
+            most = most.saturating_mul(values);
+        }
+        let mut input = match &group.input.operation {
+            Operation::Inner(inputs, on) => self.inner(inputs, on, &wanted, most),
+            Operation::Outer(outer) => self.outer(outer, &wanted, most),
+            _ => self.place(&group.input, &wanted),
+        }?;
         if !exprs().all(|it| self.is_known(it, &input)) {
             input = self.gather(input, &wanted);
         }
         let rows = if group.keys.is_empty() { 1 } else { (input.rows / 10).max(1) };
         let is_key = |id| group.keys.contains(&Expr::Column(id));
         let is_apart = input.is_apart(&is_key);
-        let is_split = group.calls.iter().all(|it| it.function.is_split() && !it.distinct);
         if !input.is_whole() && !is_apart && !is_split {
             // What must be seen together is brought together; of equal rows one, if no more count.
             let is_once = |it: &AggregateCall| {

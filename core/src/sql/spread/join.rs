@@ -84,15 +84,15 @@ impl Way {
 
 impl Planner<'_> {
     /// A join that keeps rows without a partner.
-    pub(super) fn outer(&mut self, outer: &Outer, needed: &Ids) -> Outcome<Placed> {
+    pub(super) fn outer(&mut self, outer: &Outer, needed: &Ids, most: u64) -> Outcome<Placed> {
         let wanted = Self::wanted(needed, &outer.on);
         let left = self.place(&outer.left, &wanted)?;
         let right = self.place(&outer.right, &wanted)?;
         let keeps = if outer.full { Keeps::Both } else { Keeps::Left };
-        self.join(left, right, &outer.on.iter().collect::<Vec<_>>(), keeps, needed)
+        self.join(left, right, &outer.on.iter().collect::<Vec<_>>(), keeps, needed, most)
     }
 
-    /// Joins two sources. `needed` are the columns that others ask for.
+    /// Joins two sources. `needed` are the columns that others ask for, and `most` rows travel if it is done on shards.
     pub(super) fn join(
         &mut self,
         mut left: Placed,
@@ -100,6 +100,7 @@ impl Planner<'_> {
         on: &[&PlanExpr],
         keeps: Keeps,
         needed: &Ids,
+        most: u64,
     ) -> Outcome<Placed> {
         let wanted = Self::wanted(needed, on.iter().copied());
         let mut pairs: Pairs<'_> = on.iter().filter_map(|it| pair(it, &left, &right)).collect();
@@ -111,7 +112,11 @@ impl Planner<'_> {
                 let load = [
                     self.load(left.rows, &left.columns, &wanted),
                     self.load(right.rows, &right.columns, &wanted),
-                    self.load(rows, &[&left.columns[..], &right.columns].concat(), needed),
+                    self.load(
+                        rows.min(most),
+                        &[&left.columns[..], &right.columns].concat(),
+                        needed,
+                    ),
                 ];
                 let way = self.choose(&left, &right, &pairs, keeps, load, on, &mut choices);
                 let lookup = self.lookup(&left, &right, &pairs, keeps, way);
@@ -383,10 +388,10 @@ impl Planner<'_> {
                 estimate: 0,
                 stage: None,
                 text: format!(
-                    "not: {}: about {} would travel, not {}",
+                    "not: {}: about {} would travel, not {} bytes",
                     way.word(),
                     cost.shown(),
-                    best.1.shown()
+                    best.1.bytes
                 ),
                 below: Vec::new(),
             };

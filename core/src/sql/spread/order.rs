@@ -22,9 +22,10 @@ impl Planner<'_> {
         inputs: &[Plan],
         on: &[PlanExpr],
         needed: &Ids,
+        most: u64,
     ) -> Outcome<Placed> {
         let sources = self.sources(inputs, &Self::wanted(needed, on))?;
-        self.in_turn(sources, inputs, on, needed)
+        self.in_turn(sources, inputs, on, needed, most)
     }
 
     /// Places the sources of a join. Each has a bit of its own.
@@ -47,6 +48,7 @@ impl Planner<'_> {
         inputs: &[Plan],
         on: &[PlanExpr],
         needed: &Ids,
+        most: u64,
     ) -> Outcome<Placed> {
         let wanted = Self::wanted(needed, on);
         let mut links: Vec<Link<'_>> = on.iter().map(|it| link(it, inputs)).collect();
@@ -63,7 +65,8 @@ impl Planner<'_> {
             // What is left to be asked must still be there.
             let mut kept = needed.clone();
             links.iter().for_each(|it| kept.add_named(it.condition));
-            all = self.join(all, source, &conditions, Keeps::None, &kept)?;
+            let most = if sources.is_empty() { most } else { u64::MAX };
+            all = self.join(all, source, &conditions, Keeps::None, &kept, most)?;
         }
         if links.is_empty() {
             return Ok(all);

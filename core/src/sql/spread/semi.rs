@@ -50,7 +50,7 @@ impl Planner<'_> {
             true => (Keeps::Left, "anti join: the rows that found no key"),
             false => (Keeps::None, "semi join: the rows that found a key"),
         };
-        let mut placed = self.join(left, keys, &semi.on, keeps, wanted)?;
+        let mut placed = self.join(left, keys, &semi.on, keeps, wanted, u64::MAX)?;
         if semi.is_anti {
             let lacks = Expr::IsNull(Expr::Column(semi.keys.columns[0]).into(), false);
             let code = self.code_at(&lacks, &mut placed)?;

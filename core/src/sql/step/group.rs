@@ -111,6 +111,7 @@ impl Groups {
 
 impl Run<'_> {
     pub(super) fn group(&self, group: &Group, see: &mut See<'_>) -> Outcome<Go> {
+        self.foresee(&group.input)?;
         let mut groups = Groups::new(group);
         if !self.is_bulk(group) || !self.tried(&mut || self.bulk(group, &mut groups)) {
             groups = self.by_rows(group)?;

@@ -7,6 +7,7 @@ mod batch;
 mod bulk;
 mod draw;
 mod evaluate;
+mod foresee;
 mod frame;
 mod function;
 mod given;
@@ -226,12 +227,15 @@ impl Run<'_> {
             None => {
                 // It has gone through as many as it may.
                 self.meter.left.set(0);
-                let most = self.meter.most;
-                let message =
-                    format!("stopped: this goes through more than {most} rows on one node");
-                Err(Problem::new(message).hint("a join may lack a condition"))
+                Err(self.too_many())
             }
         }
+    }
+
+    fn too_many(&self) -> Problem {
+        let message =
+            format!("stopped: this goes through more than {} rows on one node", self.meter.most);
+        Problem::new(message).hint("a join may lack a condition")
     }
 
     /// Counts values that are held.
@@ -247,6 +251,7 @@ impl Run<'_> {
 
     /// The rows of a step.
     pub fn all(&self, step: &Step) -> Outcome<Vec<Row>> {
+        self.foresee(step)?;
         let mut rows = Vec::new();
         let mut pairs = || {
             let mut spare = Vec::new();

@@ -100,6 +100,7 @@ impl Run<'_> {
         limit: Option<usize>,
         see: &mut See<'_>,
     ) -> Outcome<Go> {
+        self.foresee(input)?;
         let mut found = First::new(keys, limit);
         let is_bulk = (limit.is_some() || joins(input)) && self.has_batches(input);
         if !is_bulk || !self.tried(&mut || self.first(input, keys.first(), &mut found)) {

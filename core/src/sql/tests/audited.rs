@@ -123,3 +123,24 @@ fn plans_know_how_many_values_a_column_has() {
     }
     assert!(says("explain select 1 from t join t u on t.id = u.id").contains("t.id = u.id"));
 }
+
+#[test]
+fn a_hopeless_join_is_stopped_before_it_begins() {
+    let mut cluster = cluster(3, Dialect::Postgres);
+    said(
+        &mut cluster,
+        "create table a (x int); insert into a select i from generate_series(1, 40000) i",
+    );
+    let series = "generate_series(1, 1000000) a, generate_series(1, 1000000) b";
+    for text in [
+        "count(*) from a, a b",
+        "* from a, a b where a.x < b.x order by 1 limit 1",
+        &format!("* from {series}"),
+    ] {
+        let before = cluster.work;
+        let said = said(&mut cluster, &format!("select {text}")).concat();
+        assert!(said.contains("more than 200000000 rows"), "{text}: {said}");
+        assert!(cluster.work - before < 200_000, "{text}");
+    }
+    assert_eq!(said(&mut cluster, "select 1 from a, a b limit 2"), ["1", "1"]);
+}

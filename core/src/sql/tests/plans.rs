@@ -75,6 +75,8 @@ fn shards_do_what_they_can() {
             "SELECT count(*) FROM users u WHERE EXISTS (SELECT 1 FROM orders o WHERE o.user_id = u.id)",
             4,
         ),
+        // A few users go to the orders, as no joined row has to come back.
+        ("SELECT sum(amount) FROM orders o JOIN users u ON u.id = o.id", 504),
         ("SELECT count(*) OVER (PARTITION BY user_id) FROM orders WHERE user_id = 3", 10),
     ] {
         assert_eq!(reply(&mut cluster, query).traffic.rows, rows, "{query}");

@@ -91,14 +91,18 @@ pub struct TableFact {
     pub keys: Vec<String>,
     /// How its rows are spread: `by hash of customer`.
     pub spread: String,
+    /// The product by whose hash they are.
+    pub product: Option<&'static str>,
     /// How many rows lie on each node.
     pub rows: Vec<u64>,
+    /// How many bytes these are.
+    pub bytes: Vec<u64>,
     /// How many there are, each counted once.
     pub count: u64,
 }
 
-/// How many rows of a table a shard has, on its disk if it is off.
-fn held(view: View<'_, Process>, node: NodeId, table: &str) -> u64 {
+/// How many rows and bytes of a table a shard has, on its disk if it is off.
+fn held(view: View<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
     let store = match view.site.machine(node) {
         Some(Process::Shard(shard)) => Some(shard.store()),
         Some(Process::Gateway(_)) => None,
@@ -106,7 +110,7 @@ fn held(view: View<'_, Process>, node: NodeId, table: &str) -> u64 {
             view.site.durable(node).and_then(|held| held.shelf.as_ref()).map(|shelf| &shelf.store)
         }
     };
-    store.and_then(|store| store.part(table)).map_or(0, |part| part.len() as u64)
+    store.and_then(|store| store.part(table)).map_or((0, 0), |part| (part.len() as u64, part.bytes))
 }
 
 /// Somebody who is in a transaction, with those for whom he waits.
@@ -138,12 +142,25 @@ pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
             Rule::Sub(_) => format!("by {}", table.sharded_by().to_lowercase()),
             rule => format!("by {} of {column}", rule.word().to_lowercase()),
         };
-        let rows: Vec<u64> = shards.iter().map(|shard| held(view, *shard, &table.name)).collect();
+        let each = || shards.iter().map(|shard| held(view, *shard, &table.name));
+        let (rows, bytes): (Vec<u64>, _) =
+            (each().map(|it| it.0).collect(), each().map(|it| it.1).collect());
+        let product =
+            if let Rule::Product(it, _) = &table.sharding.rule { Some(it.word()) } else { None };
         let all = rows.iter().take(rows.len() / replicas.max(1) as usize);
         let is_whole = table.sharding.rule.word() == "REFERENCE";
         let count = if is_whole { all.max().copied().unwrap_or(0) } else { all.sum() };
         let keys: Vec<String> = table.columns.iter().map(|it| it.name.clone()).collect();
-        TableFact { name: table.name.clone(), columns: keys.join(", "), keys, spread, rows, count }
+        TableFact {
+            name: table.name.clone(),
+            columns: keys.join(", "),
+            keys,
+            spread,
+            product,
+            rows,
+            bytes,
+            count,
+        }
     };
     let tables = catalog.into_iter().flat_map(|catalog| catalog.tables.values()).map(fact);
     let mut tables: Vec<TableFact> = tables.collect();

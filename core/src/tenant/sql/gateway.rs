@@ -134,17 +134,23 @@ impl Gateway {
         at as u32
     }
 
-    /// Those who are in a transaction, and whom each waits for.
+    /// Those who are in a transaction or wait for one, and whom each waits for.
     #[must_use]
     pub fn sessions(&self) -> Vec<(Arc<str>, Vec<Arc<str>>)> {
-        let transactions = &self.engine.transactions;
-        let name = |session: u32| self.people.get(session as usize).cloned();
-        let open = (0..self.people.len() as u32).filter(|it| transactions.is_open(*it));
-        let open = open.filter_map(|session| {
-            let whom = transactions.waits_for(session).into_iter().filter_map(name).collect();
-            Some((name(session)?, whom))
-        });
-        open.collect()
+        let mut all = Vec::new();
+        for (session, person) in (0..).zip(&self.people) {
+            let waiting = self.ways.iter().find(|way| way.waits && way.wish.session == session);
+            if waiting.is_some() || self.engine.transactions.is_open(session) {
+                all.push((person.clone(), waiting.map_or_else(Vec::new, |way| self.blocking(way))));
+            }
+        }
+        all
+    }
+
+    /// Those for whom a statement waits.
+    fn blocking(&self, way: &Way) -> Vec<Arc<str>> {
+        let whom = self.engine.transactions.blocking(way.job.transaction());
+        whom.into_iter().filter_map(|it| self.people.get(it as usize).cloned()).collect()
     }
 
     /// Somebody runs statements, one after the other.
@@ -207,12 +213,15 @@ impl Gateway {
         if self.ways.len() >= SIDE_BY_SIDE || self.ways.iter().any(plain) {
             return Gate::Shut;
         }
+        // Whether a lock is free is not certain while a transaction commits. That matters to those who do not wait for
+        // locks, and to all once somebody waits: they would overtake that one.
+        let is_awaited = self.ways.iter().any(|way| way.waits);
+        let minds = |wish: &Wish| wish.is_hasty() || is_awaited && wish.locks();
         let is_other = |way: &Way| {
             way.wish.session != wish.session
                 && !(wish.locks() && way.wish.locks() && !way.waits)
-                // Whether a lock is free is not certain while a transaction commits.
-                && !(wish.is_hasty() && way.wish.is_control())
-                && !(wish.is_control() && way.wish.is_hasty())
+                && !(minds(wish) && way.wish.is_control())
+                && !(wish.is_control() && minds(&way.wish) && !way.waits)
                 && !self.is_strict_beside(wish, way)
         };
         let sets = matches!(*wish.statement, Statement::Set(..));
@@ -342,10 +351,8 @@ impl Gateway {
                         way.waits = true;
                         turn.disarm(Timer::Timeout(way.wish.number));
                         turn.disarm(Timer::Again(way.wish.number));
-                        let whom = self.engine.transactions.blocking(way.job.transaction());
-                        let whom = whom.into_iter().filter_map(|it| self.people.get(it as usize));
                         let (person, text) = (way.wish.person.clone(), way.wish.text.clone());
-                        turn.note(Note::Waits(person, text, whom.cloned().collect()));
+                        turn.note(Note::Waits(person, text, self.blocking(&way).into()));
                     }
                     return self.ways.push(way);
                 }

@@ -4,6 +4,7 @@ use super::fact::TableFact;
 use crate::sql::Dialect;
 pub use crate::sql::adopt::{Left, adopt, is_foreign};
 use crate::sql::parse::{BEGINNINGS, RESERVED, parse, without_quotes};
+use crate::sql::plan::Function;
 use crate::text::reader::{Read, Reader};
 use crate::text::token::TokenKind;
 use alloc::format;
@@ -18,6 +19,13 @@ pub struct Deed {
     pub person: Arc<str>,
     /// What: statements with semicolons between them.
     pub text: Arc<str>,
+}
+
+/// Whether it is worth asking [`is_foreign`], which a page has to fetch first.
+#[must_use]
+pub fn may_be_foreign(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    ["create", "{", "comment on", "lock tables", "pg_catalog"].iter().any(|it| text.contains(it))
 }
 
 /// How many statements a text has; or what is wrong with it, and between which bytes.
@@ -52,17 +60,22 @@ pub fn completions<'t>(before: &'t str, tables: &[TableFact]) -> (&'t str, Vec<S
         BEGINNINGS.into_iter().for_each(offer);
     } else if ["from", "join", "into", "update", "table"].contains(&&*last) {
         tables.iter().filter(|it| !it.keys.is_empty()).for_each(|it| offer(&it.name));
+        offer("generate_series");
     } else {
         tables.iter().flat_map(|it| &it.keys).for_each(|it| offer(it));
-        RESERVED.into_iter().for_each(offer);
+        RESERVED.into_iter().chain(Function::names()).for_each(offer);
     }
     (begun, words)
 }
 
 /// The statement that gives a table another shard key; without a column, every shard gets all of it.
+/// Where tables lie by a product's hash, this one does, too, or it would not lie with them.
 #[must_use]
-pub fn resharding(table: &str, column: Option<&String>) -> String {
-    let rule = column.map_or_else(|| String::from("reference"), |it| format!("hash (\"{it}\")"));
+pub fn resharding(all: &[TableFact], table: &TableFact, column: Option<&String>) -> String {
+    let product = table.product.or_else(|| all.iter().find_map(|it| it.product));
+    let (table, using) = (&table.name, product.map_or("", |_| " using "));
+    let hash = |it| format!("hash (\"{it}\"){using}{}", product.unwrap_or_default());
+    let rule = column.map_or_else(|| String::from("reference"), hash);
     format!("alter table \"{table}\" shard by {rule}")
 }
 

@@ -210,11 +210,14 @@ impl Ended {
     }
 }
 
-/// Of each query its last run.
+/// Who runs a query when a plan is forced.
+pub const FORCED: &str = "forced";
+
+/// Of each query its last run with the planner's own plan.
 #[must_use]
 pub fn queries(ended: &[Ended]) -> Vec<&Ended> {
     let mut all: Vec<&Ended> = Vec::new();
-    for one in ended.iter().filter(|it| it.is_repeatable()) {
+    for one in ended.iter().filter(|it| it.is_repeatable() && &*it.outcome.person != FORCED) {
         all.retain(|it| it.outcome.text != one.outcome.text);
         all.push(one);
     }

@@ -41,10 +41,13 @@ pub(super) const LABS: [Lab; 6] = [
 
 /// The reader of other databases' schemas is cut from the engine of SQL: it comes when somebody pastes one, and the page
 /// asks for it by its word.
-pub(super) const SCHEMAS: Lab =
-    Lab { name: "schemas", word: "schemas", paths: &["shardlab::sql::adopt::"] };
-/// The one way into it.
-const ADOPT: &str = "shardlab::sql::adopt::adopt";
+pub(super) const SCHEMAS: Lab = Lab {
+    name: "schemas",
+    word: "schemas",
+    paths: &["shardlab::sql::adopt::", "shardlab::sql::measure::"],
+};
+/// The ways into it. The tables for a stopwatch lie there, too.
+const DOORS: [&str; 3] = ["::adopt::adopt", "::adopt::is_foreign", "::measure::Orders>::new"];
 
 /// Small functions that bring much constant data: they come later, though small ones come with who reaches them.
 const HEAVY: [&str; 1] = ["shardlab_web::pages::scenarios::header"];
@@ -91,8 +94,9 @@ pub(super) fn choose(
         reached.push(walk.reach(&starts, [], other)?);
     }
     let sql = LABS.iter().position(|lab| lab.name == "sql").ok_or("SQL has no part")?;
-    let adopts = named(&|name| format!("{:#}", demangle(name)).contains(SCHEMAS.paths[0]));
-    let door = named(&|name| format!("{:#}", demangle(name)) == ADOPT);
+    let adopts =
+        named(&|name| SCHEMAS.paths.iter().any(|it| format!("{:#}", demangle(name)).contains(it)));
+    let door = named(&|name| DOORS.iter().any(|it| format!("{:#}", demangle(name)).ends_with(it)));
     let is_start = |it: &u32| labs[*it as usize] == Some(sql) && !adopts[*it as usize];
     let starts: Vec<u32> = (0..count).filter(is_start).collect();
     let without = walk.reach(&starts, [], |it| door[it as usize])?;

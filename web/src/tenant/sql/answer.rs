@@ -2,7 +2,7 @@
 
 use shardlab_view::prelude::*;
 use wasm_bindgen::JsCast;
-use web_sys::{Element, Event};
+use web_sys::{Element, Event, KeyboardEvent};
 
 use crate::layout::unit;
 use crate::player::fact::tenant::sql::measure::Ended;
@@ -24,6 +24,12 @@ pub fn answer(ended: &Ended, fact: &StatementFact) -> View {
             / f64::from((it.scroll_height() - it.client_height() - 1).max(1));
         first.set(((share * more as f64).round() as usize).min(more));
     };
+    // The keys that scroll would move the run, too.
+    let keep = |event: KeyboardEvent| {
+        if matches!(&*event.key(), "Home" | "End" | "ArrowLeft" | "ArrowRight" | " ") {
+            event.stop_propagation();
+        }
+    };
     let head = fact.columns.iter().map(|(name, is_number)| {
         view! { <th scope="col" class=is_number.then_some("number")>{name.clone()}</th> }
     });
@@ -42,7 +48,7 @@ pub fn answer(ended: &Ended, fact: &StatementFact) -> View {
         format!("Rows {from} to {to} of {all}")
     };
     view! {
-        <div class="sql-answer" tabindex="0" role="region" aria-label="Answer" data-role="sql-answer" on:scroll=scroll>
+        <div class="sql-answer" tabindex="0" role="region" aria-label="Answer" data-role="sql-answer" on:scroll=scroll on:keydown=keep>
             <div style=format!("height: {}px", ((count + 1) * ROW).min(HEIGHT_MAX))>
                 <table aria-rowcount=count + 1><thead><tr aria-rowindex="1">{head.collect_view()}</tr></thead><tbody>{rows}</tbody></table>
             </div>

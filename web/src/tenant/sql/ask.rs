@@ -16,7 +16,7 @@ use crate::player::fact::{Edit, Time};
 pub const PEOPLE: [&str; 3] = ["you", "second", "third"];
 /// A statement needs some time before the end of a run, in microseconds; a run that has less becomes longer.
 const ROOM: u64 = 1_000_000;
-const LONGER: u64 = 5_000_000;
+const LONGER: u64 = 10_000_000;
 
 /// A statement for the first table that has rows; none while no table has any.
 fn example(fact: &SqlFact) -> Option<String> {
@@ -30,7 +30,7 @@ pub fn run(player: Player, person: &str, text: &str) {
     if now + ROOM > end {
         player.rewrite(&Edit::End(Time(now + LONGER)));
     }
-    player.act(&order::written(person, text));
+    player.act_next(&order::written(person, text));
 }
 
 /// How long a text is to a browser.
@@ -78,7 +78,7 @@ pub fn field(
         left.set(Vec::new());
         offers.set(Vec::new());
         // The schema of another database becomes one of ours.
-        if order::is_foreign(&text) {
+        if order::may_be_foreign(&text) && order::is_foreign(&text) {
             let adopted = order::adopt(&text);
             left.set(adopted.left.iter().map(Left::shown).collect());
             text = adopted.text;
@@ -87,6 +87,8 @@ pub fn field(
             Ok(statements) => {
                 wrong.set(None);
                 run(player, &person, &text);
+                // The answer comes below the field.
+                area.scroll_into_view();
                 if statements == 1 {
                     player.run_until(&format!("{person}, after"));
                 } else {
@@ -108,7 +110,7 @@ pub fn field(
                 send(waiting);
             }
         };
-        if !order::is_foreign(&area.value()) || has_labs("schemas", later) {
+        if !order::may_be_foreign(&area.value()) || has_labs("schemas", later) {
             send(area);
         }
     };
@@ -170,7 +172,10 @@ pub fn field(
                     let said = words.clone();
                     view! { "Such as " <button type="button" class="link" on:click=move |_| write(area, &words)><code>{said}</code></button> }
                 }
-                None => view! { "No table has rows at this moment. Play on, and ask then." },
+                None => view! {
+                    "No table has rows yet. Paste a schema, or make rows: "
+                    <code>"create table t as select i, zipf(i, 100, 1.1) k from generate_series(1, 1000) i"</code>
+                },
             }}</p>
             <div role="alert">{move || wrong.get().map(|wrong| view! { <pre class="sql-wrong">{wrong}</pre> })}</div>
             <div role="status">{move || {

@@ -37,7 +37,7 @@ fn sheet(player: Player, party: usize, small: bool) -> View {
     });
     let area = (is_first && !small).then(NodeRef::new);
     view! {
-        <section class="sheet sql" data-sheet="sql">
+        <section class="sheet sql" data-sheet="sql" tabindex="-1">
             {move || fact.with(|fact| fact.as_ref().map(|fact| head(player, fact)))}
             {area.map(|area| ask::field(player, fact, area))}
             {outcome::outcomes(outcome::Desk { player, area }, fact, small)}

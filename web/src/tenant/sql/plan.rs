@@ -1,13 +1,15 @@
 //! A plan as a tree, with what was expected of each step and what came; and two runs of a query side by side.
 
 use shardlab_view::prelude::*;
+use wasm_bindgen::JsCast;
+use web_sys::{Element, HtmlElement, MouseEvent};
 
 use super::ask;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::tenant::sql::cost::Share;
 use crate::player::fact::tenant::sql::measure::Ended;
-use crate::player::fact::tenant::sql::show::{PlanLine, StatementFact};
+use crate::player::fact::tenant::sql::show::{FORCED, PlanLine, StatementFact};
 
 fn cells(texts: &[String]) -> View {
     texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()
@@ -38,8 +40,13 @@ pub fn plan(player: Player, name: &str, ended: &Ended, other: Option<&Ended>) ->
         };
         let force = line.rejected.filter(|_| ended.is_repeatable()).map(|word| {
             let text = format!("set join_strategy = {word};\n{}", fact.text);
-            let force = move |_| {
-                ask::run(player, "forced", &text);
+            let force = move |event: MouseEvent| {
+                // This button goes with its plan.
+                let button = event.target().map(JsCast::unchecked_into::<Element>);
+                if let Some(sheet) = button.and_then(|it| it.closest(".sheet").ok()?) {
+                    let _ = sheet.unchecked_into::<HtmlElement>().focus();
+                }
+                ask::run(player, FORCED, &text);
                 player.run_until("forced, after row");
             };
             view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force {word}")}</button> }

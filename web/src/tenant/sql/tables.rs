@@ -62,7 +62,8 @@ fn rekey(player: Player, fact: &SqlFact, table: &TableFact) -> View {
     let person = format!("{}.{}", fact.name, ask::PEOPLE[0]);
     let one = |at: usize| {
         let column = table.keys.get(at);
-        let (person, text) = (person.clone(), order::resharding(&table.name, column) + &again);
+        let (person, text) =
+            (person.clone(), order::resharding(&fact.tables, table, column) + &again);
         let take = move |_| {
             ask::run(player, person.trim_start_matches('.'), &text);
             player.play();
@@ -81,13 +82,14 @@ fn rekey(player: Player, fact: &SqlFact, table: &TableFact) -> View {
 fn table(fact: &TableFact, shards: &[ShardFact], rekey: View) -> View {
     let is_off = |at: usize| shards.get(at).is_some_and(|shard| !shard.is_on);
     let most = fact.rows.iter().copied().max().unwrap_or(0).max(1);
+    let bytes = |count: u64| unit::bytes(count as f64);
     let few = fact.rows.len() <= 16;
     let wide = if few { WIDE } else { 12 };
     let bars = fact.rows.iter().enumerate().map(|(at, rows)| {
         let (x, high) = (at * wide, (rows * HIGH).div_ceil(most));
         let (middle, top) = (x + wide / 2, 14 + HIGH - high);
         view! {
-            <rect class=is_off(at).then_some("off") x=x + 2 y=top width=wide - 4 height=high></rect>
+            <rect class=is_off(at).then_some("off") x=x + 2 y=top width=wide - 4 height=high><title>{bytes(fact.bytes[at])}</title></rect>
             {few.then(|| view! {
                 <text x=middle y=top - 3>{unit::count(*rows as f64)}</text>
                 <text x=middle y=HIGH + 26>{format!("n{}", at + 1)}</text>
@@ -96,7 +98,9 @@ fn table(fact: &TableFact, shards: &[ShardFact], rekey: View) -> View {
     });
     let (width, height) = (fact.rows.len() * wide, HIGH + 30);
     let listed = fact.rows.iter().enumerate();
-    let listed: Vec<String> = listed.map(|(at, rows)| format!("n{}: {rows}", at + 1)).collect();
+    let listed: Vec<String> = listed
+        .map(|(at, rows)| format!("n{}: {rows} ({})", at + 1, bytes(fact.bytes[at])))
+        .collect();
     let label = format!("Rows of {} on each node: {}", fact.name, listed.join(", "));
     let all: u64 = fact.rows.iter().sum();
     let skew = (all > 0)
@@ -105,6 +109,7 @@ fn table(fact: &TableFact, shards: &[ShardFact], rekey: View) -> View {
         <figure>
             <figcaption><b>{fact.name.clone()}</b>{format!(" ({})", fact.columns)}</figcaption>
             <p>{format!("{} rows, {}", unit::grouped(fact.count), fact.spread)}{skew}</p>
+            <p data-role="sql-bytes">{format!("{} in all, {} on the fullest node", bytes(fact.bytes.iter().sum()), bytes(fact.bytes.iter().copied().max().unwrap_or(0)))}</p>
             <svg viewBox=format!("0 0 {width} {height}") width=width role="img" aria-label=label>{bars.collect_view()}</svg>
             {(!fact.keys.is_empty()).then_some(rekey)}
         </figure>
