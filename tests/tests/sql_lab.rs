@@ -502,7 +502,7 @@ fn day_of_sessions(seed: u64, prepares: bool) -> String {
 fn sessions_are_right_on_bad_days() {
     let days: u64 = std::env::var("DAYS").ok().and_then(|days| days.parse().ok()).unwrap_or(40);
     let mut wrong = Vec::new();
-    // On day 441 an INSERT overtook an earlier waiter.
+    // On day 441 statements found locks free that a transaction was still letting go.
     for seed in (1..=days).chain([441]) {
         let text = day_of_sessions(seed, seed % 4 == 1);
         let session = run(&text);

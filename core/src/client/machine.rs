@@ -172,7 +172,9 @@ impl<R: Reach> Client<R> {
     }
 
     fn take(&mut self, waiting: Waiting<R>, turn: &mut ReachTurn<'_, R>) {
-        if self.open.len() < R::OPEN_MAX {
+        if self.reach.spares(&waiting.ops, turn.now) {
+            self.spare(&waiting, turn);
+        } else if self.open.len() < R::OPEN_MAX {
             self.begin(waiting, turn);
         } else if self.line.len() < R::LINE_MAX {
             self.line.push_back(waiting);
@@ -188,6 +190,16 @@ impl<R: Reach> Client<R> {
         }
         for Op { verb, key, .. } in waiting.ops.as_ref() {
             turn.note(Noted::Client(Note::NotBegun { verb: *verb, key: key.clone() }));
+        }
+    }
+
+    /// It fails at once. Who waits for each answer goes on, but not in the same moment: all else may fail, too.
+    fn spare(&self, waiting: &Waiting<R>, turn: &mut ReachTurn<'_, R>) {
+        self.leave(waiting, turn);
+        if let Some(work) = self.work.as_ref().filter(|work| work.closed && waiting.asked.is_none())
+        {
+            let wait = work.wait(turn.rng).max(Span::millis(1));
+            turn.arm(Alarm::Next.into(), wait);
         }
     }
 
@@ -260,6 +272,9 @@ impl<R: Reach> Client<R> {
         turn.note(Noted::Client(Note::Retried { op }));
         if let Some(operation) = self.open.get_mut(&op) {
             self.reach.retry(operation, turn);
+            if self.reach.spares(&operation.ops, turn.now) {
+                return self.give_up(op, turn);
+            }
         }
         self.send(op, turn);
     }
@@ -305,11 +320,13 @@ impl<R: Reach> Client<R> {
         // Where nobody answers, what has waited in line for as long as the client tries is given up with it.
         let silent = answer.is_empty();
         while let Some(waiting) = self.line.pop_front() {
-            if !silent || turn.now.since(waiting.since) < self.config.deadline {
-                self.begin(waiting, turn);
-                return;
+            if self.reach.spares(&waiting.ops, turn.now) {
+                self.spare(&waiting, turn);
+            } else if !silent || turn.now.since(waiting.since) < self.config.deadline {
+                return self.begin(waiting, turn);
+            } else {
+                self.leave(&waiting, turn);
             }
-            self.leave(&waiting, turn);
         }
     }
 }

@@ -29,9 +29,11 @@ struct Open {
 pub struct Ended {
     /// Its key.
     pub key: Key,
-    /// How long after it was due.
+    /// What it does.
+    pub verb: Verb,
+    /// How long after it was due; no time if it was not begun.
     pub took: Span,
-    /// False if it was given up.
+    /// False if it was given up, or not begun.
     pub is_answered: bool,
 }
 
@@ -99,10 +101,16 @@ impl Measures {
             }
             Note::Redirected { .. } => self.redirects += 1,
             Note::Retried { .. } => self.retries += 1,
-            Note::NotBegun { .. } => {
+            Note::NotBegun { verb, key } => {
                 self.not_begun += 1;
                 self.not_begun_at.get_or_insert(seq);
                 common.series.at(at).bad += 1;
+                return Some(Ended {
+                    key: key.clone(),
+                    verb: *verb,
+                    took: Span::ZERO,
+                    is_answered: false,
+                });
             }
         }
         None
@@ -149,7 +157,7 @@ impl Measures {
                 self.failed += 1;
                 self.failed_at.get_or_insert(seq);
                 common.series.at(now).bad += 1;
-                return Some(Ended { key: open.key, took, is_answered: false });
+                return Some(Ended { key: open.key, verb: open.verb, took, is_answered: false });
             }
             Outcome::Written(item) => self.acknowledge(item, (open.at, now), common),
             Outcome::Found(item) => {
@@ -179,7 +187,7 @@ impl Measures {
         stretch.wrong += u32::from(bad);
         stretch.latency_sum += took.0;
         stretch.latency_max = stretch.latency_max.max(took.0);
-        Some(Ended { key: open.key, took, is_answered: true })
+        Some(Ended { key: open.key, verb: open.verb, took, is_answered: true })
     }
 
     /// Since when a write is acknowledged that a read has missed which began `at`, when `newest` was.
@@ -234,6 +242,7 @@ impl Measures {
     pub fn unended(&self, now: Time) -> impl Iterator<Item = Ended> {
         self.open.values().map(move |open| Ended {
             key: open.key.clone(),
+            verb: open.verb,
             took: now.since(open.at) + open.waited,
             is_answered: false,
         })

@@ -3,7 +3,7 @@
 use super::workload::Workload;
 use super::{Noted, Op, Operation, Outcome, Reply, Verb};
 use crate::base::vec_map::VecMap;
-use crate::base::{NodeId, Rng, Span};
+use crate::base::{NodeId, Rng, Span, Time};
 use crate::machine::{Machine, Turn};
 use crate::store::{Key, Value};
 use alloc::sync::Arc;
@@ -138,6 +138,11 @@ pub trait Reach: Clone + Debug + Sized {
 
     /// Nobody has answered in time: the operation is about to be sent again.
     fn retry(&mut self, operation: &mut Operation<Self>, turn: &mut ReachTurn<'_, Self>);
+
+    /// True if this is not to be tried now, as it is bound to fail.
+    fn spares(&self, _ops: &Self::Ops, _now: Time) -> bool {
+        false
+    }
 
     /// An operation is given up.
     fn give_up(&mut self, _op: u32, _turn: &mut ReachTurn<'_, Self>) {}

@@ -71,12 +71,8 @@ impl Session {
         self.act_at(self.goal(), statement);
     }
 
-    /// The same a microsecond later. So it comes behind all that has happened, and none of that is worked out again.
-    pub fn act_next(&mut self, statement: &str) {
-        self.act_at(Time(self.goal().0 + 1), statement);
-    }
-
-    fn act_at(&mut self, now: Time, statement: &str) {
+    /// The same at another moment. Behind the present one, nothing that has happened is worked out again.
+    pub fn act_at(&mut self, now: Time, statement: &str) {
         let mut text = self.text.clone();
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');

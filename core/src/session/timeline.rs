@@ -9,7 +9,7 @@ use super::terms::Terms;
 use crate::base::told::Mark;
 use crate::base::{NodeId, Span, Time};
 use crate::sim::{Event, Fault, Kind, Trace};
-use crate::tenant::{Note, Process, ScriptNote};
+use crate::tenant::{Alert, Note, Process, ScriptNote};
 use crate::text::direction::isolated;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -231,7 +231,14 @@ impl Timeline {
         let stretches = crate::metric::series::STRETCHES as usize;
         let mut operations = alloc::vec![OperationBar::default(); stretches];
         let mut stretch = Span::ZERO;
-        for measures in self.front.measures.clusters() {
+        let mut notes = self.marks.notes.clone();
+        for (party, measures) in self.front.measures.clusters().iter().enumerate() {
+            let name = self.front.nodes.party(party);
+            for Alert { at, text, is_over } in measures.tenants.alerts(self.front.now()) {
+                let text = if name.is_empty() { text } else { alloc::format!("{name}: {text}") };
+                let place = notes.partition_point(|mark| mark.at <= at);
+                notes.insert(place, MarkFact { at, seq: None, text, mends: is_over });
+            }
             stretch = measures.common.series.stretch();
             for (bar, stretch) in operations.iter_mut().zip(measures.common.series.stretches()) {
                 bar.good += stretch.good;
@@ -240,7 +247,7 @@ impl Timeline {
         }
         Lanes {
             faults: self.marks.faults.clone(),
-            notes: self.marks.notes.clone(),
+            notes,
             captions: self.marks.captions.clone(),
             terms: self.marks.terms.facts(&self.front.nodes),
             operations,

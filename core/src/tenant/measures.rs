@@ -30,6 +30,11 @@ pub trait Measure: Default {
     /// A client's operation has ended.
     fn ended(&mut self, _: &Ended, _: Time) {}
 
+    /// What an operator was told up to a moment, in its order.
+    fn alerts(&self, _: Time) -> Vec<Alert> {
+        Vec::new()
+    }
+
     /// Whether a node begins or ends to lead, if a note says so.
     fn lead(_: &Self::Note) -> Option<Lead> {
         None
@@ -59,6 +64,17 @@ pub trait Measure: Default {
     fn of_name(&self, _: &str, _: &str) -> Option<Number> {
         None
     }
+}
+
+/// That something which is watched has crossed its threshold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Alert {
+    /// When that was seen.
+    pub at: Time,
+    /// What it is, and how much.
+    pub text: alloc::string::String,
+    /// It is below it again.
+    pub is_over: bool,
 }
 
 /// How a try of a client ended that works by itself.

@@ -23,7 +23,7 @@ pub use caused::{Alarm, Errand, Reads};
 pub use forgery::Forgery;
 pub use laws::{Known, Moment, NoLaw, Party, Seen, Unwatched, Watched};
 pub use map::{Found, MapFact, MemberFact, Standing, StreamFact};
-pub use measures::{Lead, Measure, Tried};
+pub use measures::{Alert, Lead, Measure, Tried};
 pub use order::{Order, Wish};
 pub use setup::{Builder, Change, ClusterSpec, Deeds, Head, Newcomer, Operation, Setup};
 pub use site::{Part, Site, View};

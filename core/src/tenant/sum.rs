@@ -372,6 +372,12 @@ macro_rules! tenants {
                 match self { $(Self::$Name(own) => own.ended(ended, at),)* }
             }
 
+            /// What an operator was told up to a moment.
+            #[must_use]
+            pub fn alerts(&self, now: Time) -> alloc::vec::Vec<crate::tenant::Alert> {
+                match self { $(Self::$Name(own) => own.alerts(now),)* }
+            }
+
             /// The number of that name of all these parties; nothing if the tenant of none knows it.
             #[must_use]
             pub fn number<'m>(

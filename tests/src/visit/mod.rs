@@ -86,6 +86,8 @@ pub const VISITS: &[(&str, Make)] = &[
     ),
     ("an answer of a million rows scrolls to its end, and a pasted schema is read", sql::scrolls),
     ("Shards without a coordinator are in doubt, and clean under axe-core", transfers::waits),
+    ("A node is killed at a message", transfers::kills),
+    ("A scatter raises an alert, and the gauges are clean under axe-core", transfers::alerts),
     ("many seeds are mapped, and what fails is made short", sweep::maps_and_shrinks),
     ("trouble is chosen and taken back", sweep::chooses_trouble),
     ("everything works by keys alone", reach::works_by_keys_alone),

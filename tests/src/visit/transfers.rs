@@ -1,4 +1,4 @@
-//! Transactions across shards: the coordinator is turned off from the page, and the shards are in doubt.
+//! Shards in trouble: a coordinator falls and they are in doubt, and an operator is alerted.
 
 use super::{Visit, ensure, lab, reach};
 
@@ -23,4 +23,41 @@ pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
     let lab::Lab(visit) = lab;
     reach::clean_in_both(visit)
+}
+
+/// The coordinator is killed behind a message, which leaves the shards in doubt.
+pub(super) fn kills(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
+    lab.0.window.press(".lanes")?;
+    lab.0.window.key("End")?;
+    lab.0.window.key("t")?;
+    let passage =
+        "[...document.querySelectorAll('.passage')].find(it => /prepare/.test(it.textContent))";
+    lab.until("the messages", |lab| {
+        Ok(lab.0.window.run(&format!("return !!{passage}"), &[])? == true)
+    })?;
+    lab.0.window.run(
+        &format!("{passage}.dispatchEvent(new MouseEvent('click', {{ bubbles: true }}))"),
+        &[],
+    )?;
+    lab.0.window.click("[data-role=kill-after]")?;
+    lab.until_text_has("crash coordinator")?;
+    lab.0.window.press(".lanes")?;
+    lab.0.window.key("t")?;
+    lab.0.window.key("End")?;
+    lab.shows("[data-role=transfer-lanes]", "doubt")
+}
+
+/// A report that asks all groups raises an alert.
+pub(super) fn alerts(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(
+        visit,
+        "shards 3 machines, 2 groups, 4 shards\nload 80 keys\ntraffic c: 20/s, 100% scan\nend 3s\n",
+    )?;
+    lab.0.window.press(".lanes")?;
+    lab.0.window.key("End")?;
+    lab.shows("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
+    lab.shows(".gauges .fault", "scatter ratio")?;
+    let lab::Lab(visit) = lab;
+    reach::clean(visit)
 }

@@ -17,7 +17,7 @@ pub use chosen::Chosen;
 pub use shardlab::session as fact;
 pub use stage_mode::StageMode;
 
-use fact::{Edit, Lanes, Progress, Snapshot};
+use fact::{Edit, Lanes, Progress, Snapshot, Time};
 
 /// The handle of a session. It is a few numbers and copied freely.
 #[derive(Clone, Copy)]
@@ -259,9 +259,9 @@ impl Player {
         }
     }
 
-    /// Adds a statement just behind the present moment.
-    pub fn act_next(self, statement: &str) {
-        self.change(|session| session.act_next(statement));
+    /// Adds a statement at some moment.
+    pub fn act_at(self, micros: u64, statement: &str) {
+        self.change(|session| session.act_at(Time(micros), statement));
         self.follow_text();
     }
 

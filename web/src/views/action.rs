@@ -99,3 +99,13 @@ pub fn Actions(
         </div>
     }
 }
+
+/// Buttons that let a node fall just before a moment, and just behind it.
+pub fn kills(player: Player, node: &str, micros: u64, what: &str) -> View {
+    let one = |when: &str, micros: u64| {
+        let statement = format!("crash {node}");
+        let kill = move |()| player.act_at(micros, &statement);
+        view! { <Button label=format!("Kill {node} {when} {what}") icon="crash" class="small" role_name=format!("kill-{when}") on_press=kill /> }
+    };
+    view! { <div class="button-row">{one("before", micros.saturating_sub(1))}{one("after", micros + 1)}</div> }
+}

@@ -84,11 +84,19 @@ impl Schema {
                 column.required = false;
             } else if reader.takes(&["add"]) && self.identity(&mut reader) {
                 column.counts = true;
+            } else if reader.takes(&["type"]) || reader.takes(&["set", "data", "type"]) {
+                self.leave(
+                    line,
+                    &format!("{}.{name}", draft.name),
+                    "it keeps the type that it had",
+                );
             }
         } else if !whole.is(&["owner"]) && !whole.is(&["auto_increment"]) {
             let said = whole.tokens.iter().take(3).map(|it| it.text.to_uppercase());
             let said: alloc::vec::Vec<String> = said.collect();
-            self.leave(line, &format!("{}: {}", draft.name, said.join(" ")), IDLE);
+            let reshapes = whole.is(&["drop"]) || whole.is(&["rename"]);
+            let why = if reshapes { "a pasted table stays as it was defined" } else { IDLE };
+            self.leave(line, &format!("{}: {}", draft.name, said.join(" ")), why);
         }
     }
 

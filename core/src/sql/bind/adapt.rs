@@ -179,8 +179,12 @@ impl Binder<'_> {
                     .hint("a cast makes one of the other: CAST(x AS TEXT)"))
             }
             // As PostgreSQL does: an exact number is compared with a real one as the nearest real one.
-            (Some(Type::Real), Some(Type::Decimal(_))) => self.convert(other, Type::Real, span),
-            (Some(Type::Decimal(_)), Some(Type::Real)) => self.convert(one, Type::Real, span),
+            (Some(Type::Real), Some(Type::Decimal(_) | Type::BigInt)) => {
+                self.convert(other, Type::Real, span)
+            }
+            (Some(Type::Decimal(_) | Type::BigInt), Some(Type::Real)) => {
+                self.convert(one, Type::Real, span)
+            }
             _ => Ok(()),
         }
     }

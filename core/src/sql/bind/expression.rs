@@ -135,9 +135,13 @@ impl Binder<'_> {
             }
             ExprKind::InQuery(it, query, negated) => {
                 let mut value = self.boxed(it, scope, with, calls)?;
-                let plan = self.one_column(query, span, scope, with)?;
+                let mut plan = self.one_column(query, span, scope, with)?;
                 if !self.dialect.is_sqlite() {
-                    self.adapt(&mut value, &mut Expr::Column(plan.columns[0]), span)?;
+                    let mut column = Expr::Column(plan.columns[0]);
+                    self.adapt(&mut value, &mut column, span)?;
+                    if let Expr::Cast(_, kind) = column {
+                        *plan = self.held_as(*plan, &[Some(kind)], span)?;
+                    }
                 }
                 Ok(Expr::InQuery(value, plan, *negated))
             }

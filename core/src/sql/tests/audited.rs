@@ -144,3 +144,23 @@ fn a_hopeless_join_is_stopped_before_it_begins() {
     }
     assert_eq!(said(&mut cluster, "select 1 from a, a b limit 2"), ["1", "1"]);
 }
+
+#[test]
+fn long_and_exact_numbers_are_compared_with_doubles_as_doubles() {
+    let table = "create table x (f float8, b bigint, n numeric);
+        insert into x values (9007199254740992, 9007199254740993, 9007199254740993);";
+    let query = "select f = n, f = b, f in (select n from x), f in (select b from x), b in (select f from x) from x";
+    assert!(says(&format!("{table} {query}")).ends_with("t t t t t"));
+}
+
+#[test]
+fn a_pasted_table_says_that_it_keeps_its_columns() {
+    let left = adopt("create table u (s int, i int); alter table u alter column s type numeric; alter table u rename i to j").left;
+    let left: alloc::vec::Vec<String> = left.iter().map(crate::sql::adopt::Left::shown).collect();
+    assert!(
+        left.len() == 2
+            && left[0].contains("keeps the type")
+            && left[1].contains("as it was defined"),
+        "{left:?}"
+    );
+}

@@ -166,7 +166,7 @@ impl Setup for Spec {
 
     fn client(&self, _: &str, built: &Built, builder: &impl Builder) -> Option<AnyConfig> {
         let (controllers, first) = (built.controllers.clone(), built.first.clone());
-        let start = Start { controllers, first };
+        let start = Start { controllers, first, breaker: self.breaker };
         let config = ClientConfig::new(builder.cluster().head.timeout, start);
         Some(Config::Client(Arc::new(config)).into())
     }
@@ -280,10 +280,12 @@ impl Spec {
         }
         // One of them tells what is there at the start.
         let teller = Self::desk(built);
+        let shards: Vec<_> = items.iter().map(|item| first.shard(&item.key)).collect();
         let founding = |group: &Group| {
             let owned = first.shards().filter(|shard| first.owner(*shard) == Some(group.id));
             let data = |shard| {
-                let own = items.iter().filter(|item| first.shard(&item.key) == shard);
+                let own =
+                    items.iter().zip(&shards).filter(|(_, it)| **it == shard).map(|(item, _)| item);
                 (shard, Arc::new(Data::loaded(own)))
             };
             let shards = owned.map(data).collect();

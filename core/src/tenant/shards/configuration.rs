@@ -5,6 +5,7 @@ use super::region::plan::Cause;
 use super::region::table::Table;
 use crate::base::NodeId;
 use crate::base::hash::tagged;
+use crate::client::Verb;
 use crate::placement::rebalance::{Member, rebalance};
 use crate::raft::host::GroupId;
 use crate::store::Key;
@@ -81,6 +82,8 @@ pub enum Reason {
     Merge(ShardId, ShardId),
     /// A shard goes to a group that bears less than others.
     Relieve(ShardId, GroupId, Spread),
+    /// A region goes from a group that has so many bytes to one that has so many.
+    Level(ShardId, GroupId, [u64; 2]),
     /// A region goes to the group of its neighbour, to be joined with it.
     Gather(ShardId, GroupId),
 }
@@ -100,6 +103,7 @@ tagged!(Reason {
     11 Merge(a, b),
     12 Relieve(a, b, c),
     13 Gather(a, b),
+    14 Level(a, b, c),
 });
 
 /// A configuration.
@@ -128,6 +132,12 @@ impl Hash for Configuration {
 }
 
 impl Configuration {
+    /// True if an operation of that kind has to ask all groups, and these are several.
+    #[must_use]
+    pub fn scatters(&self, verb: Verb) -> bool {
+        matches!(verb, Verb::Scan(_)) && self.regions.is_none() && self.groups.len() > 1
+    }
+
     /// The owner of a shard.
     #[must_use]
     pub fn owner(&self, shard: ShardId) -> Option<GroupId> {

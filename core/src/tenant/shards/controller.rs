@@ -69,6 +69,8 @@ pub enum Order {
     Merge(Arc<str>),
     /// A shard goes to a group that bears less than its own.
     Relieve(ShardId, GroupId, Spread),
+    /// A region goes from a group that has so many bytes to one that has so many.
+    Level(ShardId, GroupId, [u64; 2]),
     /// A region goes to the group of its neighbour.
     Gather(ShardId, GroupId),
     /// The region that a key lies in by then is laid on a group.
@@ -96,6 +98,7 @@ tagged!(Order {
     13 Lay(a, b),
     14 If(a, b),
     15 Of(a, b),
+    16 Level(a, b, c),
 });
 
 /// What orders can be about, so that a later one counts.
@@ -215,6 +218,7 @@ impl Controller {
             Order::Ready(_)
             | Order::NewDisk(..)
             | Order::Relieve(..)
+            | Order::Level(..)
             | Order::Gather(..)
             | Order::Lay(..)
             | Order::Of(..)
@@ -315,6 +319,7 @@ impl Controller {
             Order::Split(..)
             | Order::Merge(_)
             | Order::Relieve(..)
+            | Order::Level(..)
             | Order::Gather(..)
             | Order::Lay(..)
             | Order::Of(..)
@@ -363,6 +368,7 @@ impl Controller {
             | Order::Split(..)
             | Order::Merge(_)
             | Order::Relieve(..)
+            | Order::Level(..)
             | Order::Gather(..)
             | Order::Of(..)
             | Order::If(..) => false,

@@ -12,11 +12,12 @@ use super::copy::{Installation, Piece};
 use super::course::Course;
 use super::heat::Heat;
 use super::message::Note;
+use super::monitor::{self, GAUGES, Monitor, Reading};
 use super::outage::Outages;
 use super::pace::Pace;
 use super::region::plan::Opinion;
 use super::store::{Adoption, Founding, Parcel};
-use crate::base::number::Number;
+use crate::base::number::{Number, part};
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
 use crate::client::Outcome;
@@ -25,7 +26,7 @@ use crate::metric::Common;
 use crate::raft::host::GroupId;
 use crate::raft::{Index, Term};
 use crate::store::Key;
-use crate::tenant::Measure;
+use crate::tenant::{Alert, Measure};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -110,6 +111,8 @@ pub struct Measures {
     paused: Vec<NodeId>,
     /// When nobody led a group.
     outages: Outages,
+    /// What an operator watches.
+    monitor: Monitor,
     /// Calls that were refused, as the group did not serve the shard.
     pub turned_away: u64,
     /// Keys that clients wait for as their shard moves: since when, and by which move.
@@ -157,6 +160,24 @@ impl Measures {
     /// Shards that moved, and are served again.
     pub fn done(&self) -> impl Iterator<Item = &Move> + Clone {
         self.moves.iter().filter(|it| it.started.is_some())
+    }
+
+    /// What the gauges showed for each second up to a moment.
+    #[must_use]
+    pub fn readings(&self, now: Time) -> Arc<Vec<Reading>> {
+        let Some(last) = self.last().filter(|_| self.monitor.is_due(now)) else {
+            return self.monitor.readings.clone();
+        };
+        let mut monitor = self.monitor.clone();
+        monitor.read(&last.groups, self.pace.limit.is_some(), now);
+        monitor.readings
+    }
+
+    /// Gauges are read before anything counts that has happened in a later second.
+    fn read_gauges(&mut self, now: Time) {
+        if let Some((_, last)) = self.configurations.last() {
+            self.monitor.read(&last.groups, self.pace.limit.is_some(), now);
+        }
     }
 
     /// The move of a shard with a configuration.
@@ -232,6 +253,7 @@ impl Measures {
 
     /// A piece has come. What is served already counts as held by the new owner.
     fn copied(&mut self, piece: &Piece, at: Time, common: &mut Common) {
+        self.monitor.copied(piece.bytes());
         let Some(it) = self.at(piece.shard, piece.number) else { return };
         it.keys = piece.keys;
         it.bytes += piece.bytes();
@@ -355,6 +377,8 @@ impl Measure for Measures {
             }
             Note::Sent(_) => return,
         };
+        self.read_gauges(at);
+        self.monitor.applied((group, node), index);
         if !self.applied.is_news(group, index) {
             return;
         }
@@ -401,16 +425,37 @@ impl Measure for Measures {
             Happened::Released(parcel, stops) => self.released(parcel, *stops, at, common),
             Happened::Done { .. } | Happened::Refused(..) | Happened::Nothing => {}
         }
+        if group != CONTROLLER {
+            let bytes = common.ledger.holding(in_ledger(group)).bytes;
+            self.monitor.committed(
+                (group, index),
+                matches!(what, Happened::Done { .. }),
+                bytes,
+                at,
+            );
+        }
         debug_assert!(group != CONTROLLER || !matches!(what, Happened::Adopted(_)));
     }
 
-    fn ended(&mut self, Ended { key, took, is_answered }: &Ended, at: Time) {
+    fn ended(&mut self, Ended { key, verb, took, is_answered }: &Ended, at: Time) {
+        self.read_gauges(at);
         let Some(last) = self.last() else { return };
         let (shard, by_range) = (last.shard(key), last.regions.is_some());
+        let scatters = last.scatters(*verb);
+        let group = last.owner(shard).filter(|_| !scatters);
+        self.outages.ended(group, is_answered.then_some(*took));
+        // What was not begun has taken no time, and has gone nowhere.
+        if *is_answered || *took > Span::ZERO {
+            self.monitor.ended(*took, scatters);
+        }
         self.heat.ended(at, shard, *took, *is_answered);
         if by_range {
             self.keys.ended(at, key.text().into(), *took, *is_answered);
         }
+    }
+
+    fn alerts(&self, now: Time) -> Vec<Alert> {
+        monitor::alerts(&self.readings(now))
     }
 
     fn evidence(&self, word: &str, _: &Common) -> Option<u32> {
@@ -465,6 +510,13 @@ impl Measure for Measures {
                 let shares = each.clone().map(|m| m.outages.share(now));
                 Number::share(shares.max().unwrap_or(0))
             }
+            "hit-directly" | "hit-indirectly" => {
+                let hit = sum(&|m| m.outages.suffered[usize::from(word == "hit-indirectly")]);
+                Number::share(part(hit, sum(&|m| m.outages.operations).max(1)))
+            }
+            "alerts" => Number::count(sum(&|m| {
+                m.alerts(now).iter().filter(|it| !it.is_over).count() as u64
+            })),
             "unserved" => Number::count(sum(&|m| m.unserved().count() as u64)),
             "region-count" => {
                 Number::count(sum(&|m| m.last().map_or(0, |it| it.shards().count()) as u64))
@@ -474,7 +526,11 @@ impl Measure for Measures {
             "group-load" => {
                 Number::ratio(each.clone().map(|m| m.group_load(now)).max().unwrap_or(0))
             }
-            _ => return None,
+            _ => {
+                let at = GAUGES.iter().position(|it| it.word == word)?;
+                let most = |m: &Self| m.readings(now).iter().map(|it| it.values[at]).max();
+                (GAUGES[at].number)(each.clone().filter_map(most).max()?)
+            }
         })
     }
 }

@@ -24,6 +24,7 @@
 //! it on a majority of its disks.
 
 mod app;
+mod breaker;
 pub mod bugs;
 pub mod build;
 mod caused;
@@ -38,6 +39,7 @@ pub mod law;
 pub mod machine;
 pub mod measure;
 pub mod message;
+pub mod monitor;
 pub mod orders;
 pub mod outage;
 pub mod pace;

@@ -22,6 +22,12 @@ pub struct Outages {
     open: VecMap<GroupId, Outage>,
     /// The longest one that is over.
     longest: Span,
+    /// Groups that have had one.
+    struck: VecMap<GroupId, ()>,
+    /// Operations that have ended.
+    pub operations: u64,
+    /// Those that failed or took long since there was one: on keys of such groups, and others.
+    pub suffered: [u64; 2],
 }
 
 #[derive(Clone, Debug)]
@@ -45,6 +51,16 @@ impl Outages {
             Outage { since: at, keys: hit.map(|(place, _)| place).collect() }
         };
         self.open.at(group, fresh);
+        self.struck.insert(group, ());
+    }
+
+    /// An operation has ended, after some time or without an answer. It was for one group, or for all.
+    pub fn ended(&mut self, group: Option<GroupId>, took: Option<Span>) {
+        self.operations += 1;
+        if !self.struck.is_empty() && took.is_none_or(|took| took > LONG) {
+            let is_direct = group.is_some_and(|group| self.struck.contains_key(&group));
+            self.suffered[usize::from(!is_direct)] += 1;
+        }
     }
 
     /// Somebody leads it.

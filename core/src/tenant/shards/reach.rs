@@ -4,12 +4,13 @@
 //! the client asks a controller and tries again, under the same number: so what it wants happens once,
 //! wherever the shard is by then.
 
+use super::breaker::Breaker;
 use super::configuration::{Configuration, ShardId};
 use super::data::{Call, ClientId};
 use super::machine::{Process, ProcessTurn};
 use super::message::{Message, Note, Request, Timer};
 use crate::base::vec_map::VecMap;
-use crate::base::{NodeId, Rng, Span};
+use crate::base::{NodeId, Rng, Span, Time};
 use crate::client::workload::Workload;
 use crate::client::{self, Alarm, Belief, Heard, Op, Operation, Outcome, Reach, Scan, Verb, Wish};
 use crate::raft::host::GroupId;
@@ -27,6 +28,8 @@ pub struct Start {
     pub controllers: Arc<[NodeId]>,
     /// The first configuration.
     pub first: Arc<Configuration>,
+    /// After so many timeouts in a row it does not wait for a group any more.
+    pub breaker: Option<u32>,
 }
 
 /// The way to a sharded store.
@@ -39,6 +42,7 @@ pub struct ByConfiguration {
     /// How often it has asked a controller.
     asked: usize,
     belief: Belief,
+    breaker: Breaker,
 }
 
 /// What is kept of an operation.
@@ -147,6 +151,7 @@ impl Reach for ByConfiguration {
             leaders: VecMap::new(),
             asked: 0,
             belief: Belief::default(),
+            breaker: Breaker::new(config.store.breaker),
         };
         (way, 0)
     }
@@ -226,16 +231,19 @@ impl Reach for ByConfiguration {
                 };
                 scan.hear(&rows)?;
                 let store = &self.configuration;
+                let owner = rows.parts.first().and_then(|it| store.owner(ShardId(*it as u16)));
+                owner.into_iter().for_each(|group| self.breaker.answer(group));
                 if store.regions.is_some() || store.shards().all(|shard| scan.has(shard.0.into())) {
                     silent.clear();
                     return Some((op, scan.turn(&rows)));
                 }
                 // A group may lack some of what it was taken to have: it is asked for that, and refuses.
-                silent.remove(&store.owner(ShardId(*rows.parts.first()? as u16))?)?;
+                silent.remove(&owner?)?;
                 Some((op, Heard::Further))
             }
             Message::Answer { op, outcome } => {
-                open.get(&op)?;
+                let group = self.group(&open.get(&op)?.call.call.what.key);
+                group.into_iter().for_each(|group| self.breaker.answer(group));
                 Some((op, Heard::Ended([outcome])))
             }
             Message::NotLeader { op, group, leader } => {
@@ -288,14 +296,26 @@ impl Reach for ByConfiguration {
 
     /// The leader may have changed, or the group.
     fn retry(&mut self, operation: &mut Operation<Self>, turn: &mut ProcessTurn<'_>) {
-        if operation.call.scan.is_some() {
-            core::mem::take(&mut operation.call.silent)
-                .keys()
-                .for_each(|group| self.turn_to_next(*group));
-        } else if let Some(group) = self.group(&operation.call.call.what.key) {
-            self.turn_to_next(group);
+        let mut silent = core::mem::take(&mut operation.call.silent);
+        if let (None, Some(group)) =
+            (&operation.call.scan, self.group(&operation.call.call.what.key))
+        {
+            silent.insert(group, ());
+        }
+        for group in silent.keys() {
+            self.breaker.silence(*group, turn.now);
+            self.turn_to_next(*group);
         }
         self.ask(turn);
+    }
+
+    fn spares(&self, [op]: &[Op; 1], now: Time) -> bool {
+        let scatters = self.configuration.scatters(op.verb);
+        let is_needed = |group: GroupId| match scatters {
+            true => self.configuration.owners.contains(&Some(group)),
+            false => self.group(&op.key) == Some(group),
+        };
+        self.breaker.open(now).any(is_needed)
     }
 
     fn learn(&mut self, op: &Op, outcome: &Outcome) {

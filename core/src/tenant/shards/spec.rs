@@ -49,6 +49,8 @@ pub struct Spec {
     pub way: Way,
     /// How large a log may grow before it becomes a snapshot.
     pub log_bytes: u64,
+    /// After so many timeouts in a row a client does not wait for a group any more.
+    pub breaker: Option<u32>,
 }
 
 /// When regions are cut and joined, if the text does not say it.
@@ -70,6 +72,7 @@ impl Default for Spec {
             poll: Span::millis(100),
             way: Way::default(),
             log_bytes: 64 << 10,
+            breaker: None,
         }
     }
 }
@@ -105,6 +108,11 @@ impl Spec {
                     return reader.refuse(String::from("A log of less than 100B holds nothing."));
                 }
             }
+            "breaker" => {
+                reader.take();
+                let what = "after how many timeouts in a row a client stops asking a group";
+                self.breaker = Some(reader.count(what, 1, 1_000)? as u32);
+            }
             "split-size" => {
                 reader.take();
                 self.limits.bytes =
@@ -121,7 +129,7 @@ impl Spec {
                 let word = reader.ahead();
                 let Some((even, _)) = EVENS.iter().find(|(_, known)| *known == word) else {
                     return reader.refuse(String::from(
-                        "Shards are spread by: balance load, balance count, balance off.",
+                        "Shards are spread by: balance load, balance count, balance size, balance off.",
                     ));
                 };
                 self.even = Some(*even);
@@ -156,7 +164,7 @@ impl Spec {
             other => {
                 return reader.refuse(format!(
                     "\"{other}\" is nothing that a sharded store has. It has: machines, groups, shards, regions, \
-                     replicas, controllers, poll 100ms, moves catch-up, snapshot every 64kB, timeout, deadline."
+                     replicas, controllers, poll 100ms, moves catch-up, snapshot every 64kB, breaker 3, timeout, deadline."
                 ));
             }
         };

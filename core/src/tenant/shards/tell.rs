@@ -36,6 +36,14 @@ pub fn reason(of: &Configuration, nodes: &NodeTable) -> String {
         Reason::Relieve(shard, to, seen) => {
             format!("s{} goes to {}: {}", shard.0, group(to), spread_words(&seen))
         }
+        Reason::Level(shard, to, sizes) => {
+            let [most, least] = sizes.map(|it| crate::base::number::Number::bytes(it).shown());
+            format!(
+                "s{} goes to {}, which has {least}, from a group with {most}",
+                shard.0,
+                group(to)
+            )
+        }
         Reason::Gather(shard, to) => {
             format!("s{} goes to {}, to be joined with its neighbour", shard.0, group(to))
         }
@@ -211,7 +219,7 @@ fn ordered(order: &Order) -> String {
         },
         Order::Lay(key, to) => format!("lay the region of {key} on {}", group(*to)),
         Order::Merge(key) => format!("join the region of {key} to the one before it"),
-        Order::Relieve(shard, to, _) | Order::Gather(shard, to) => {
+        Order::Relieve(shard, to, _) | Order::Level(shard, to, _) | Order::Gather(shard, to) => {
             format!("let s{} go to {}", shard.0, group(*to))
         }
         Order::Move(shard, to) => format!("lay s{} on {}", shard.0, group(*to)),

@@ -21,7 +21,10 @@ pub const OPTIONS: &[Entry] = &[
     ),
     ("split-size", "a region with more bytes is cut: split-size 64kB"),
     ("split-load", "a region with as many operations a second is cut: split-load 100/s"),
-    ("balance", "how shards are spread while it runs: balance load, balance count, balance off"),
+    (
+        "balance",
+        "how shards are spread while it runs: balance load, balance count, balance size, balance off",
+    ),
     ("replicas", "how many replicas a group has: 3 replicas"),
     ("controllers", "how many more nodes keep the configurations: 3 controllers"),
     ("poll", "how often machines ask for a new configuration: poll 100ms"),
@@ -30,6 +33,10 @@ pub const OPTIONS: &[Entry] = &[
         "how shards go to their new owners: moves stop-copy, moves catch-up, moves on-demand, moves dual-write, moves atomic-slot",
     ),
     ("snapshot", "how large a log may grow: snapshot every 64kB"),
+    (
+        "breaker",
+        "after so many timeouts in a row a client lets fail for two seconds what needs that group: breaker 3",
+    ),
     ("timeout", "how long a client waits for one answer: timeout 500ms"),
     ("deadline", "how long a client tries in all: deadline 5s"),
 ];
@@ -71,6 +78,36 @@ pub const METRICS: &[Entry] = &[
     ("turned-away", "calls that a group refused, as it did not serve the shard"),
     ("write-outage", "how long nobody could write a shard, as its group had no leader, at most"),
     ("keys-hit", "the share of all keys that nobody could write for longer than a second so"),
+    (
+        "hit-directly",
+        "the share of operations that failed or took over a second, on keys of a group that lost its leader",
+    ),
+    (
+        "hit-indirectly",
+        "the share of operations that failed or took over a second as they needed such a group, too, or stood in line behind one that did",
+    ),
+    ("alerts", "how often a gauge has crossed its threshold"),
+    (
+        "size-variance",
+        "the deviation of the groups' bytes over their mean, in the worst second; alerts above 20%",
+    ),
+    (
+        "replica-lag",
+        "from the first entry that a replica lacked to the last of its group, at most; alerts above 30s",
+    ),
+    (
+        "scatter-ratio",
+        "the share of operations that went to all groups, in the worst second; alerts above 5%",
+    ),
+    ("worst-p99", "the p99 of operations over all shards in the worst second; alerts above 1s"),
+    (
+        "migration-rate",
+        "bytes of shards that were copied in one second, at most; alerts if unthrottled in a busy time",
+    ),
+    (
+        "hot-shard",
+        "what the busiest group bore of the mean, in the worst second; alerts above 150%",
+    ),
     ("unserved", "shards that nobody serves"),
     ("region-count", "regions that there are"),
     ("region-cuts", "regions that became two"),
@@ -82,10 +119,11 @@ pub const METRICS: &[Entry] = &[
 ];
 
 /// Of these, the ones that are times.
-pub const TIMES: &[&str] = &["dark-time", "key-dark", "write-outage"];
+pub const TIMES: &[&str] = &["dark-time", "key-dark", "write-outage", "replica-lag", "worst-p99"];
 
 /// Of these, the ones that say nothing of a run in which no client asked anything.
-pub const OF_OPERATIONS: &[&str] = &["turned-away"];
+pub const OF_OPERATIONS: &[&str] =
+    &["turned-away", "hit-directly", "hit-indirectly", "scatter-ratio", "worst-p99", "hot-shard"];
 
 /// Laws by name.
 pub const LAWS: &[Entry] = &[

@@ -215,7 +215,8 @@ impl Gateway {
         }
         // Whether a lock is free is not certain while a transaction commits. That matters to those who do not wait for
         // locks, and to all once somebody waits: they would overtake that one.
-        let is_awaited = self.ways.iter().any(|way| way.waits);
+        let is_awaited =
+            self.ways.iter().any(|way| way.waits) && !self.ways.iter().any(|way| way.is_told);
         let minds = |wish: &Wish| wish.is_hasty() || is_awaited && wish.locks();
         let is_other = |way: &Way| {
             way.wish.session != wish.session
@@ -295,7 +296,9 @@ impl Gateway {
 
     /// Lets the first statement go on that waited for a lock and need not any more. True if there was one.
     fn wake(&mut self, turn: Out<'_, '_>) -> bool {
-        if self.ways.iter().any(|way| way.wish.locks() && !way.waits) {
+        // A transaction that ends frees its locks before it is told, unless a silent shard holds it up.
+        let ends = |way: &Way| way.wish.is_control() && !way.is_told;
+        if self.ways.iter().any(|way| (way.wish.locks() || ends(way)) && !way.waits) {
             return false;
         }
         loop {
@@ -494,7 +497,7 @@ impl Gateway {
             let way = &self.ways[at];
             self.tell(&way.wish, Came::Open(silent), Some(way), turn);
             self.ways[at].is_told = true;
-            return;
+            return self.flow(turn);
         }
         let mut way = self.ways.remove(at);
         let answers = way.answers(turn.now);

@@ -5,7 +5,7 @@ use shardlab_view::prelude::*;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::tenant::Forgery;
-use crate::views::action::{Actions, action};
+use crate::views::action::{Actions, action, kills};
 use crate::views::event::Why;
 use crate::views::row::Rows;
 
@@ -58,6 +58,17 @@ pub fn FlightPanel(
             actions
         })
     });
+    let ends = Signal::memo(move || {
+        fact.with(|fact| {
+            fact.as_ref().map(|(from, to, it)| (from.clone(), to.clone(), it.left.0, it.due.0))
+        })
+    });
+    let kills = move || {
+        let (from, to, left, due) = ends.get()?;
+        Some(
+            view! { {kills(player, &from, left, "it leaves")}{kills(player, &to, due, "it arrives")} },
+        )
+    };
     let says = move || {
         fact.with(|fact| {
             fact.as_ref().map_or_else(
@@ -73,6 +84,7 @@ pub fn FlightPanel(
             </header>
             <p class="mono flight-says">{says}</p>
             <Actions player=player actions=actions />
+            {kills}
             <Rows rows=rows />
             <Why player=player seq=seq />
         </article>

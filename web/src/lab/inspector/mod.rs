@@ -9,6 +9,7 @@ use shardlab_view::prelude::*;
 use crate::player::fact::{EventFact, What};
 use crate::player::{Chosen, Player};
 use crate::tenant::TENANTS;
+use crate::views::action::kills;
 use crate::views::event::{EventList, Why};
 use crate::widgets::button::Button;
 
@@ -76,6 +77,7 @@ fn event_panel(player: Player, seq: u32, event: Option<EventFact>) -> View {
                     <div class="chain"><EventList player=player events=Signal::from(stale.clone()) /></div>
                 </div>
             })}
+            {event.as_ref().filter(|it| matches!(it.what, What::Sent(_) | What::Delivered | What::Landed)).map(|it| kills(player, &it.place, it.at.0, "this"))}
             <EventList player=player events=Signal::from(event.into_iter().collect::<Vec<_>>()) />
             {move || {
                 player.revision.track();

@@ -3,6 +3,7 @@
 
 pub mod heat;
 pub mod history;
+pub mod monitor;
 pub mod wires;
 pub mod word;
 
@@ -34,6 +35,12 @@ pub const BENCH: Bench = Bench {
             title: "Busy shards and keys over time",
             open: true,
             view: |player, _| heat::heat(player),
+        },
+        Panel {
+            name: "monitor",
+            title: "Monitoring and alerts",
+            open: true,
+            view: |player, _| monitor::monitor(player),
         },
     ],
     until: &[

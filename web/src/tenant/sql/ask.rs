@@ -30,7 +30,7 @@ pub fn run(player: Player, person: &str, text: &str) {
     if now + ROOM > end {
         player.rewrite(&Edit::End(Time(now + LONGER)));
     }
-    player.act_next(&order::written(person, text));
+    player.act_at(player.read(|session| session.goal().0) + 1, &order::written(person, text));
 }
 
 /// How long a text is to a browser.

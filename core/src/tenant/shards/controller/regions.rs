@@ -33,6 +33,9 @@ impl Configuration {
         match order {
             Order::Split(key, cause) => self.cut(key, *cause),
             Order::Merge(key) => self.joined(key),
+            Order::Level(shard, to, sizes) => {
+                self.laid(*shard, *to, Reason::Level(*shard, *to, *sizes))
+            }
             Order::Relieve(shard, to, seen) => {
                 self.laid(*shard, *to, Reason::Relieve(*shard, *to, *seen))
             }

@@ -111,6 +111,32 @@ pub fn balance<R: Copy + Ord, S: Copy + Ord>(
     }
 }
 
+/// A round of MongoDB's balancer, where a load is bytes: the fullest store gives its largest region to the emptiest, the
+/// second to the second, and so on while they differ by more than `gap`. So no store has two moves at a time. With each
+/// step come the sizes of both.
+pub fn round<R: Copy + Ord, S: Copy + Ord>(
+    regions: &[Region<R, S>],
+    stores: &[S],
+    gap: u64,
+) -> Vec<(Step<R, S>, [u64; 2])> {
+    let own = |store: S| regions.iter().filter(move |it| it.owner == store);
+    let mut sizes: Vec<(u64, S)> =
+        stores.iter().map(|it| (own(*it).map(|it| it.load).sum(), *it)).collect();
+    crate::base::order::sort(&mut sizes);
+    let mut steps = Vec::new();
+    for (&(least, to), &(most, from)) in sizes.iter().zip(sizes.iter().rev()) {
+        if most <= least.saturating_add(gap) {
+            break;
+        }
+        let region =
+            own(from).filter(|it| it.load > 0 && it.load < most - least).max_by_key(|it| it.load);
+        steps.extend(
+            region.map(|it| (Step { region: it.id, from, to, moves: true }, [most, least])),
+        );
+    }
+    steps
+}
+
 /// Takes a region from the store that bears most. `owners` if what owners bear is counted; otherwise owners stay, as that
 /// would bring back what was made even before.
 fn relieve<R: Copy + Ord, S: Copy + Ord>(

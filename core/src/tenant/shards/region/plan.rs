@@ -23,11 +23,13 @@ pub enum Even {
     Count = 1,
     /// By what is asked of them.
     Load = 2,
+    /// By their bytes, as MongoDB does it.
+    Size = 3,
 }
 
 /// The words for that, and what they do.
 pub const EVENS: &[(Even, &str)] =
-    &[(Even::Off, "off"), (Even::Count, "count"), (Even::Load, "load")];
+    &[(Even::Off, "off"), (Even::Count, "count"), (Even::Load, "load"), (Even::Size, "size")];
 
 /// What a controller goes by that decides by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +42,9 @@ pub struct Policy {
 
 /// A group may bear so many hundredths more than the mean.
 const THRESHOLD: u64 = 20;
+
+/// By size, groups may differ by so many of the largest regions.
+const GAP: u64 = 3;
 
 /// Why a region is cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,6 +219,7 @@ fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Pla
         .map(|it| {
             let load = match policy.even {
                 Even::Load => it.said.load.map_or(0, |(mean, _)| mean),
+                Even::Size => it.said.bytes,
                 Even::Count | Even::Off => 1,
             };
             let (id, owner) = (it.said.shard, it.group);
@@ -222,6 +228,13 @@ fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Pla
         .collect();
     let ready = last.groups.iter().filter(|group| group.capacity > 0);
     let groups: Vec<GroupId> = ready.map(|group| group.id).collect();
+    if policy.even == Even::Size {
+        let steps = balance::round(&regions, &groups, GAP * policy.limits.bytes);
+        plan.opinions.extend(steps.is_empty().then_some(Opinion::Even));
+        return plan
+            .orders
+            .extend(steps.iter().map(|(step, sizes)| Order::Level(step.region, step.to, *sizes)));
+    }
     let all: u64 = regions.iter().map(|it| it.load).sum();
     // What chance alone makes of a load is not worth a move.
     let least = if policy.even == Even::Load { all / groups.len().max(1) as u64 / 10 } else { 0 };

@@ -37,6 +37,8 @@ pub(super) struct Copy {
     awaited: bool,
     /// When the last piece was sent, if it was not answered, and how many bytes it has.
     sent: Option<(Time, u64)>,
+    /// To whom that was.
+    to: Option<NodeId>,
     /// It is sent again after so long.
     again: Span,
     /// How many bytes a piece has.
@@ -48,7 +50,7 @@ pub(super) struct Copy {
 impl Default for Copy {
     fn default() -> Self {
         let mark = Mark::default();
-        Self { mark, awaited: false, sent: None, again: AGAIN, bytes: PIECE, asked: None }
+        Self { mark, awaited: false, sent: None, to: None, again: AGAIN, bytes: PIECE, asked: None }
     }
 }
 
@@ -140,7 +142,10 @@ impl Server {
             copy.again = Span(copy.again.0 * 2).min(LONGEST);
             copy.bytes = (copy.bytes / 4).max(SMALLEST);
             copy.sent = None;
-            self.turn_to_next(parcel.to);
+            // Once for all copies that went there: or three of them would go round three machines, each to the same as before.
+            if self.target(parcel.to, turn.id) == copy.to {
+                self.turn_to_next(parcel.to);
+            }
         }
         let is_behind = self.config.way == Way::OnDemand && copy.mark.round > 0;
         let is_served = !stopped || is_behind;
@@ -174,7 +179,7 @@ impl Server {
                 return;
             }
             copy.asked = asks.then_some(turn.now).or(copy.asked);
-            copy.sent = Some((turn.now, bytes));
+            (copy.sent, copy.to) = (Some((turn.now, bytes)), Some(to));
             self.copies.insert(key, copy);
             if is_served {
                 self.take_room(bytes, turn);
@@ -246,7 +251,7 @@ impl Server {
             return;
         }
         for copy in self.copies.values_mut() {
-            copy.sent = None;
+            (copy.sent, copy.again) = (None, AGAIN);
         }
         self.recalled.clear();
         self.double_to(group, turn);

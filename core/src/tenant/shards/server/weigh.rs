@@ -184,16 +184,19 @@ impl Server {
             self.planner.opinions = plan.opinions.into();
             turn.note(Note::Left(self.planner.opinions.clone()));
         }
-        // One at a time: what comes next is decided by what came of it.
-        let Some(order) = plan.orders.into_iter().next() else { return };
-        let by_load = matches!(order, Order::Relieve(..)) && policy.even == Even::Load;
+        // One at a time, or one round of moves: what comes next is decided by what came of it.
+        let Some(first) = plan.orders.first() else { return };
+        let count = if matches!(first, Order::Level(..)) { plan.orders.len() } else { 1 };
+        let by_load = matches!(first, Order::Relieve(..)) && policy.even == Even::Load;
         let is_early = by_load && turn.now.since(self.planner.since) < COUNTED;
         let (seen, at) = self.planner.ordered;
         let is_underway = seen == last.number && turn.now.since(at) < FRESH;
         if !is_early && !is_underway {
             self.planner.ordered = (last.number, turn.now);
-            let order = Order::If(last.number, Arc::new(order));
-            self.ordered(Fold::of(&(turn.now, &order)), Arc::new(order), turn);
+            for (number, order) in (last.number..).zip(plan.orders).take(count) {
+                let order = Order::If(number, Arc::new(order));
+                self.ordered(Fold::of(&(turn.now, &order)), Arc::new(order), turn);
+            }
         }
     }
 }
