@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use super::{optimize, origin, split};
+use super::{optimize, origin, prune, split};
 use crate::tool::{Need, Toolbox};
 use crate::{place, say};
 
@@ -41,6 +41,8 @@ pub fn package() -> Result<PathBuf, String> {
         copy(&place::root().join(name), &folder.join(name))?;
     }
     number(&folder.join("package.json"))?;
+    // Also where there is no optimizer: the page's flags leave megabytes for a linker in it.
+    prune::prune(&folder.join(MADE[0].1))?;
     if let Some(program) = toolbox.wasm_opt() {
         optimize::optimize(&toolbox, &program, &folder)?;
     }

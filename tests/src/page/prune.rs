@@ -18,11 +18,16 @@ pub(super) fn prune(file: &Path) -> Result<(), String> {
     std::fs::write(file, pruned).map_err(|error| told(&error))
 }
 
-/// The file without the exports whose names speak of something unused; all other sections stay as they are.
+/// The file without the exports whose names speak of something unused, and without what only a linker reads; all other
+/// sections stay as they are.
 fn pruned(wasm: &[u8], unused: &[&str]) -> Result<Vec<u8>, Error> {
     let mut module = Module::new();
     for payload in Parser::new(0).parse_all(wasm) {
         let payload = payload?;
+        let is_linked = |name: &str| name == "linking" || name.starts_with("reloc.");
+        if matches!(&payload, Payload::CustomSection(it) if is_linked(it.name())) {
+            continue;
+        }
         if let Payload::ExportSection(exports) = payload {
             let mut kept = ExportSection::new();
             for export in exports {
@@ -52,6 +57,12 @@ mod tests {
         let expected = b"\0asm\x01\0\0\0\x01\x01\0\x07\x06\x01\x02un\0\0";
         assert_eq!(pruned(WASM, &["run"]).ok().as_deref(), Some(expected.as_slice()));
         assert_eq!(pruned(WASM, &[]).ok().as_deref(), Some(WASM));
+    }
+
+    #[test]
+    fn what_only_a_linker_reads_is_taken_out() {
+        let linked = [WASM, b"\0\x08\x07linking\0\x0b\x0areloc.CODE"].concat();
+        assert_eq!(pruned(&linked, &[]).ok().as_deref(), Some(WASM));
     }
 
     #[test]

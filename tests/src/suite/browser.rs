@@ -54,7 +54,13 @@ pub(super) fn browser(choice: &Choice) -> Result<Report, String> {
     let wanted = |(name, _): &Planned| name.contains(&choice.only);
     let visits: Vec<Planned> = VISITS.iter().filter(wanted).collect();
     let page = page::finished().map_or_else(page::quick, Ok)?;
-    tours(&page, &visits, choice)
+    let (timed, others): (Vec<Planned>, _) = visits.iter().partition(|it| it.0 == visit::TIMED);
+    let second_tries = &AtomicU64::new(0);
+    let mut report = tours(&page, &others, &ENGINES, choice, second_tries)?;
+    for engine in ENGINES.into_iter().filter(|_| !timed.is_empty()) {
+        report = join([report, tours(&page, &timed, &[engine], choice, second_tries)?]);
+    }
+    Ok(report)
 }
 
 /// Builds the page for visitors, weighs it, and visits it where hosts and links are bad.
@@ -63,17 +69,23 @@ pub(super) fn released(choice: &Choice) -> Result<Report, String> {
     let built = Report { tally: Tally::passed(), ..Report::default() };
     let visits = OF_FINISHED.iter().filter(|(name, _)| name.contains(&choice.only));
     let visits: Vec<Planned> = visits.collect();
-    Ok(join([built, tours(&page::release()?, &visits, choice)?]))
+    Ok(join([built, tours(&page::release()?, &visits, &ENGINES, choice, &AtomicU64::new(0))?]))
 }
 
-/// The visits in every engine that is wanted and can be had. The engines go side by side: each waits for its page much of
+/// The visits in those of these engines that are wanted and can be had. The engines go side by side: each waits for its page much of
 /// the time.
-fn tours(dist: &Path, visits: &[Planned], choice: &Choice) -> Result<Report, String> {
-    let (toolbox, second_tries) = (&Toolbox::open()?, &AtomicU64::new(0));
+fn tours(
+    dist: &Path,
+    visits: &[Planned],
+    engines: &[Engine],
+    choice: &Choice,
+    second_tries: &AtomicU64,
+) -> Result<Report, String> {
+    let toolbox = &Toolbox::open()?;
     std::thread::scope(|scope| {
         let (mut report, mut tours) = (Report::default(), Vec::new());
         // Windows are opened one after the other, as an engine may have to be installed first.
-        for engine in ENGINES.into_iter().filter(|engine| choice.wants(*engine)) {
+        for engine in engines.iter().copied().filter(|engine| choice.wants(*engine)) {
             match choice.window(engine, toolbox) {
                 Ok(window) => {
                     let site = Site::open(dist)?;

@@ -29,6 +29,9 @@ use crate::webdriver::Window;
 /// One visit: opens the page and does something that must work.
 pub type Make = fn(&mut Visit<'_>) -> Result<(), String>;
 
+/// The one visit that counts frames within a time: no other engine runs beside it.
+pub const TIMED: &str = "who asks for less motion sees steps";
+
 /// All visits, each with the fact that it proves.
 pub const VISITS: &[(&str, Make)] = &[
     ("the page starts in a folder of a host", shell::starts),
@@ -97,7 +100,7 @@ pub const VISITS: &[(&str, Make)] = &[
     ("no text lies over another in any scenario", overlap::no_text_covers_another),
     ("a run is printed on one sheet", care::prints),
     ("a fall of the engine leaves the text", care::keeps_the_text_when_it_falls),
-    ("who asks for less motion sees steps", care::moves_in_steps_for_who_asks),
+    (TIMED, care::moves_in_steps_for_who_asks),
     ("a script on the page has the engine", care::gives_the_engine_to_scripts),
     ("the start page is clean under axe-core", reach::start_page_is_clean),
     ("the choice of a key is clean under axe-core", reach::choice_is_clean),

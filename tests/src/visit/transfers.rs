@@ -25,14 +25,14 @@ pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
     reach::clean_in_both(visit)
 }
 
-/// The coordinator is killed behind a message, which leaves the shards in doubt.
+/// A shard is killed once it was asked for its vote, so that the next messages to it are lost.
 pub(super) fn kills(visit: &mut Visit<'_>) -> Result<(), String> {
     let lab = lab::open(visit, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
-    lab.0.window.key("t")?;
+    lab.0.window.click("[data-role=show-messages]")?;
     let passage =
-        "[...document.querySelectorAll('.passage')].find(it => /prepare/.test(it.textContent))";
+        "[...document.querySelectorAll('.passage')].find(it => /can you do/.test(it.textContent))";
     lab.until("the messages", |lab| {
         Ok(lab.0.window.run(&format!("return !!{passage}"), &[])? == true)
     })?;
@@ -41,11 +41,8 @@ pub(super) fn kills(visit: &mut Visit<'_>) -> Result<(), String> {
         &[],
     )?;
     lab.0.window.click("[data-role=kill-after]")?;
-    lab.until_text_has("crash coordinator")?;
-    lab.0.window.press(".lanes")?;
-    lab.0.window.key("t")?;
-    lab.0.window.key("End")?;
-    lab.shows("[data-role=transfer-lanes]", "doubt")
+    lab.until_text_has("at 104.001ms crash n")?;
+    lab.until("a lost message", |lab| Ok(!lab.0.window.all(".passage.lost")?.is_empty()))
 }
 
 /// A report that asks all groups raises an alert.

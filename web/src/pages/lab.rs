@@ -177,6 +177,10 @@ pub fn Lab(
         let mut stores = session.scenario().stores();
         stores.any(|spec| spec.kind.has_machines())
     });
+    // A lab that says what its messages carry has some.
+    let talks = player.watch_text(|session| {
+        TENANTS.iter().any(|bench| !bench.legend.is_empty() && !(bench.parties)(session).is_empty())
+    });
     let captioned = player.watch_text(Session::has_captions);
     let folded = move |panel: &'static Panel| {
         view! { <Fold name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Fold> }
@@ -273,7 +277,7 @@ pub fn Lab(
                                     };
                                     // On paper nothing is sent and nobody asks.
                                     let idle = move || {
-                                        matches!(to, StageMode::Messages | StageMode::History) && !machines.get()
+                                        !machines.get() && (to == StageMode::History || to == StageMode::Messages && !talks.get())
                                     };
                                     view! {
                                         <button type="button" data-role=role hidden=idle aria-pressed=move || (sight.get() == to).to_string() on:click=move |_| sight.set(to)>{word}</button>

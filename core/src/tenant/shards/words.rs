@@ -99,7 +99,10 @@ pub const METRICS: &[Entry] = &[
         "scatter-ratio",
         "the share of operations that went to all groups, in the worst second; alerts above 5%",
     ),
-    ("worst-p99", "the p99 of operations over all shards in the worst second; alerts above 1s"),
+    (
+        "worst-p99",
+        "the p99 of operations over all shards in the worst second; alerts above 1s; told by steps, up to 3.1 % too long",
+    ),
     (
         "migration-rate",
         "bytes of shards that were copied in one second, at most; alerts if unthrottled in a busy time",

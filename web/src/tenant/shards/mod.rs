@@ -118,7 +118,7 @@ fn one(player: Player, fact: &StoreFact, picked: Picked, small: bool) -> View {
         <ul class="shard-groups" aria-label="Groups with their shards">{groups.collect_view()}</ul>
         {(!small).then(|| view! {
             <h4>"Machines, each with its replicas of groups"</h4>
-            <ul class="machines" aria-label="Machines with their replicas">{machines.collect_view()}</ul>
+            <ul class="hosts" aria-label="Machines with their replicas">{machines.collect_view()}</ul>
             <p class="quiet">{format!("A filled mark leads its group. Choose a {} to move it.", word::shard(fact))}</p>
         })}
     }
@@ -176,12 +176,12 @@ fn machine(player: Player, fact: &MachineFact) -> View {
     };
     let replicas = fact.replicas.iter().map(|it| {
         let group = if fact.controls { "controller".to_owned() } else { it.group.clone() };
-        view! { <span class="replica" class:leads=it.leads>{group}</span> }
+        view! { <span class="replica" class:leads=it.leads>{group}{it.leads.then(|| view! { <span class="hidden-words">" leads"</span> })}</span> }
     });
     view! {
         <li>
             <button type="button" class="machine" class:off=!fact.is_up data-role="machine" data-node=fact.name.clone()
-                aria-label=word::machine(fact) on:click=choose>
+                title=word::machine(fact) on:click=choose>
                 <b>{fact.name.clone()}</b>
                 {(!fact.is_up).then(|| view! { <small>"off"</small> })}
                 {replicas.collect_view()}
