@@ -304,9 +304,13 @@ pub fn apart(wanted: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
 }
 
 /// Places for the names of a cloud's points: beside the point if there is room, else above, below or a little off;
-/// nothing where every place is taken. The places are of the left edge and the middle.
+/// nothing where every place is taken. The places are of the left edge and the middle; none lies on the numbers of the axis.
 #[must_use]
-pub fn cloud(points: &[(f64, f64)], widths: &[f64], right: f64) -> Vec<Option<(f64, f64)>> {
+pub fn cloud(
+    points: &[(f64, f64)],
+    widths: &[f64],
+    (least, right): (f64, f64),
+) -> Vec<Option<(f64, f64)>> {
     const TALL: f64 = 13.0;
     let mut taken: Vec<(f64, f64, f64)> = points.iter().map(|(x, y)| (x - 4.0, *y, 8.0)).collect();
     let place = |((x, y), wide): (&(f64, f64), &f64)| {
@@ -316,7 +320,7 @@ pub fn cloud(points: &[(f64, f64)], widths: &[f64], right: f64) -> Vec<Option<(f
             let apart = |(from, at, width): &(f64, f64, f64)| {
                 (middle - at).abs() >= TALL - 2.0 || left + wide <= *from || from + width <= *left
             };
-            left + wide <= right && taken.iter().all(apart)
+            *left >= least && left + wide <= right && taken.iter().all(apart)
         })?;
         taken.push((free.0, free.1, *wide));
         Some(free)
@@ -419,12 +423,13 @@ mod tests {
     #[test]
     fn names_of_points_do_not_cover_each_other() {
         let points = [(50.0, 50.0), (52.0, 52.0), (90.0, 50.0)];
-        let places = cloud(&points, &[20.0, 20.0, 20.0], 100.0);
+        let places = cloud(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
         assert_eq!(places[0], Some((58.0, 50.0)));
-        assert_eq!(places[2], Some((62.0, 36.0)).or(places[2]), "the edge leaves it the left side");
+        assert_eq!(places[2], Some((62.0, 36.0)), "the edge leaves it the left side");
         assert!(places.iter().flatten().all(|place| place.0 + 20.0 <= 100.0));
         let crowd = vec![(50.0, 50.0); 40];
-        assert!(cloud(&crowd, &[20.0; 40], 100.0).contains(&None));
+        assert!(cloud(&crowd, &[20.0; 40], (0.0, 100.0)).contains(&None));
+        assert!(cloud(&crowd, &[20.0; 40], (40.0, 100.0)).iter().flatten().all(|it| it.0 >= 40.0));
     }
 
     #[test]

@@ -297,7 +297,7 @@ fn drawn(plot: &Plot, (across, up): (Axis, Axis)) -> View {
     let names = if dots {
         let widths =
             plot.lines.iter().map(|line| named(&line.name).chars().count() as f64 * LETTER);
-        cloud(&ends, &widths.collect::<Vec<_>>(), right + RIGHT)
+        cloud(&ends, &widths.collect::<Vec<_>>(), (across.from, right + RIGHT))
     } else {
         let wanted: Vec<f64> = ends.iter().map(|end| end.1).collect();
         let places = apart(&wanted, NAME_GAP, TOP + 4.0, up.from);
