@@ -72,8 +72,7 @@ pub(super) fn released(choice: &Choice) -> Result<Report, String> {
     Ok(join([built, tours(&page::release()?, &visits, &ENGINES, choice, &AtomicU64::new(0))?]))
 }
 
-/// The visits in those of these engines that are wanted and can be had. The engines go side by side: each waits for its page much of
-/// the time.
+/// The visits in those of these engines that are wanted and can be had. The engines go side by side, so that no core is idle.
 fn tours(
     dist: &Path,
     visits: &[Planned],
