@@ -25,9 +25,16 @@ pub fn answer(ended: &Ended, fact: &StatementFact) -> View {
         first.set(((share * more as f64).round() as usize).min(more));
     };
     // The keys that scroll would move the run, too.
-    let keep = |event: KeyboardEvent| {
-        if matches!(&*event.key(), "Home" | "End" | "ArrowLeft" | "ArrowRight" | " ") {
+    let keep = move |event: KeyboardEvent| {
+        let key = event.key();
+        if matches!(&*key, "Home" | "End" | "ArrowLeft" | "ArrowRight" | " ") {
             event.stop_propagation();
+        }
+        // A browser would glide there, over millions of pixels and while the rows change: nothing says that it arrives.
+        if let ("Home" | "End", Some(it)) = (&*key, event.target()) {
+            event.prevent_default();
+            let it: Element = it.unchecked_into();
+            it.set_scroll_top(if key == "End" { it.scroll_height() } else { 0 });
         }
     };
     let head = fact.columns.iter().map(|(name, is_number)| {
