@@ -100,6 +100,22 @@ async function family({ job, family: { text, seeds } }) {
   postMessage({ job, end: true });
 }
 
+// { job, rehearse: { text, at, person, sql } } gives { job, rows, took } when the statement begins and while it goes on, and
+// { job, end, rows, took, answered, said } at last; nothing is said of one that could not be tried.
+function rehearse({ job, rehearse: { text, at, person, sql } }) {
+  let [rows, began, told] = [0, undefined, -Infinity];
+  const tell = (more) => {
+    const now = performance.now();
+    began ??= now;
+    rows += more;
+    if (now - told < 100) return;
+    told = now;
+    postMessage({ job, rows, took: now - began });
+  };
+  const [answered, said] = engine.rehearse(text, at, person, sql, tell) ?? [];
+  postMessage({ job, end: true, rows, took: performance.now() - began, answered, said });
+}
+
 /** The first part as the finished page has it. */
 const unpacked = async (address) => {
   const answer = await fetch(address);
@@ -146,6 +162,8 @@ onmessage = async ({ data }) => {
       postMessage({ job: data.job, story: trial.story(data.look.key, data.look.smallest) });
     } else if (data.family) {
       await family(data);
+    } else if (data.rehearse) {
+      rehearse(data);
     } else if (data.shrink) {
       await shrink(data);
     } else {

@@ -2,6 +2,7 @@
 //!
 //! `DAYS=5000 cargo test -p lab --test suites sql_lab -- --nocapture` tries more days.
 
+use std::cell::Cell;
 use std::fmt::Write as _;
 
 use shardlab::base::Rng;
@@ -11,6 +12,7 @@ use shardlab::tenant::sql::Process;
 use shardlab::tenant::sql::fact::{SqlFact, sql};
 use shardlab::tenant::sql::message::{Came, Outcome};
 use shardlab::tenant::sql::order;
+use shardlab::tenant::sql::rehearse::{Go, rehearse, said};
 use shardlab::tenant::sql::show::{Fate, StatementFact};
 
 use crate::sessions;
@@ -532,4 +534,55 @@ fn nobody_inherits_the_options_of_a_session_that_ended_with_its_gateway() {
         at 3s crash gateway\nat 4s restart gateway\nat 5s bob: run \"select count(*) from accounts\"\nend 6s"
     ));
     assert_eq!(came(&session, "bob"), ["4"]);
+}
+
+thread_local! {
+    static WATCHED: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Waits for a million rows.
+fn impatient(rows: u64) -> Go {
+    WATCHED.set(WATCHED.get() + rows);
+    if WATCHED.get() > 1_000_000 { Go::Stop } else { Go::On }
+}
+
+#[test]
+fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
+    let session = run("sql 3 shards, 2 replicas\n\
+        ann: run \"create table t (id int) shard by hash (id); insert into t select * from generate_series(1, 600)\"\n\
+        at 1s bob: run \"begin; delete from t where id > 100\"\n\
+        at 2s crash n2\n\
+        end 3s");
+    // The shard that falls forgets what bob has changed.
+    let mut before = session.clone();
+    before.seek(shardlab::base::Time(1_900_000));
+    let tried = |person, text| {
+        WATCHED.set(0);
+        let session = if person == "bob" { &before } else { &session };
+        let view = session.views::<Process>().next().expect("there is a gateway");
+        (rehearse(view, (person, text), impatient).as_ref().map(said), WATCHED.get())
+    };
+    let says = |person, text| tried(person, text).0;
+    // All rows are there once, those of a node that is off too, and each sees what their transaction does.
+    assert_eq!(says("ann", "select count(*) from t").as_deref(), Some("600"));
+    assert_eq!(says("bob", "select count(*) from t").as_deref(), Some("100"));
+    assert_eq!(says("ann", "delete from t where id = 200"), None, "it would wait for bob");
+    assert_eq!(
+        says("new", "insert into t values (0); select min(id) from t").as_deref(),
+        Some("0")
+    );
+    assert_eq!(says("new", "select min(id) from t").as_deref(), Some("1"), "the run has changed");
+    let (count, rows) = tried("ann", "select count(*) from t a, t b where a.id <> b.id");
+    assert_eq!(count.as_deref(), Some("359400"));
+    assert!((200_000..600_000).contains(&rows), "{rows} rows were told of");
+    // On shards, at the gateway, and round after round.
+    for endless in [
+        "select count(*) from t a, t b, t c where a.id <> b.id + c.id and c.id < 300",
+        "select count(*) from generate_series(1, 150000000)",
+        "with recursive r (n) as (select 1 union all select n + i from r, generate_series(1, 900) i where (n + i) % 900 = 0) select count(*) from r",
+    ] {
+        let (words, rows) = tried("ann", endless);
+        assert_eq!(words.as_deref(), Some("stopped: nobody waits for this any more"), "{endless}");
+        assert!(rows < 1_500_000, "{endless} went on for {rows} rows");
+    }
 }

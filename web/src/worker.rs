@@ -238,7 +238,7 @@ impl Family {
         let asked = worker.clone();
         let heard = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
             let said = event.data();
-            let field = |name: &str| js_sys::Reflect::get(&said, &name.into()).unwrap_or_default();
+            let field = |name| field(&said, name);
             if field("ready").is_truthy() {
                 let _ = asked.post_message(&object(&[("job", 1.into()), ("family", task.clone())]));
             }
@@ -295,6 +295,11 @@ pub(crate) fn hire() -> Option<(Worker, JsValue)> {
         ("build", named("data-build").into()),
     ]);
     Some((worker, object(&[("load", load)])))
+}
+
+/// A field of what a worker says.
+pub(crate) fn field(said: &JsValue, name: &str) -> JsValue {
+    js_sys::Reflect::get(said, &JsValue::from_str(name)).unwrap_or_default()
 }
 
 pub(crate) fn object(fields: &[(&str, JsValue)]) -> JsValue {

@@ -91,6 +91,12 @@ impl Problem {
         }
     }
 
+    /// Whether a statement was stopped on its way, as at a limit. That depends on how it is done, not on what it says.
+    #[must_use]
+    pub fn is_stop(&self) -> bool {
+        self.message.starts_with("stopped: ")
+    }
+
     /// The message, with the line of the text and a caret below the place.
     #[must_use]
     pub fn shown(&self, text: &str) -> String {

@@ -95,3 +95,22 @@ pub(super) fn scrolls(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.click("[data-role=sql-rekey] button")?;
     lab.shows("[data-role=sql-tables]", "of id, using citus")
 }
+
+pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, SHOP)?;
+    let window = &lab.0.window;
+    window.press(".lanes")?;
+    lab.shows("[data-role=sql-tables]", "90 rows")?;
+    // Nobody can foresee that this one ends at the limit.
+    let endless = "select count(*) from generate_series(1, 1000000) a where exists \
+        (select 1 from generate_series(a, a + 1000000) b where b < 0)";
+    types(&lab, endless, "Control+Enter")?;
+    lab.shows("[data-role=sql-gone]", "A node is stopped at 200")?;
+    window.key("Escape")?;
+    lab.until("the end of it", |lab| Ok(lab.0.window.all("[data-role=sql-long]")?.is_empty()))?;
+    ensure(!lab.text()?.contains("exists"), "what was cancelled stands in the text")?;
+    // One of all with all is known to be hopeless at once.
+    let all = "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
+    types(&lab, all, "Control+Enter")?;
+    lab.shows("[data-role=sql-one]", "more than 200000000 rows")
+}

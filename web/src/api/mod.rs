@@ -3,6 +3,7 @@
 #[cfg(target_arch = "wasm32")]
 pub mod bench;
 pub mod family;
+pub mod rehearse;
 pub mod shrink;
 pub mod table;
 pub mod trial;

@@ -9,7 +9,7 @@ use crate::export;
 use crate::layout::unit;
 use crate::player::link_of;
 use crate::widgets::button::Button;
-use crate::worker::{hire, object};
+use crate::worker::{field, hire, object};
 
 /// One text that is made short.
 #[derive(Clone, Copy)]
@@ -43,11 +43,6 @@ impl Default for Shrinking {
             worker: StoredValue::new_local(None),
         }
     }
-}
-
-/// A field of what the worker says.
-fn field(said: &JsValue, name: &str) -> JsValue {
-    js_sys::Reflect::get(said, &JsValue::from_str(name)).unwrap_or_default()
 }
 
 impl Shrinking {

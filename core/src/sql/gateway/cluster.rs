@@ -34,7 +34,14 @@ impl Cluster {
         let settings = Settings { shards: settings.shards.max(1), ..settings };
         let shards =
             (0..settings.shards).map(|_| Store::new(settings.dialect, settings.work)).collect();
-        Self { gateway: Gateway::new(settings), shards, waiting: Vec::new(), work: 0 }
+        Self::of(Gateway::new(settings), shards)
+    }
+
+    /// A gateway with these shards, in their order.
+    #[must_use]
+    pub fn of(gateway: Gateway, mut shards: Vec<Store>) -> Self {
+        shards.iter_mut().for_each(|store| store.watch = gateway.settings.watch);
+        Self { gateway, shards, waiting: Vec::new(), work: 0 }
     }
 
     /// Reads tables row by row alone from now on, to hold one way beside the other.

@@ -129,7 +129,7 @@ impl Read {
         let is_enough = |rounds: &Rounds| most.is_some_and(|most| rounds.all.len() as u64 >= most);
         let mut new = Vec::new();
         if !is_enough(rounds) {
-            let meter = rounds.meter(self.settings.work);
+            let meter = rounds.meter(self.settings.work).watched(self.settings.watch);
             let run = Run {
                 dialect: self.settings.dialect,
                 store: None,
@@ -219,7 +219,7 @@ impl Read {
     }
 
     fn run(&self, step: &Step) -> Outcome<Vec<Row>> {
-        let meter = Meter::new(self.settings.work);
+        let meter = Meter::new(self.settings.work).watched(self.settings.watch);
         let run = Run {
             dialect: self.settings.dialect,
             store: None,

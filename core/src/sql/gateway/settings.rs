@@ -2,9 +2,10 @@
 
 use crate::sql::dialect::Dialect;
 use crate::sql::limit;
+use crate::sql::step::Watch;
 
 /// What holds for all statements of a gateway.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub struct Settings {
     /// How many shards there are.
     pub shards: usize,
@@ -16,6 +17,8 @@ pub struct Settings {
     pub work: u64,
     /// Whether every query keeps its plan, to be shown.
     pub explains: bool,
+    /// Who is told how far a statement has come, and may stop it. Never set in a run.
+    pub watch: Option<Watch>,
 }
 
 /// How tables are spread that do not say it.
@@ -44,6 +47,7 @@ impl Default for Settings {
             spread: Spread::default(),
             work: limit::WORK,
             explains: false,
+            watch: None,
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::base::vec_map::VecMap;
 use crate::sql::catalog::{Index, Table};
 use crate::sql::dialect::Dialect;
 use crate::sql::problem::{Outcome, Problem};
-use crate::sql::step::{Given, Go, Meter, Run, Step, scanned};
+use crate::sql::step::{Given, Go, Meter, Run, Step, Watch, scanned};
 use crate::sql::value::{Row, Value};
 use alloc::format;
 use alloc::string::String;
@@ -32,6 +32,8 @@ pub struct Store {
     pub(super) transactions: Transactions,
     /// Whether tables are read row by row alone, to hold one way beside the other.
     pub by_rows: bool,
+    /// Who is told how far a step has come.
+    pub watch: Option<Watch>,
 }
 
 /// A shard's part of a table.
@@ -132,7 +134,7 @@ impl Store {
         for (stage, rows) in given {
             stages[*stage] = Some(Arc::clone(rows));
         }
-        let meter = Meter::new(self.work);
+        let meter = Meter::new(self.work).watched(self.watch);
         let run = Run {
             dialect: self.dialect,
             store: Some(Sight { store: self, covers }),

@@ -7,13 +7,27 @@ use super::numbering::Numbering;
 use super::sort::First;
 use super::work::TRUE;
 use super::{Call, Code, Go, Group, Key, Phase, Run, See, Seen, Step};
-use crate::sql::plan::Aggregate;
+use crate::sql::plan::{Aggregate, Expr};
 use crate::sql::problem::Outcome;
 use crate::sql::shard::Chunk;
 use crate::sql::value::Decimal;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
+
+/// The first function that sums the same column as the one at a place, if it stands before that: a sum and a mean need one pass.
+fn twin(calls: &[Call], at: usize) -> Option<usize> {
+    let summed = |call: &Call| match (call.function, &call.argument, &call.filter) {
+        (Aggregate::Sum | Aggregate::LongSum | Aggregate::Avg, Some(Expr::Column(slot)), None)
+            if !call.distinct =>
+        {
+            Some(*slot)
+        }
+        _ => None,
+    };
+    let own = summed(&calls[at])?;
+    calls[..at].iter().position(|it| summed(it) == Some(own))
+}
 
 impl Run<'_> {
     /// Whether rows can be grouped batch by batch.
@@ -49,10 +63,19 @@ impl Run<'_> {
             let firsts =
                 if lanes.is_empty() { numbers.into() } else { picks(&firsts, Some(&numbers)) };
             for (at, call) in group.calls.iter().enumerate() {
-                self.count_all((at, call), batch, &firsts, groups)?;
+                if twin(&group.calls, at).is_none() {
+                    self.count_all((at, call), batch, &firsts, groups)?;
+                }
             }
             Ok(())
-        })
+        })?;
+        for at in 0..group.calls.len() {
+            let Some(twin) = twin(&group.calls, at) else { continue };
+            for states in groups.states.chunks_mut(group.calls.len()) {
+                states[at] = states[twin].clone();
+            }
+        }
+        Ok(())
     }
 
     /// Lets all rows of a batch count for one function.

@@ -164,6 +164,12 @@ pub struct Run<'r> {
     pub meter: &'r Meter,
 }
 
+/// Somebody who waits for a statement: is told now and then how many more rows were gone through, and says whether to go on.
+pub type Watch = fn(u64) -> Go;
+
+/// A watch is told after about two to the power of so many rows.
+const STRIDE: u32 = 16;
+
 /// What a node has done for a statement, and how much it may do.
 #[derive(Clone, Debug)]
 pub struct Meter {
@@ -175,6 +181,7 @@ pub struct Meter {
     built: RefCell<probe::Built>,
     /// Batches have failed.
     by_rows: Cell<bool>,
+    watch: Option<Watch>,
 }
 
 impl Meter {
@@ -193,7 +200,14 @@ impl Meter {
             held: Cell::new(held),
             built: RefCell::default(),
             by_rows: Cell::new(false),
+            watch: None,
         }
+    }
+
+    /// The same under somebody's eyes.
+    #[must_use]
+    pub fn watched(self, watch: Option<Watch>) -> Self {
+        Self { watch, ..self }
     }
 
     /// How many values are held.
@@ -221,14 +235,24 @@ impl Run<'_> {
     fn works(&self, rows: usize) -> Outcome<()> {
         match self.meter.left.get().checked_sub(rows as u64) {
             Some(left) => {
-                self.meter.left.set(left);
-                Ok(())
+                let before = self.meter.left.replace(left);
+                if (before ^ left) >> STRIDE == 0 { Ok(()) } else { self.strides(before, left) }
             }
             None => {
                 // It has gone through as many as it may.
                 self.meter.left.set(0);
                 Err(self.too_many())
             }
+        }
+    }
+
+    /// Tells the watch of the strides between two counts of the rows that are left.
+    #[cold]
+    fn strides(&self, before: u64, left: u64) -> Outcome<()> {
+        let rows = ((before >> STRIDE) - (left >> STRIDE)) << STRIDE;
+        match self.meter.watch.map(|watch| watch(rows)) {
+            Some(Go::Stop) => Err(Problem::new("stopped: nobody waits for this any more")),
+            _ => Ok(()),
         }
     }
 

@@ -76,6 +76,18 @@ impl Level {
         number
     }
 
+    /// Numbers the first rows by their first column, for as long as its words are small and known; how many these are.
+    fn recall(&self, numbers: &mut [u32], words: &[i64]) -> usize {
+        let known =
+            |word: &i64| self.near.get(usize::try_from(*word).ok()?).filter(|it| **it != END);
+        let mut done = 0;
+        for (number, word) in numbers.iter_mut().zip(words) {
+            let Some(known) = known(word) else { break };
+            (*number, done) = (*known, done + 1);
+        }
+        done
+    }
+
     /// Tells rows apart by one more column.
     fn tell(&mut self, numbers: &mut [u32], words: &[i64], nulls: &[bool], enters: bool) {
         let rows = numbers.len();
@@ -135,9 +147,11 @@ impl Numbering {
     /// The number of each row's key. One that is not there gets the next number, or `END`.
     pub(super) fn numbers(&mut self, lanes: &[Lane<'_>], len: usize, enters: bool) -> Vec<u32> {
         let mut numbers = vec![0; len];
-        for (level, lane) in self.0.iter_mut().zip(lanes) {
+        for (column, (level, lane)) in self.0.iter_mut().zip(lanes).enumerate() {
             if let (Some(_), Lane::Words(words)) = (level.unit, lane) {
-                level.tell(&mut numbers, &words.values, &words.nulls, enters);
+                let is_plain = column == 0 && words.nulls.is_empty();
+                let done = if is_plain { level.recall(&mut numbers, &words.values) } else { 0 };
+                level.tell(&mut numbers[done..], &words.values[done..], &words.nulls, enters);
                 continue;
             }
             let few = lane.few();

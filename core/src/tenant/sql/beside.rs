@@ -67,7 +67,9 @@ impl Laws {
         let failed = match came {
             Came::Open(_) | Came::Part(..) => return None,
             Came::Silent(_) => true,
-            Came::Refused(problem) => problem.message == LOST || problem.message == SCATTERS,
+            Came::Refused(problem) => {
+                problem.message == LOST || problem.message == SCATTERS || problem.is_stop()
+            }
             Came::Done(_) => false,
         };
         if failed {

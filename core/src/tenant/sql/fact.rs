@@ -101,16 +101,22 @@ pub struct TableFact {
     pub count: u64,
 }
 
-/// How many rows and bytes of a table a shard has, on its disk if it is off.
-fn held(view: View<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
-    let store = match view.site.machine(node) {
+/// A shard's part of the tables, on its disk if it is off.
+pub(super) fn store(view: View<'_, Process>, node: NodeId) -> Option<&Store> {
+    match view.site.machine(node) {
         Some(Process::Shard(shard)) => Some(shard.store()),
         Some(Process::Gateway(_)) => None,
         None => {
             view.site.durable(node).and_then(|held| held.shelf.as_ref()).map(|shelf| &shelf.store)
         }
-    };
-    store.and_then(|store| store.part(table)).map_or((0, 0), |part| (part.len() as u64, part.bytes))
+    }
+}
+
+/// How many rows and bytes of a table a shard has.
+fn held(view: View<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
+    store(view, node)
+        .and_then(|store| store.part(table))
+        .map_or((0, 0), |part| (part.len() as u64, part.bytes))
 }
 
 /// Somebody who is in a transaction, with those for whom he waits.

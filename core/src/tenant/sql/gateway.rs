@@ -134,6 +134,13 @@ impl Gateway {
         at as u32
     }
 
+    /// The number of a person's session if that is free for a statement, or else one that nobody has.
+    pub(super) fn free_session(&self, person: &str) -> u32 {
+        let wishes = || self.line.iter().chain(self.ways.iter().map(|way| &way.wish));
+        let own = self.people.iter().position(|known| **known == *person).map(|at| at as u32);
+        own.filter(|own| wishes().all(|it| it.session != *own)).unwrap_or(self.people.len() as u32)
+    }
+
     /// Those who are in a transaction or wait for one, and whom each waits for.
     #[must_use]
     pub fn sessions(&self) -> Vec<(Arc<str>, Vec<Arc<str>>)> {

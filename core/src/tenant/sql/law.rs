@@ -2,7 +2,8 @@
 //!
 //! Such a machine is kept beside the run. It does every statement that the gateway has ended, in the order of their ends: a
 //! change runs alone, so that is the order in which they came about. What has no answer is not done there either. An answer
-//! that says which shards it lacks is not held to be whole: such ones are counted apart.
+//! that says which shards it lacks is not held to be whole: such ones are counted apart, as are those that
+//! would take one machine beyond its limits.
 //!
 //! Statements of transactions are done there when the gateway begins with them, in sessions of the same people, and a
 //! transaction commits there when the gateway says that it has. That gives the same answers, as the gateway locks rows in the
@@ -33,6 +34,9 @@ pub struct Laws {
     judged: u64,
     /// Answers that said that they are not whole.
     partial: u64,
+    /// Answers that were too much for one machine, and whether it lacks a change for that reason.
+    beyond: u64,
+    behind: bool,
     wrong: u64,
     /// The first wrong answer: its event, and what it was.
     first: Option<(u32, String)>,
@@ -54,6 +58,8 @@ impl Default for Laws {
             one,
             judged: 0,
             partial: 0,
+            beyond: 0,
+            behind: false,
             wrong: 0,
             first: None,
             people: Vec::new(),
@@ -115,6 +121,8 @@ impl Laws {
             Came::Silent(_) | Came::Open(_) => return None,
             // One machine never scatters.
             Came::Refused(problem) if problem.message == SCATTERS => return None,
+            // Nor does it meet the limits of a node where a shard does.
+            Came::Refused(problem) if problem.is_stop() => return None,
             Came::Part(..) => {
                 self.partial += 1;
                 return None;
@@ -127,6 +135,13 @@ impl Laws {
     /// What is wrong with an answer beside what it should be.
     pub(super) fn compare(&mut self, text: &str, came: &Came, wanted: Answer) -> Option<String> {
         if text.get(..7).is_some_and(|word| word.eq_ignore_ascii_case("explain")) {
+            return None;
+        }
+        // What shards share may be too much for one machine. After such a change it has other rows than they.
+        let is_beyond = wanted.as_ref().is_err_and(Problem::is_stop);
+        self.behind |= is_beyond && came.reply().is_some_and(|it| !it.done.starts_with("SELECT"));
+        if is_beyond || self.behind {
+            self.beyond += 1;
             return None;
         }
         self.judged += 1;
@@ -246,10 +261,17 @@ impl Law {
         match each.iter().find_map(|of| of.laws.first.as_ref()) {
             None => {
                 let right = many(each.iter().map(|of| of.laws.judged).sum::<u64>(), "answer");
-                match each.iter().map(|of| of.laws.partial).sum::<u64>() {
-                    0 => format!("{right} right"),
-                    partial => format!("{right} right, {partial} said to lack rows"),
-                }
+                let apart = |count: fn(&Laws) -> u64, words: &str| match each
+                    .iter()
+                    .map(|of| count(of.laws))
+                    .sum::<u64>()
+                {
+                    0 => String::new(),
+                    some => format!(", {some} {words}"),
+                };
+                let partial = apart(|laws| laws.partial, "said to lack rows");
+                let beyond = apart(|laws| laws.beyond, "too much for one machine to judge");
+                format!("{right} right{partial}{beyond}")
             }
             Some((_, first)) => format!("{}, the first: {first}", many(wrong, "wrong answer")),
         }
@@ -264,7 +286,20 @@ impl Law {
 
 #[cfg(test)]
 mod tests {
-    use super::is_loose;
+    use super::{Came, Laws, Problem, Reply, is_loose};
+
+    #[test]
+    fn what_is_too_much_for_one_machine_is_not_wrong_on_shards() {
+        let came = |done: &str| Came::Done(Reply { done: done.into(), ..Reply::default() });
+        let (stop, other) = (Problem::new("stopped: too many"), Problem::new("no such table"));
+        let mut laws = Laws::default();
+        assert_eq!(laws.compare("select", &came("SELECT 0"), Err(stop.clone())), None);
+        assert!(laws.compare("select", &came("SELECT 0"), Err(other.clone())).is_some());
+        // Without a change that the shards have made, it can say nothing any more.
+        assert_eq!(laws.compare("insert", &came("INSERT 0"), Err(stop)), None);
+        assert_eq!(laws.compare("select", &came("SELECT 0"), Err(other)), None);
+        assert_eq!((laws.judged, laws.beyond), (1, 3));
+    }
 
     #[test]
     fn only_words_of_sql_leave_rows_open() {

@@ -34,6 +34,7 @@ pub mod machine;
 pub mod measure;
 pub mod message;
 pub mod order;
+pub mod rehearse;
 pub mod shard;
 pub mod show;
 pub mod spec;

@@ -44,13 +44,32 @@ pub(super) const LABS: [Lab; 6] = [
 pub(super) const SCHEMAS: Lab = Lab {
     name: "schemas",
     word: "schemas",
-    paths: &["shardlab::sql::adopt::", "shardlab::sql::measure::"],
+    paths: &[
+        "shardlab::sql::adopt::",
+        "shardlab::sql::measure::",
+        "tenant::sql::rehearsal::",
+        "::Ended>::csv",
+        "shardlab::sql::csv::",
+        "::rehearse::said",
+    ],
 };
-/// The ways into it. The tables for a stopwatch lie there, too.
-const DOORS: [&str; 3] = ["::adopt::adopt", "::adopt::is_foreign", "::measure::Orders>::new"];
+/// The ways into it. The tables for a stopwatch lie there, too, the views of a statement that takes long, and the writer of CSV.
+const DOORS: [&str; 6] = [
+    "::Ended>::csv",
+    "::rehearse::said",
+    "::adopt::adopt",
+    "::adopt::is_foreign",
+    "::measure::Orders>::new",
+    "::rehearsal::panel",
+];
 
-/// Small functions that bring much constant data: they come later, though small ones come with who reaches them.
-const HEAVY: [&str; 1] = ["shardlab_web::pages::scenarios::header"];
+/// Functions that bring much with them: they come later, whatever was recorded. The first is small and has much constant
+/// data; by the others a worker enters the engine of SQL.
+const HEAVY: [&str; 3] = [
+    "shardlab_web::pages::scenarios::header",
+    "shardlab::tenant::sql::rehearse::rehearse",
+    "shardlab::tenant::sql::rehearse::said",
+];
 
 /// Cuts a module; `fetch` is in the name of the import that fetches a part.
 pub(super) fn choose(

@@ -3,20 +3,51 @@
 
 use crate::shell::has_labs;
 use shardlab_view::prelude::*;
+use std::cell::Cell;
 use wasm_bindgen::JsCast;
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
+use super::rehearsal::{self, Long};
 use crate::player::Player;
+use crate::player::fact::tenant::sql::Process;
 use crate::player::fact::tenant::sql::fact::SqlFact;
 use crate::player::fact::tenant::sql::order;
 use crate::player::fact::tenant::sql::order::Left;
+use crate::player::fact::tenant::sql::rehearse::{Go, rehearse};
 use crate::player::fact::{Edit, Time};
+use crate::player::run::wall;
 
 /// Who asks from the page: each has a session.
 pub const PEOPLE: [&str; 3] = ["you", "second", "third"];
 /// A statement needs some time before the end of a run, in microseconds; a run that has less becomes longer.
 const ROOM: u64 = 1_000_000;
 const LONGER: u64 = 10_000_000;
+
+/// A statement is long once it has gone through so many rows and taken so many milliseconds. One look at all of a large table is
+/// not: a worker would need longer to make that table.
+const LONG: (u64, f64) = (4_000_000, 300.0);
+
+thread_local! {
+    /// How many rows the statement that is tried has gone through, and when it began.
+    static TRIED: Cell<(u64, f64)> = const { Cell::new((0, 0.0)) };
+}
+
+fn watch(more: u64) -> Go {
+    let (rows, began) = TRIED.get();
+    TRIED.set((rows + more, began));
+    if rows + more > LONG.0 && wall() - began > LONG.1 { Go::Stop } else { Go::On }
+}
+
+/// Whether a statement would hold the page. It is begun on a copy of the shards to find that out.
+fn is_long(player: Player, person: &str, text: &str) -> bool {
+    TRIED.set((0, wall()));
+    player.read(|session| {
+        for view in session.views::<Process>() {
+            let _ = rehearse(view, (person, text), watch);
+        }
+    });
+    watch(0) == Go::Stop
+}
 
 /// A statement for the first table that has rows; none while no table has any.
 fn example(fact: &SqlFact) -> Option<String> {
@@ -31,6 +62,13 @@ pub fn run(player: Player, person: &str, text: &str) {
         player.rewrite(&Edit::End(Time(now + LONGER)));
     }
     player.act_at(player.read(|session| session.goal().0) + 1, &order::written(person, text));
+}
+
+/// Does something once the part is there that few need: it has the reader of schemas, and some more.
+pub fn with_rare(then: impl Fn() + Clone + 'static) {
+    if has_labs("schemas", then.clone()) {
+        then();
+    }
 }
 
 /// How long a text is to a browser.
@@ -73,8 +111,24 @@ pub fn field(
     let left = RwSignal::new(Vec::<String>::new());
     let offers = RwSignal::new(Vec::<String>::new());
     let person = RwSignal::new(PEOPLE[0].to_owned());
+    let long = RwSignal::new(None::<Long>);
+    let add = move |Long { person, text, statements }: Long| {
+        run(player, &person, &text);
+        if statements == 1 {
+            player.run_until(&format!("{person}, after"));
+        } else {
+            player.play();
+        }
+    };
+    let decide = move |is_wanted: bool| {
+        let it = long.get_untracked();
+        long.set(None);
+        let _ = element(area).map(|area| area.focus());
+        it.filter(|_| is_wanted).map(add);
+    };
     let send = move |area: HtmlTextAreaElement| {
         let (mut text, person) = (area.value(), person.get_untracked());
+        long.set(None);
         left.set(Vec::new());
         offers.set(Vec::new());
         // The schema of another database becomes one of ours.
@@ -86,14 +140,13 @@ pub fn field(
         match order::checked(&text) {
             Ok(statements) => {
                 wrong.set(None);
-                run(player, &person, &text);
                 // The answer comes below the field.
                 area.scroll_into_view();
-                if statements == 1 {
-                    player.run_until(&format!("{person}, after"));
-                } else {
-                    player.play();
+                let it = Long { person, text, statements };
+                if !is_long(player, &it.person, &it.text) {
+                    return add(it);
                 }
+                with_rare(move || long.set(Some(it.clone())));
             }
             Err((message, place)) => {
                 wrong.set(Some(message));
@@ -139,6 +192,8 @@ pub fn field(
         if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
             event.prevent_default();
             run();
+        } else if event.key() == "Escape" && long.get_untracked().is_some() {
+            decide(false);
         } else if let Some(first) = offers.get_untracked().first() {
             match &*event.key() {
                 "Tab" if !event.shift_key() => {
@@ -177,6 +232,7 @@ pub fn field(
                     <code>"create table t as select i, zipf(i, 100, 1.1) k from generate_series(1, 1000) i"</code>
                 },
             }}</p>
+            {move || long.get().map(|it| rehearsal::panel(player, &it, decide.into()))}
             <div role="alert">{move || wrong.get().map(|wrong| view! { <pre class="sql-wrong">{wrong}</pre> })}</div>
             <div role="status">{move || {
                 let left = left.get();

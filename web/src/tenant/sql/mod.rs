@@ -5,6 +5,7 @@ pub mod answer;
 pub mod ask;
 pub mod outcome;
 pub mod plan;
+pub mod rehearsal;
 pub mod tables;
 
 use shardlab_view::prelude::*;

@@ -1,0 +1,67 @@
+//! A statement is tried on a copy of a gateway and its shards, beside the run.
+//!
+//! In a run, what one node does for one request is one event, which nothing interrupts. The copy knows no network and no time, and
+//! whoever waits for it is told how far it has come and may stop it: so a screen learns what a statement takes before it is in the text.
+
+use super::Process;
+use super::fact::store;
+use crate::base::Role;
+pub use crate::sql::limit::WORK;
+use crate::sql::parse::parse;
+pub use crate::sql::step::{Go, Watch};
+use crate::sql::{Cluster, Dialect, Outcome, Progress, Reply};
+use crate::tenant::View;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// What a person's statements come to: the last one, or the first that is refused. Nothing if the gateway is off, or if
+/// they would wait for somebody.
+#[must_use]
+#[inline(never)]
+pub fn rehearse(
+    view: View<'_, Process>,
+    (person, text): (&str, &str),
+    watch: Watch,
+) -> Option<Outcome<Reply>> {
+    let (mut gateway, mut shards) = (None, Vec::new());
+    for node in view.site.nodes() {
+        if let Some(Process::Gateway(it)) = view.site.machine(node) {
+            gateway = Some(it);
+        } else if view.site.table().get(node)?.role == Role::Storage {
+            shards.push(store(view, node).cloned().unwrap_or_default());
+        }
+    }
+    let (mut engine, session) = (gateway?.engine().clone(), gateway?.free_session(person));
+    // Behind the first replica of each shard stand the others.
+    shards.truncate(engine.settings.shards);
+    engine.settings.watch = Some(watch);
+    let (mut copy, mut last) = (Cluster::of(engine, shards), None);
+    for (statement, _) in parse(text, Dialect::Postgres).ok()? {
+        let Progress::Done(came) = copy.start(session, &statement) else { return None };
+        if last.insert(came).is_err() {
+            break;
+        }
+    }
+    last
+}
+
+/// What came of a rehearsal, in a line.
+#[must_use]
+#[inline(never)]
+pub fn said(came: &Outcome<Reply>) -> String {
+    match came {
+        Err(problem) => {
+            let hint = problem.hint.as_ref().map(|hint| format!(" ({hint})"));
+            format!("{}{}", problem.message, hint.unwrap_or_default())
+        }
+        Ok(reply) => match &reply.rows[..] {
+            [row] => {
+                let values: Vec<String> =
+                    row.iter().map(|it| it.shown(Dialect::Postgres)).collect();
+                values.join(", ")
+            }
+            _ => reply.done.clone(),
+        },
+    }
+}
