@@ -4,7 +4,7 @@ use std::process::Command;
 
 /// The exit code of a short run, and what it printed.
 fn route(arguments: &str) -> (Option<i32>, String) {
-    let all = format!("route --seconds 2 --rate 300 --cuts 0 {arguments}");
+    let all = format!("route --rate 300 --cuts 0 {arguments}");
     let output =
         Command::new(env!("CARGO_BIN_EXE_lab")).args(all.split(' ')).output().expect("it runs");
     (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
@@ -15,17 +15,33 @@ fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_no
     std::thread::scope(|scope| {
         for workload in ["txn-list-append", "txn-rw-register"] {
             scope.spawn(move || {
-                let (code, told) = route(&format!("--workload {workload}"));
+                let (code, told) = route(&format!("--seconds 2 --workload {workload}"));
                 assert_eq!(code, Some(0), "{told}");
             });
         }
         // The clock is real, so a short run may have no stale read.
         let is_caught = |_| {
             let (code, told) = route(
-                "--workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
+                "--seconds 2 --workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
             );
             code == Some(1) && told.contains("G-single-item-")
         };
         assert!((0..5).any(is_caught));
     });
+}
+
+#[test]
+fn shards_move_between_processes_and_clients_see_one_store() {
+    for way in ["catch-up", "on-demand"] {
+        // The clock is real: on a busy machine a short run may end before anything has moved.
+        let has_moved = |seconds| {
+            let arguments = format!(
+                "--seconds {seconds} --nodes 4 --moves 0.1 --loss 1 -- --shards 4 --way {way} --snapshot 2000"
+            );
+            let (code, told) = route(&arguments);
+            assert!(told.lines().any(|line| line == "linearizable"), "{told}");
+            code == Some(0) && !told.contains(": 0 ")
+        };
+        assert!([3, 10, 30].into_iter().any(has_moved), "{way}");
+    }
 }

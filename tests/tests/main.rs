@@ -22,6 +22,7 @@ mod placement;
 mod postgres;
 mod replicas;
 mod sessions;
+mod shards_audited;
 mod shards_courses;
 mod shards_crash;
 mod sketches;

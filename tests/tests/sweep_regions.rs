@@ -7,6 +7,7 @@ use std::fmt::Write;
 
 use shardlab::base::Rng;
 use shardlab::session::Session;
+use shardlab::tenant::shards::{Process, fact};
 
 /// The text of a day; the seed makes the rest.
 const DAY: &str = "\
@@ -163,4 +164,55 @@ expect   settled
 fn a_region_that_stands_still_can_be_joined() {
     let ([cuts, joins, moves, _], broken) = played(1, &format!("seed 1\n{STILL}"));
     assert_eq!((cuts, joins, moves, broken), (1, 1, 2, Vec::new()));
+}
+
+/// Regions with groups of their own, whose leaders and replicas move: in turn, each with how many replicas a group has.
+const APART: [(&str, usize); 3] = [
+    ("shards 6 machines, 1 group, 3 regions, split-load 25/s, snapshot every 4kB", 3),
+    ("shards 5 machines, 2 groups, 4 shards, poll 20ms, timeout 100ms", 3),
+    ("shards 4 machines, 1 group, 5 shards, 1 replica, 1 controller", 1),
+];
+
+#[test]
+fn whatever_the_seed_leaders_and_replicas_move_and_nothing_is_lost() {
+    let number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse().ok());
+    let seeds = number("SEED").map_or(1..=number("DAYS").unwrap_or(9), |seed| seed..=seed);
+    let (mut leaders, mut replicas) = (0, 0);
+    for seed in seeds {
+        let (store, copies) = APART[seed as usize % APART.len()];
+        let mixes = [
+            "crash tear pause cut join",
+            MIXES[2],
+            if copies > 1 { "wipe crash cut" } else { "crash" },
+        ];
+        let day = DAY.replace("MIX", mixes[seed as usize / APART.len() % mixes.len()]);
+        let day =
+            day.replace("every 300ms..1500ms", "every 1s..4s").replace("until 12s", "until 22s");
+        let (day, way) = (
+            day.replace("at 14s", "at 24s").replace("40s", "50s"),
+            WAYS[seed as usize % WAYS.len()],
+        );
+        let text = format!("seed {seed}\n{store}, balance apart, moves {way}\n{day}");
+        let mut session = Session::open(&text);
+        assert!(session.diagnostics().iter().all(|problem| problem.mild), "{text}");
+        while !session.compute(1_000_000) {}
+        let broken =
+            session.verdicts().into_iter().find(|it| it.holds != Some(true) && !it.is_untested());
+        assert_eq!(broken, None, "{text}");
+        for metric in session.final_metrics() {
+            leaders += if metric.name == "leader-moves" { metric.value / 1_000_000 } else { 0 };
+            replicas += if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
+        }
+        // In the end each group that takes part has one shard, and no replica too many.
+        session.seek(session.end());
+        let fact =
+            session.views::<Process>().next().and_then(fact::store).expect("there is a store");
+        for group in fact.groups.iter().filter(|it| it.takes_part) {
+            let all = fact.machines.iter().flat_map(|it| &it.replicas);
+            let own = all.filter(|it| it.group == group.name).count();
+            assert_eq!((group.tiles.len(), own), (1, copies), "{} in\n{text}", group.name);
+        }
+    }
+    println!("{leaders} leaders and {replicas} replicas moved");
+    assert!(number("SEED").is_some() || leaders > 2 && replicas > 2);
 }

@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use shardlab::base::Rng;
 use shardlab::session::Session;
+use shardlab::tenant::shards::Process;
+use shardlab::tenant::shards::heat::{Count, Map, operations};
 
 /// The text of a day; the seed makes the rest.
 const DAY: &str = "\
@@ -43,6 +45,9 @@ const MIXES: [&str; 5] = [
 
 /// How their shards move, in turn.
 const WAYS: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
+
+/// Behind a mistake: copies are verified all the same.
+const CURED: &str = "# verified\n";
 
 /// So many days, unless the environment says how many.
 const DAYS: u64 = 100;
@@ -102,11 +107,20 @@ fn day(seed: u64, more: &str) -> String {
     // Each store has each way, whatever befalls it.
     let way = WAYS[((seed + seed / 5 + seed / 25) % WAYS.len() as u64) as usize];
     let day = DAY.replace("MIX", mix);
-    format!("seed {seed}\n{store}, moves {way}\n{more}{day}{}", orders(seed, groups, shards))
+    // What a mistake loses would be copied again.
+    let verify = if more.is_empty() && seed.is_multiple_of(2) || more.ends_with(CURED) {
+        ", verify"
+    } else {
+        ""
+    };
+    format!(
+        "seed {seed}\n{store}, moves {way}{verify}\n{more}{day}{}",
+        orders(seed, groups, shards)
+    )
 }
 
-/// What a day came to: how many shards moved, operations, and the laws that were broken.
-fn play(seed: u64, more: &str) -> ([u64; 3], Vec<String>) {
+/// What a day came to: its counts of moves, operations and copies, and the laws that were broken.
+fn play(seed: u64, more: &str) -> ([u64; 5], Vec<String>) {
     let mut session = Session::open(&day(seed, more));
     let problems = session.diagnostics();
     assert!(problems.iter().all(|problem| problem.mild), "{problems:?}");
@@ -121,7 +135,10 @@ fn play(seed: u64, more: &str) -> ([u64; 3], Vec<String>) {
     let verdicts = session.verdicts().into_iter();
     let verdicts = verdicts.filter(|it| it.holds == Some(false) && !it.reason.contains(idle));
     let broken = verdicts.map(|it| format!("seed {seed}: {}: {}", it.text, it.reason)).collect();
-    (["shard-moves", "operations", "cancelled-moves"].map(count), broken)
+    (
+        ["shard-moves", "operations", "cancelled-moves", "verified-moves", "bad-copies"].map(count),
+        broken,
+    )
 }
 
 #[test]
@@ -136,7 +153,7 @@ fn whatever_the_seed_nothing_is_lost_and_nothing_left_behind() {
     let next = AtomicU64::new(1);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let work = || {
-        let (mut counts, mut broken) = ([0; 3], Vec::new());
+        let (mut counts, mut broken) = ([0; 5], Vec::new());
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed > days {
@@ -147,7 +164,7 @@ fn whatever_the_seed_nothing_is_lost_and_nothing_left_behind() {
             broken.extend(day.1);
         }
     };
-    let (mut counts, mut broken) = ([0; 3], Vec::new());
+    let (mut counts, mut broken) = ([0; 5], Vec::new());
     std::thread::scope(|scope| {
         let threads: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
         for thread in threads {
@@ -156,11 +173,12 @@ fn whatever_the_seed_nothing_is_lost_and_nothing_left_behind() {
             broken.extend(days.1);
         }
     });
-    let [moves, operations, cancelled] = counts;
+    let [moves, operations, cancelled, verified, bad] = counts;
     println!("{days} days: {moves} shards moved, {cancelled} stayed, {operations} operations");
     assert!(broken.is_empty(), "{} broken:\n{}", broken.len(), broken.join("\n"));
     // Without these the days would have proved nothing.
     assert!(moves > days * 5 && operations > days * 300 && cancelled > days / 10);
+    assert!(verified > days * 2 && bad == 0, "{verified} copies were verified, {bad} differed");
 }
 
 #[test]
@@ -179,5 +197,55 @@ fn each_mistake_is_found() {
         let found = (1..=120).find(|seed| !play(*seed, &bug).1.is_empty());
         println!("{mistake}: found with seed {found:?}");
         assert!(found.is_some(), "{mistake} was not found in 120 days");
+    }
+}
+
+#[test]
+fn what_a_migration_loses_is_copied_again_if_copies_are_verified() {
+    for (mistake, way) in [("early-double", "dual-write"), ("cut-stream", "atomic-slot")] {
+        let bug = format!("bug {mistake}\n{CURED}");
+        let mut days =
+            (1..=120).filter(|seed| day(*seed, "").contains(way)).map(|seed| play(seed, &bug));
+        let cured = days.find(|(counts, broken)| {
+            assert!(broken.is_empty(), "{mistake}: {broken:?}");
+            counts[4] > 0
+        });
+        assert!(cured.is_some(), "{mistake} never spoiled a copy");
+    }
+}
+
+#[test]
+fn the_cells_of_a_heat_map_have_the_operations_that_they_count() {
+    for parts in ["6 shards", "3 regions"] {
+        let mut session = Session::open(&format!(
+            "shards 3 machines, 2 groups, {parts}, deadline 1s\nload 60 keys\n\
+             at 1s traffic c: 100/s, 50% get 50% put, 8 clients\nat 2s crash n1\nat 2s crash n2\n\
+             at 4s restart n1\nat 6s quiet c\nend 8s"
+        ));
+        session.seek(session.end());
+        let view = session.views::<Process>().next().expect("there is a store");
+        let sum = |map: &Map| {
+            map.rows
+                .iter()
+                .flat_map(|row| &row.counts)
+                .fold(Count::default(), |all, it| all.and(*it))
+        };
+        let whole = Map::now(view, (8, 4), None).expect("there is a map");
+        let all = sum(&whole);
+        assert!(all.failed > 10 && all.answered > 100, "{parts}: {all:?}");
+        let last = whole.columns() - 1;
+        let (mut closer, mut behind) = (Count::default(), 0);
+        for row in 0..whole.rows.len() {
+            let area = whole.area([0, row], [last, row]).expect("it is on the map");
+            assert_eq!(whole.cells(&area), [0..last + 1, row..row + 1]);
+            closer = closer.and(sum(&Map::now(view, (8, 4), Some(&area)).expect("there is a map")));
+            let slowest = session.story(|past| {
+                let found = operations(past, view, &area, 3);
+                behind += found.0;
+                found.1
+            });
+            assert!(slowest.len() == 3 && slowest[0].text.contains(" after "), "{slowest:?}");
+        }
+        assert_eq!((closer, behind), (all, (all.answered + all.failed) as usize), "{parts}");
     }
 }

@@ -3,6 +3,7 @@
 //! **Invariant:** nothing here differs between two machines or two runs. No clock of the host, no
 //! randomness of the host, no floating point that decides anything.
 
+pub mod carry;
 pub mod fixed;
 pub mod form;
 pub mod hash;

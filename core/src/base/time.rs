@@ -1,5 +1,6 @@
 //! Virtual time: a count of microseconds that only the simulation moves.
 
+use super::carry::carried;
 use core::fmt;
 use core::ops::{Add, AddAssign, Sub};
 
@@ -7,9 +8,13 @@ use core::ops::{Add, AddAssign, Sub};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 
+carried!(struct Time { 0 });
+
 /// A length of time, in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span(pub u64);
+
+carried!(struct Span { 0 });
 
 impl Time {
     /// The moment at which every run begins.

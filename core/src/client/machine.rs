@@ -225,6 +225,9 @@ impl<R: Reach> Client<R> {
 
     fn send(&mut self, op: u32, turn: &mut ReachTurn<'_, R>) {
         let Some(operation) = self.open.get_mut(&op) else { return };
+        if self.reach.is_hopeless(operation, turn.now) {
+            return self.give_up(op, turn);
+        }
         turn.arm(Alarm::Timeout(op).into(), self.config.timeout);
         self.reach.send(op, operation, turn);
     }
@@ -272,9 +275,6 @@ impl<R: Reach> Client<R> {
         turn.note(Noted::Client(Note::Retried { op }));
         if let Some(operation) = self.open.get_mut(&op) {
             self.reach.retry(operation, turn);
-            if self.reach.spares(&operation.ops, turn.now) {
-                return self.give_up(op, turn);
-            }
         }
         self.send(op, turn);
     }

@@ -24,6 +24,7 @@ pub use reach::{Alarm, Config, Heard, Reach, Wish};
 pub use scan::{Rows, Scan};
 
 use crate::base::Span;
+use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::store::{Item, Key, Value};
 use alloc::boxed::Box;
@@ -155,7 +156,7 @@ pub enum Outcome {
     Rows(Arc<Rows>),
 }
 
-tagged!(Outcome {
+carried!(hashed Outcome {
     0 Found(a),
     1 Absent,
     2 Written(a),
@@ -195,7 +196,7 @@ pub enum Verb {
     Scan(u16),
 }
 
-tagged!(Verb {
+carried!(hashed Verb {
     0 Get,
     1 Put,
     2 Delete,

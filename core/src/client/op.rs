@@ -1,6 +1,7 @@
 //! What a client wants of a store, key by key.
 
 use super::{Outcome, Verb};
+use crate::base::carry::carried;
 use crate::store::{Key, Value};
 use alloc::string::String;
 
@@ -19,6 +20,8 @@ pub struct Op {
     /// What must stand there; gone for "nothing".
     pub expected: Option<Value>,
 }
+
+carried!(struct Op { verb, key, value, expected });
 
 impl Op {
     /// A read.

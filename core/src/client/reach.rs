@@ -144,6 +144,11 @@ pub trait Reach: Clone + Debug + Sized {
         false
     }
 
+    /// True if an operation that is under way is not to be sent again, for the same reason.
+    fn is_hopeless(&self, _operation: &Operation<Self>, _now: Time) -> bool {
+        false
+    }
+
     /// An operation is given up.
     fn give_up(&mut self, _op: u32, _turn: &mut ReachTurn<'_, Self>) {}
 

@@ -5,6 +5,7 @@
 //! Each key is read at some moment of the scan; all together are no snapshot.
 
 use super::{Heard, Op, Outcome, Verb};
+use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::order;
 use crate::store::{CowMap, Item, Key, Value};
@@ -29,6 +30,8 @@ pub struct Rows {
     pub parts: Vec<u32>,
     digest: u64,
 }
+
+carried!(struct Rows { from, items, next, parts, digest });
 
 impl Hash for Rows {
     fn hash<H: Hasher>(&self, state: &mut H) {

@@ -2,6 +2,7 @@
 
 use super::entry_id::{EntryId, Term};
 use super::membership::Membership;
+use crate::base::carry::{Carry, carried};
 use crate::base::hash::Fold;
 use crate::base::hash::tagged;
 use alloc::sync::Arc;
@@ -23,6 +24,11 @@ pub trait Payload: Clone + Debug + PartialEq + Eq + Hash + Default {
     fn state_digest(state: &Self::State) -> u64;
 }
 
+/// One whose commands and states can go from process to process.
+pub trait Portable: Payload<Command: Carry, State: Carry> {}
+
+impl<P: Payload<Command: Carry, State: Carry>> Portable for P {}
+
 /// What an entry says.
 #[derive(Clone, Debug, PartialEq)]
 pub enum What<P: Payload> {
@@ -33,6 +39,8 @@ pub enum What<P: Payload> {
     /// From here on these are the members.
     Members(Arc<Membership>),
 }
+
+carried!(enum What<P> where P: Portable { 0 Nothing, 1 Command(a), 2 Members(a) });
 
 tagged!(What<P> where P: Payload {
     0 Nothing,
@@ -49,6 +57,8 @@ pub struct Entry<P: Payload> {
     pub what: What<P>,
     digest: u64,
 }
+
+carried!(struct Entry<P> where P: Portable { term, what, digest });
 
 /// What an entry takes beside its command.
 const OVERHEAD: u64 = 16;
@@ -97,6 +107,8 @@ pub struct Snapshot<P: Payload> {
     bytes: u64,
     digest: u64,
 }
+
+carried!(struct Snapshot<P> where P: Portable { mark, members, state, bytes, digest });
 
 impl<P: Payload> Snapshot<P> {
     /// The snapshot of a state at a mark.

@@ -1,14 +1,19 @@
 //! Where an entry stands: its place in the log and the term of the leader that made it.
 
+use crate::base::carry::carried;
 use core::fmt;
 
 /// A leader's leading, counted from one; zero is before any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Term(pub u32);
 
+carried!(struct Term { 0 });
+
 /// A place in the log, counted from one; zero is before the first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Index(pub u64);
+
+carried!(struct Index { 0 });
 
 impl Index {
     /// The place behind this one.
@@ -32,6 +37,8 @@ pub struct EntryId {
     /// Its place.
     pub index: Index,
 }
+
+carried!(struct EntryId { term, index });
 
 impl EntryId {
     /// The mark of that place and term.

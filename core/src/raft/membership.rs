@@ -1,6 +1,7 @@
 //! Who belongs to the cluster, and how that changes: simple steps of one voter, or a joint
 //! membership in which the old and the new voters must both agree.
 
+use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::base::{NodeId, order};
 use alloc::vec::Vec;
@@ -9,6 +10,8 @@ use alloc::vec::Vec;
 /// of the old one are neither broken by it nor kept for it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaId(pub u32);
+
+carried!(struct ReplicaId { 0 });
 
 impl ReplicaId {
     /// The replica that a node is as long as its disk never lost anything.
@@ -26,6 +29,8 @@ pub struct Returned {
     pub voter: bool,
 }
 
+carried!(struct Returned { node, replica, voter });
+
 /// Who is to belong once the newcomers among the voters have caught up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Wanted {
@@ -34,6 +39,8 @@ pub struct Wanted {
     /// Those who are to be learners.
     pub learners: Vec<NodeId>,
 }
+
+carried!(struct Wanted { voters, learners });
 
 /// The members of a cluster. Lists are in order and without doubles.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -54,6 +61,10 @@ pub struct Membership {
     /// in the log, so that the next leader goes on with it.
     pub wanted: Option<Wanted>,
 }
+
+carried!(struct Membership {
+    voters, outgoing, learners, learners_next, auto_leave, returned, wanted
+});
 
 /// One wish about one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

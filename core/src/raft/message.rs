@@ -4,8 +4,10 @@ use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
 use super::membership::{Membership, ReplicaId};
 use super::node::Role;
+use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::base::{Form, NodeId, Time};
+use crate::raft::entry::Portable;
 use alloc::sync::Arc;
 
 /// A message between nodes.
@@ -23,6 +25,8 @@ pub struct Message<P: Payload> {
     /// What it says.
     pub body: Body<P>,
 }
+
+carried!(struct Message<P> where P: Portable { term, replica, to, body });
 
 /// What a message says.
 #[derive(Clone, Debug, PartialEq)]
@@ -121,6 +125,22 @@ pub enum Body<P: Payload> {
         index: Option<Index>,
     },
 }
+
+carried!(enum Body<P> where P: Portable {
+    0 RequestVote { pre, last, forced },
+    1 Vote { pre, granted },
+    2 Append { prev, entries, commit, acked },
+    3 Appended { upto },
+    4 Rejected { prev, hint, acked },
+    5 Forgotten,
+    6 Heartbeat { commit, round, stamp },
+    7 HeartbeatReply { round },
+    8 InstallSnapshot { mark, offset, bytes, whole },
+    9 SnapshotTaken { index, offset, piece },
+    10 TimeoutNow,
+    11 ReadIndex { id },
+    12 ReadIndexReply { id, index },
+});
 
 tagged!(Body<P> where P: Payload {
     0 RequestVote { pre, last, forced },

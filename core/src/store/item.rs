@@ -1,11 +1,12 @@
 //! A key, its value and the version of it.
 
 use super::map::Keyed;
+use crate::base::carry::{Bytes, Carry, carried};
 use crate::base::hash::position;
-use crate::base::hash::tagged;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 use core::hash::{Hash, Hasher};
@@ -76,6 +77,8 @@ impl fmt::Debug for Key {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version(pub u64);
 
+carried!(struct Version { 0 });
+
 impl Version {
     /// The version that a node writes at a time on its clock, newer than the one it knows.
     #[must_use]
@@ -87,6 +90,16 @@ impl Version {
     #[must_use]
     pub fn at(now: u64) -> Self {
         Self(now << 8)
+    }
+}
+
+impl Carry for Key {
+    fn pack(&self, out: &mut Vec<u8>) {
+        Arc::<str>::from(self.text()).pack(out);
+    }
+
+    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
+        Some(Self::new(&Arc::<str>::unpack(bytes)?))
     }
 }
 
@@ -106,7 +119,7 @@ pub enum Value {
     Gone,
 }
 
-tagged!(Value {
+carried!(hashed Value {
     0 Text(a),
     1 Filler { stamp, bytes },
     2 Gone,
@@ -144,6 +157,8 @@ pub struct Item {
     /// The value.
     pub value: Value,
 }
+
+carried!(struct Item { key, version, value });
 
 /// What an item takes beside its key and its value.
 const OVERHEAD: u64 = 16;

@@ -3,6 +3,7 @@
 use super::alphabet::Alphabet;
 use super::engine::{Bounds, Engine};
 use super::item::Key;
+use crate::base::carry::{Bytes, Carry, pack_all};
 use crate::base::order;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -31,6 +32,20 @@ pub struct CowMap<T> {
 /// shelves have few buckets; a bucket holds about so many things before there are more of them.
 const BITS: core::ops::RangeInclusive<u32> = 5..=15;
 const FILL: u64 = 4;
+
+impl<T: Keyed + Carry> Carry for CowMap<T> {
+    fn pack(&self, out: &mut Vec<u8>) {
+        pack_all(self.len, self.iter(), out);
+    }
+
+    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
+        let mut map = Self::default();
+        for thing in Vec::unpack(bytes)? {
+            map.put(thing);
+        }
+        Some(map)
+    }
+}
 
 impl<T> Default for CowMap<T> {
     fn default() -> Self {

@@ -7,32 +7,36 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use shardlab::base::{NodeId, Rng, Span, Time};
 use shardlab::client::{Note, Noted, Outcome, Reply};
 use shardlab::machine::{Effect, Input, Machine, RequestId, Turn};
-use shardlab::tenant::replicated::{Config, Message, Process, Request, Timer};
 
-type Durable = <Process as Machine>::Durable;
+use super::service::Service;
+
+type Process<S> = <S as Service>::Process;
+type Message<S> = <Process<S> as Machine>::Message;
 
 /// What leaves the process.
-pub(super) enum Out {
+pub(super) enum Out<S: Service> {
     /// A message for a machine that is elsewhere.
-    Send { from: NodeId, to: NodeId, message: Message },
+    Send { from: NodeId, to: NodeId, message: Message<S> },
     /// The answer to a request, and the outcome of each operation in it.
     Reply { id: RequestId, reply: Reply, each: Vec<Outcome> },
+    /// What a machine lets be seen.
+    Note(S::Note),
 }
 
-struct Slot {
-    machine: Process,
-    durable: Durable,
+struct Slot<M: Machine> {
+    machine: M,
+    durable: M::Durable,
     rng: Rng,
-    alarms: BTreeMap<Timer, Instant>,
+    alarms: BTreeMap<M::Timer, Instant>,
 }
 
 /// The machines of this process.
-pub(super) struct Host {
-    slots: BTreeMap<NodeId, Slot>,
+pub(super) struct Host<S: Service> {
+    slots: BTreeMap<NodeId, Slot<Process<S>>>,
     seed: u64,
     /// Messages between machines of this process.
-    inside: Vec<(NodeId, NodeId, Message)>,
-    out: Vec<Out>,
+    inside: Vec<(NodeId, NodeId, Message<S>)>,
+    out: Vec<Out<S>>,
     requests: u32,
 }
 
@@ -47,7 +51,7 @@ fn now() -> Time {
     Time((*shown + begin.elapsed()).as_micros() as u64)
 }
 
-impl Host {
+impl<S: Service> Host<S> {
     /// A process without machines.
     pub(super) fn new(seed: u64) -> Self {
         Self { slots: BTreeMap::new(), seed, inside: Vec::new(), out: Vec::new(), requests: 0 }
@@ -59,25 +63,29 @@ impl Host {
     }
 
     /// Starts a machine.
-    pub(super) fn add(&mut self, node: NodeId, config: &Config) {
+    pub(super) fn add(&mut self, node: NodeId, config: &<Process<S> as Machine>::Config) {
         let mut rng = Rng::derive(self.seed, u64::from(node.0));
-        let durable = Durable::default();
+        let durable = Default::default();
         let mut effects = Vec::new();
         let mut turn = Turn::new(node, now(), &mut rng, &mut effects);
-        let machine = Process::boot(config, &durable, &mut turn);
+        let machine = S::Process::boot(config, &durable, &mut turn);
         self.slots.insert(node, Slot { machine, durable, rng, alarms: BTreeMap::new() });
         self.apply(node, effects);
         self.settle();
     }
 
     /// Hands a message to a machine.
-    pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: Message) {
+    pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: Message<S>) {
         self.step(to, Input::Message { from, message });
         self.settle();
     }
 
     /// Asks a machine for something; the number of the request.
-    pub(super) fn request(&mut self, node: NodeId, request: Request) -> RequestId {
+    pub(super) fn request(
+        &mut self,
+        node: NodeId,
+        request: <Process<S> as Machine>::Request,
+    ) -> RequestId {
         self.requests += 1;
         let id = RequestId(self.requests);
         self.step(node, Input::Request { id, request });
@@ -94,7 +102,7 @@ impl Host {
     /// Rings every alarm that is due.
     pub(super) fn ring(&mut self) {
         let now = Instant::now();
-        let due: Vec<(NodeId, Timer)> = self
+        let due: Vec<_> = self
             .slots
             .iter()
             .flat_map(|(node, slot)| {
@@ -114,7 +122,7 @@ impl Host {
     }
 
     /// What has left since the last time.
-    pub(super) fn take(&mut self) -> Vec<Out> {
+    pub(super) fn take(&mut self) -> Vec<Out<S>> {
         std::mem::take(&mut self.out)
     }
 
@@ -126,14 +134,14 @@ impl Host {
         }
     }
 
-    fn step(&mut self, node: NodeId, input: Input<Process>) {
+    fn step(&mut self, node: NodeId, input: Input<Process<S>>) {
         let Some(slot) = self.slots.get_mut(&node) else { return };
         let mut effects = Vec::new();
         slot.machine.step(input, &mut Turn::new(node, now(), &mut slot.rng, &mut effects));
         self.apply(node, effects);
     }
 
-    fn apply(&mut self, node: NodeId, effects: Vec<Effect<Process>>) {
+    fn apply(&mut self, node: NodeId, effects: Vec<Effect<Process<S>>>) {
         // A client notes the outcomes of all operations of a request just before it replies.
         let mut outcomes = Vec::new();
         for effect in effects {
@@ -157,13 +165,14 @@ impl Host {
                     slot.alarms.insert(timer, Instant::now());
                 }
                 // The process keeps its disk in memory: a write has landed as soon as it is made.
-                Effect::Save(write) => Process::settle(&mut slot.durable, write),
+                Effect::Save(write) => S::Process::settle(&mut slot.durable, write),
                 Effect::Reply { id, reply } => {
                     self.out.push(Out::Reply { id, reply, each: std::mem::take(&mut outcomes) });
                 }
                 Effect::Note(Noted::Client(Note::Answered { outcome, .. })) => {
                     outcomes.push(outcome);
                 }
+                Effect::Note(Noted::Own(note)) => self.out.push(Out::Note(note)),
                 // Nothing is ever on its way to such a disk.
                 Effect::Fence | Effect::Note(_) => {}
                 Effect::Halt => {

@@ -4,30 +4,31 @@
 //! A node that is asked something hands it to a client machine of its own, which finds the leader,
 //! tries again under the same number, and gives up in time. What the client is not sure of is
 //! answered with an indefinite error; what surely did not happen with a definite one.
+//!
+//! With `--shards` the processes are a sharded store. Beyond the protocol, `{"type": "move", "shard": 3, "group": 1}` with the
+//! same `msg_id` to all of them moves a shard; whoever sent it is told `{"type": "moved", …}` of each that has arrived.
 
 mod host;
+mod service;
 mod txn;
 mod wire;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
-use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use host::{Host, Out};
 use serde_json::{Value as Json, json};
-use shardlab::base::{NodeId, Span};
+use service::{PLACES, Replicated, Service, Sharded};
+use shardlab::base::NodeId;
 use shardlab::client::Op;
 use shardlab::client::{Outcome, Reply, Verb};
 use shardlab::machine::RequestId;
-use shardlab::raft::{self, Membership};
 use shardlab::store::{Key, Value};
-use shardlab::tenant::replicated::kv::Rules;
-use shardlab::tenant::replicated::reach::{ClientConfig, Start};
 use shardlab::tenant::replicated::read_mode::ReadMode;
-use shardlab::tenant::replicated::replica::ReplicaConfig;
-use shardlab::tenant::replicated::{Config, Message, Request};
+use shardlab::tenant::shards::Spec;
+use shardlab::tenant::shards::way::WAYS;
 
 /// How to run the node.
 #[derive(Debug, Clone, clap::Args)]
@@ -38,6 +39,15 @@ pub struct Node {
     /// The log may take so many bytes before it becomes a snapshot.
     #[arg(long, default_value_t = 20_000)]
     snapshot: u64,
+    /// A sharded store of so many shards in the place of one group. It reads through the log, and has no transactions.
+    #[arg(long, conflicts_with = "reads", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    shards: Option<u32>,
+    /// How many groups share them.
+    #[arg(long, requires = "shards", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    groups: u32,
+    /// How they move: stop-copy, catch-up, on-demand, dual-write or atomic-slot.
+    #[arg(long, requires = "shards", default_value = "catch-up")]
+    way: String,
 }
 
 /// Client machines have numbers from here on, so many for each node.
@@ -53,9 +63,22 @@ const DIFFERS: u64 = 22;
 
 /// Runs until standard input ends.
 pub fn node(wish: &Node) -> Result<bool, String> {
+    if let Some(shards) = wish.shards {
+        let Some((way, ..)) = WAYS.iter().find(|(_, word, _)| *word == wish.way) else {
+            return Err(format!("{:?} is no way to move, such as catch-up or on-demand", wish.way));
+        };
+        let mut spec = Spec::default();
+        (spec.shards, spec.groups, spec.log_bytes) = (shards, wish.groups, wish.snapshot);
+        (spec.way, spec.verifies) = (*way, true);
+        return serve(Sharded(spec));
+    }
     let Some(reading) = ReadMode::named(&wish.reads) else {
         return Err(format!("{:?} is no way to read, such as index, lease or local", wish.reads));
     };
+    serve(Replicated { reading, snapshot: wish.snapshot })
+}
+
+fn serve(service: impl Service) -> Result<bool, String> {
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || {
         for line in std::io::stdin().lock().lines() {
@@ -67,7 +90,7 @@ pub fn node(wish: &Node) -> Result<bool, String> {
     });
     // Processes of one group must not draw the same chance.
     let seed = getrandom::u64().map_err(|error| format!("no seed: {error}"))?;
-    let mut talk = Talk::new(seed, reading, wish.snapshot);
+    let mut talk = Talk::new(seed, service);
     loop {
         let wait = talk.host.due().unwrap_or(Duration::from_secs(1));
         match lines.recv_timeout(wait) {
@@ -89,10 +112,11 @@ struct Asked {
     txn: Option<Json>,
 }
 
-struct Talk {
-    reading: ReadMode,
-    snapshot: u64,
-    host: Host,
+struct Talk<S: Service> {
+    service: S,
+    /// Who wants to know of shards that have moved.
+    mover: Option<String>,
+    host: Host<S>,
     own: String,
     nodes: Vec<String>,
     clients: BTreeMap<String, NodeId>,
@@ -100,11 +124,11 @@ struct Talk {
     say: Vec<Json>,
 }
 
-impl Talk {
-    fn new(seed: u64, reading: ReadMode, snapshot: u64) -> Self {
+impl<S: Service> Talk<S> {
+    fn new(seed: u64, service: S) -> Self {
         Self {
-            reading,
-            snapshot,
+            service,
+            mover: None,
             host: Host::new(seed),
             own: String::new(),
             nodes: Vec::new(),
@@ -149,6 +173,7 @@ impl Talk {
             }
             "read" | "write" | "cas" => self.operate(&from, &number, body),
             "txn" => self.transact(&from, &number, &body["txn"]),
+            "move" => self.order(&from, &number, body),
             other => {
                 let text = format!("{other} is not supported");
                 self.error(&from, &number, NOT_SUPPORTED, &text);
@@ -160,23 +185,44 @@ impl Talk {
         let names = body["node_ids"].as_array().map(Vec::as_slice).unwrap_or_default();
         self.nodes = names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect();
         self.own = body["node_id"].as_str().unwrap_or_default().to_owned();
-        let voters = (0..self.nodes.len() as u32).map(NodeId);
-        let set_up = raft::Config {
-            members: Arc::new(Membership::of(voters.clone())),
-            lease: (self.reading == ReadMode::Lease).then_some(Span::millis(100)),
-            ..raft::Config::default()
-        };
-        let config = ReplicaConfig {
-            raft: Arc::new(set_up),
-            founders: voters.collect(),
-            joins: None,
-            log_bytes: self.snapshot,
-            preloaded: Arc::new([]),
-            rules: Rules::default(),
-            reads_at_once: false,
-        };
-        self.host.add(NodeId(self.place()), &Config::Replica(Arc::new(config)));
+        let count = self.nodes.len() as u32;
+        if !(1..=PLACES).contains(&count) {
+            self.nodes.clear();
+            return self.error(
+                from,
+                &body["msg_id"],
+                MALFORMED,
+                &format!("there are 1 to {PLACES} nodes"),
+            );
+        }
+        for (node, config) in self.service.servers(self.place(), count) {
+            self.host.add(node, &config);
+        }
         self.reply(from, &body["msg_id"].clone(), json!({ "type": "init_ok" }));
+    }
+
+    fn order(&mut self, from: &str, number: &Json, body: &Json) {
+        let [Some(order), Some(shard), Some(group)] =
+            [number, &body["shard"], &body["group"]].map(Json::as_u64)
+        else {
+            return self.error(from, number, MALFORMED, "a move has a msg_id, a shard and a group");
+        };
+        let Some(request) = self.service.moves(order, shard, group) else {
+            return self.error(from, number, NOT_SUPPORTED, "without --shards nothing moves");
+        };
+        self.mover = Some(from.to_owned());
+        self.host.request(NodeId(PLACES + self.place()), request);
+    }
+
+    /// Lets a client do operations as one.
+    fn call(&mut self, all: Vec<Op>, asked: Asked) {
+        let Some(request) = S::request(all) else {
+            let text = "a sharded store has no transactions";
+            return self.error(&asked.client, &asked.number, NOT_SUPPORTED, text);
+        };
+        let node = self.client(&asked.client);
+        let id = self.host.request(node, request);
+        self.asked.insert(id, asked);
     }
 
     /// The client machine for somebody outside.
@@ -185,11 +231,8 @@ impl Talk {
             return *node;
         }
         let node = NodeId((self.place() + 1) * CLIENTS + self.clients.len() as u32 % CLIENTS);
-        let replicas = (0..self.nodes.len() as u32).map(NodeId).collect();
-        let start = Start { replicas, reading: self.reading };
-        let config = ClientConfig::new((Span::millis(250), Span::millis(900)), start);
         if !self.host.has(node) {
-            self.host.add(node, &Config::Client(Arc::new(config)));
+            self.host.add(node, &self.service.client(self.nodes.len() as u32));
         }
         self.clients.insert(name.to_owned(), node);
         node
@@ -220,10 +263,10 @@ impl Talk {
             self.error(from, number, NOT_SUPPORTED, "create_if_not_exists is not supported");
             return;
         }
-        let node = self.client(from);
-        let id = self.host.request(node, Request::Call(Arc::new([act]), None));
-        self.asked
-            .insert(id, Asked { client: from.to_owned(), number: number.clone(), cas, txn: None });
+        self.call(
+            vec![act],
+            Asked { client: from.to_owned(), number: number.clone(), cas, txn: None },
+        );
     }
 
     fn transact(&mut self, from: &str, number: &Json, txn: &Json) {
@@ -235,10 +278,8 @@ impl Talk {
                 self.reply(from, number, json!({ "type": "txn_ok", "txn": [] }));
             }
             Some(all) => {
-                let node = self.client(from);
-                let id = self.host.request(node, Request::Call(all.into(), None));
                 let (client, number, txn) = (from.to_owned(), number.clone(), Some(txn.clone()));
-                self.asked.insert(id, Asked { client, number, cas: false, txn });
+                self.call(all, Asked { client, number, cas: false, txn });
             }
         }
     }
@@ -247,9 +288,9 @@ impl Talk {
         for out in self.host.take() {
             match out {
                 Out::Send { from, to, message } => {
-                    let place = if to.0 < CLIENTS { to.0 } else { to.0 / CLIENTS - 1 };
+                    let place = if to.0 < CLIENTS { to.0 % PLACES } else { to.0 / CLIENTS - 1 };
                     let Some(dest) = self.nodes.get(place as usize) else { continue };
-                    let Some(what) = encode(&message) else { continue };
+                    let what = wire::encode(&message);
                     let body =
                         json!({ "type": "inside", "from": from.0, "to": to.0, "what": what });
                     self.say.push(json!({ "src": self.own, "dest": dest, "body": body }));
@@ -258,6 +299,14 @@ impl Talk {
                     self.answer(id, &outcome, &each);
                 }
                 Out::Reply { .. } => {}
+                Out::Note(note) => {
+                    let Some((to, (shard, number))) = self.mover.as_ref().zip(S::moved(&note))
+                    else {
+                        continue;
+                    };
+                    let body = json!({ "type": "moved", "shard": shard, "configuration": number });
+                    self.say.push(json!({ "src": self.own, "dest": to, "body": body }));
+                }
             }
         }
         let mut out = std::io::stdout().lock();
@@ -296,8 +345,4 @@ impl Talk {
             }
         }
     }
-}
-
-fn encode(message: &Message) -> Option<Json> {
-    wire::encode(message)
 }

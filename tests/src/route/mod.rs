@@ -4,7 +4,7 @@
 mod client;
 mod process;
 
-use std::collections::BinaryHeap;
+use std::collections::{BTreeSet, BinaryHeap};
 use std::path::PathBuf;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -57,6 +57,9 @@ pub struct Route {
     /// The nodes fall into two parts for a while, every so many seconds; 0 for never.
     #[arg(long, default_value_t = 4.0)]
     cuts: f64,
+    /// Some shard is told to move every so many seconds, for nodes with `--shards`; 0 for never.
+    #[arg(long, default_value_t = 0.0)]
+    moves: f64,
     /// The number behind all chance of the router.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -150,8 +153,19 @@ pub fn route(wish: &Route) -> Result<bool, String> {
     let last = end + Duration::from_secs(2);
     let bar = say::spinner("route");
     let mut next_cut = Duration::from_secs_f64(wish.cuts.max(0.0));
+    let (mut orders, mut moved) = (0, BTreeSet::new());
     loop {
         let now = Instant::now();
+        let is_due = wish.moves > 0.0
+            && (now - began).as_secs_f64() > wish.moves.max(0.01) * f64::from(orders + 1);
+        if is_due && now < end && nodes.ready() {
+            orders += 1;
+            let [shard, group] = [(); 2].map(|()| wire.rng.below(1 << 32));
+            let body = json!({ "type": "move", "msg_id": orders, "shard": shard, "group": group });
+            names
+                .iter()
+                .for_each(|name| wire.send(json!({ "src": "c0", "dest": name, "body": body })));
+        }
         if now >= last || (now >= end && clients.waiting() == 0) {
             break;
         }
@@ -185,6 +199,9 @@ pub fn route(wish: &Route) -> Result<bool, String> {
             Ok(Line::Said(message)) => {
                 if message["body"]["type"] == "init_ok" {
                     nodes.is_ready(message["src"].as_str().unwrap_or_default());
+                } else if message["body"]["type"] == "moved" {
+                    // Each replica of the new owner says so.
+                    moved.insert(message["body"].to_string());
                 } else {
                     wire.send(message);
                 }
@@ -203,8 +220,13 @@ pub fn route(wish: &Route) -> Result<bool, String> {
         std::fs::write(path, clients.lines().join("\n") + "\n")
             .map_err(|error| format!("{}: {error}", path.display()))?;
     }
+    if wish.moves > 0.0 {
+        let hint = if moved.is_empty() { " (nodes need -- --shards N for that)" } else { "" };
+        println!("{} shards moved, by {orders} orders{hint}", moved.len());
+    }
     if wish.workload == Workload::LinKv {
-        return judge(clients, &wire);
+        // Without a move nothing was shown about moves.
+        return Ok(judge(clients, &wire)? && (wish.moves <= 0.0 || !moved.is_empty()));
     }
     let list = wish.workload == Workload::TxnListAppend;
     let report = judged("history".to_owned(), clients.lines().join("\n").as_bytes(), list)?;

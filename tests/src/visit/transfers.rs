@@ -55,6 +55,19 @@ pub(super) fn alerts(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.key("End")?;
     lab.shows("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
     lab.shows(".gauges .fault", "scatter ratio")?;
+    // Cells of the heat map show their operations, and can be looked at closer.
+    lab.key_on("[data-role=heat-frame]", "ArrowRight")?;
+    for key in
+        ["ArrowDown", "Shift+ArrowDown", "Shift+ArrowRight", "Shift+ArrowRight", "Shift+ArrowRight"]
+    {
+        lab.0.window.key(key)?;
+    }
+    lab.shows("[data-role=heat-chosen]", "s1 to s2, 0")?;
+    lab.shows("[data-role=heat-operations] li", " after ")?;
+    lab.0.window.key("Enter")?;
+    lab.until("two rows", |lab| Ok(lab.0.window.all("[data-role=heat] li")?.len() == 2))?;
+    lab.0.window.press("[data-role=heat-frame]")?;
+    lab.shows("[data-role=heat-chosen]", " open")?;
     let lab::Lab(visit) = lab;
     reach::clean(visit)
 }

@@ -2,8 +2,10 @@
 
 use super::GroupId;
 use crate::base::NodeId;
+use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::raft::entry::Payload;
+use crate::raft::entry::Portable;
 use crate::raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::raft::{EntryId, Message, Note as RaftNote, ReplicaId, Term};
 use alloc::sync::Arc;
@@ -20,12 +22,16 @@ pub struct Envelope<P: Payload> {
     pub items: Arc<[(GroupId, Item<P>)]>,
 }
 
+carried!(struct Envelope<P> where P: Portable { life, pulse, items });
+
 /// "I am alive, and nothing has changed in the groups that we know to be quiet."
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Pulse {
     /// A sum over the quiet groups that the sender leads and the receiver follows, and their terms.
     pub leads: u64,
 }
+
+carried!(struct Pulse { leads });
 
 /// What is said about one group.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +55,14 @@ pub enum Item<P: Payload> {
     /// The replica that you mean is destroyed.
     Gone(ReplicaId),
 }
+
+carried!(enum Item<P> where P: Portable {
+    0 Raft(a),
+    1 Quiet { term, to, last },
+    2 Believes(a),
+    3 Awake(a),
+    4 Gone(a),
+});
 
 tagged!(Item<P> where P: Payload {
     0 Raft(a),

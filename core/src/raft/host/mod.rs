@@ -57,6 +57,7 @@ use super::machine::Reply as RaftReply;
 use super::membership::ReplicaId;
 use super::node::{Node, NodeTurn};
 use super::{Durable as RaftDurable, Membership};
+use crate::base::carry::carried;
 use crate::base::hash::mix;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Rng, Span, Time};
@@ -71,6 +72,8 @@ use quiet::Peers;
 /// The number of a group, unique among all machines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
+
+carried!(struct GroupId { 0 });
 
 /// How a host is set up.
 #[derive(Clone, Debug)]
@@ -229,6 +232,12 @@ impl<A: App> Host<A> {
     #[must_use]
     pub fn member(&self, group: GroupId) -> Option<&Member<A>> {
         self.members.get(&group).map(|member| &**member)
+    }
+
+    /// True if a replica of a group was here, and was destroyed.
+    #[must_use]
+    pub fn has_destroyed(&self, group: GroupId) -> bool {
+        self.tombstones.contains_key(&group)
     }
 
     /// All replicas.

@@ -5,6 +5,7 @@
 //! again, and gets the first answer. That table is part of the state, and so of every snapshot.
 
 use super::message::Outcome;
+use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::vec_map::VecMap;
 use crate::client::{Op, Rows, Verb, scan};
@@ -29,6 +30,8 @@ pub struct Command {
     bytes: u64,
     digest: u64,
 }
+
+carried!(struct Command { session, seq, acts, bytes, digest });
 
 impl Command {
     /// A command.
@@ -59,6 +62,8 @@ pub struct Store {
     /// The sum of what each item and each remembered answer adds to the digest of the state.
     sum: u64,
 }
+
+carried!(struct Store { items, sessions, bytes, digest, sum });
 
 /// What applying a command came to.
 #[derive(Clone, Debug, PartialEq)]
@@ -116,11 +121,6 @@ impl Store {
     /// What each client was told last, under which number.
     pub fn told(&self) -> impl Iterator<Item = (ClientId, u32, &Answer)> {
         self.sessions.iter().map(|(session, (seq, answer))| (*session, *seq, answer))
-    }
-
-    /// Takes over what a client was told elsewhere.
-    pub fn remember(&mut self, session: ClientId, seq: u32, answer: Answer) {
-        self.keep(session, seq, answer);
     }
 
     /// Puts an item there that was there from the start.

@@ -3,6 +3,7 @@
 use super::kv::{Answer, ClientId, Kv};
 use super::read_mode::ReadMode;
 use super::replica::Order;
+use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::base::{Form, NodeId};
 use crate::client::Op;
@@ -45,7 +46,7 @@ pub enum Message {
     Release,
 }
 
-tagged!(Message {
+carried!(hashed Message {
     16 Raft(a),
     17 ClientRequest(a),
     18 ClientReply { op, answer, index },
@@ -68,6 +69,8 @@ pub struct ClientRequest {
     /// What must be applied before it is answered.
     pub floor: Index,
 }
+
+carried!(struct ClientRequest { op, session, acts, reading, floor });
 
 /// What a message takes beside what it carries.
 const HEADER: u64 = 40;

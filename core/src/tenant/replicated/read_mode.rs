@@ -1,7 +1,7 @@
 //! The ways to read from a replicated store.
 
 use crate::base::Span;
-use crate::base::hash::tagged;
+use crate::base::carry::carried;
 
 /// How a read goes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub enum ReadMode {
     Local,
 }
 
-tagged!(ReadMode {
+carried!(hashed ReadMode {
     0 Log,
     1 Index,
     2 Lease,

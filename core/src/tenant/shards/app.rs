@@ -6,6 +6,7 @@ use super::controller::{Controller, Order, Refusal};
 use super::copy::{Installation, Piece};
 use super::data::{Call, Done};
 use super::store::{Adoption, Founding, Parcel, Store, Taken};
+use crate::base::carry::carried;
 use crate::base::hash::{Fold, tagged};
 use crate::client::Outcome;
 use crate::raft::{App, Index, Payload};
@@ -34,7 +35,7 @@ pub enum Command {
     Keep(ShardId, u32),
 }
 
-tagged!(Command {
+carried!(hashed Command {
     0 Begin(a),
     1 Order(a, b),
     2 Found(a),
@@ -81,6 +82,8 @@ pub enum Happened {
     /// An old owner keeps a shard that it was to give away with that configuration, and begins to serve it again if it
     /// had stopped.
     Kept(ShardId, u32, bool),
+    /// With this last piece a copy is not what the old owner has: it begins again.
+    Differs(Arc<Piece>),
 }
 
 tagged!(Happened {
@@ -96,6 +99,7 @@ tagged!(Happened {
     9 Copied(a),
     10 Forgone(a, b),
     11 Kept(a, b, c),
+    12 Differs(a),
 });
 
 /// The state of a replica: that of the controller, or of a group that holds shards.
@@ -106,6 +110,8 @@ pub struct State {
     /// Empty if it is the controller's.
     pub store: Store,
 }
+
+carried!(struct State { controller, store });
 
 /// The app.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -171,6 +177,7 @@ impl App for Shards {
             Command::Install(piece) => match store.install(piece) {
                 Some(Taken::Installed(it)) => Happened::Installed(Arc::new(it)),
                 Some(Taken::Copied) => Happened::Copied(piece.clone()),
+                Some(Taken::Differs) => Happened::Differs(piece.clone()),
                 None => Happened::Nothing,
             },
             Command::Release(shard, number) => match store.release(*shard, *number) {

@@ -1,5 +1,7 @@
 //! Known mistakes of stores whose shards move, so that the laws can be seen to catch them.
 
+use crate::base::carry::carried;
+
 /// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
@@ -60,6 +62,8 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
 /// Some of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bugs(u16);
+
+carried!(struct Bugs { 0 });
 
 impl Bugs {
     /// These.

@@ -114,11 +114,9 @@ impl Setup for Spec {
             .map(|number| builder.enroll(&format!("n{number}"), Role::Controller))
             .collect();
         let items = builder.items(LOADED_MAX);
-        let first = Arc::new(self.first(&machines, &items));
-        let (machines, controllers) = (machines.into(), controllers.into());
-        let built = Built { first, controllers, machines };
+        let built = self.built(machines, controllers, &items);
         for node in built.machines.iter().chain(built.controllers.iter()) {
-            let config = self.server(&built, *node, &items, builder);
+            let config = self.server(&built, *node, &items, bugs(builder));
             builder.install(*node, Config::Server(Arc::new(config)).into());
         }
         built
@@ -240,7 +238,19 @@ impl Setup for Spec {
     }
 }
 
+/// The mistakes of a text that are about sharded stores.
+fn bugs(builder: &impl Builder) -> Bugs {
+    Bugs::of(&builder.bugs().iter().filter_map(|bug| bug.shards()).collect::<Vec<Bug>>())
+}
+
 impl Spec {
+    /// The store on these nodes, with these keys.
+    #[must_use]
+    pub fn built(&self, machines: Vec<NodeId>, controllers: Vec<NodeId>, items: &[Item]) -> Built {
+        let first = Arc::new(self.first(&machines, items));
+        Built { first, controllers: controllers.into(), machines: machines.into() }
+    }
+
     /// The first configuration: groups lie on machines in turn.
     fn first(&self, machines: &[NodeId], items: &[Item]) -> Configuration {
         let group = |number: u32| {
@@ -258,16 +268,9 @@ impl Spec {
     }
 
     /// What a node is told at first.
-    fn server(
-        &self,
-        built: &Built,
-        node: NodeId,
-        items: &[Item],
-        builder: &impl Builder,
-    ) -> ServerConfig {
+    #[must_use]
+    pub fn server(&self, built: &Built, node: NodeId, items: &[Item], bugs: Bugs) -> ServerConfig {
         let first = &built.first;
-        let own: Vec<Bug> = builder.bugs().iter().filter_map(|bug| bug.shards()).collect();
-        let bugs = Bugs::of(&own);
         let mut groups = Vec::new();
         if built.controllers.contains(&node) {
             let members = Membership::of(built.controllers.iter().copied());
@@ -298,11 +301,13 @@ impl Spec {
                 ..host::Config::default()
             }),
             controllers: built.controllers.clone(),
+            machines: built.machines.clone(),
             first: first.clone(),
             foundings: here.map(founding).collect(),
             loaded: if node == teller { items.into() } else { Arc::default() },
             poll: self.poll,
             way: self.way,
+            verifies: self.verifies,
             policy: self.policy(),
             bugs,
         }
@@ -340,7 +345,7 @@ impl Spec {
             return node;
         }
         let node = builder.enroll(short, Role::Storage);
-        let config = self.server(built, node, &[], builder);
+        let config = self.server(built, node, &[], bugs(builder));
         builder.install(node, Config::Server(Arc::new(config)).into());
         builder.start(node);
         node

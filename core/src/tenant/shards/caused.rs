@@ -27,6 +27,10 @@ impl Reads<Note> for Process {
             | Message::Order(..)
             | Message::Weigh(_)
             | Message::Weighed(_)
+            | Message::Idle
+            | Message::Lead(..)
+            | Message::Spare(_)
+            | Message::Retire(..)
             | Message::Elsewhere { .. } => Errand::Other,
         }
     }

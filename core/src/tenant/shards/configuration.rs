@@ -4,7 +4,7 @@ use super::region::balance::Spread;
 use super::region::plan::Cause;
 use super::region::table::Table;
 use crate::base::NodeId;
-use crate::base::hash::tagged;
+use crate::base::carry::carried;
 use crate::client::Verb;
 use crate::placement::rebalance::{Member, rebalance};
 use crate::raft::host::GroupId;
@@ -25,6 +25,8 @@ pub const SHARDS_MAX: u64 = 1_000;
 /// The number of a shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardId(pub u16);
+
+carried!(struct ShardId { 0 });
 
 impl ShardId {
     /// The shard of a key, of so many: even stretches of all places.
@@ -52,6 +54,8 @@ pub struct Group {
     /// The machine with which it came, if one did.
     pub home: Option<NodeId>,
 }
+
+carried!(struct Group { id, capacity, machines, home });
 
 /// Why there is a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,9 +90,12 @@ pub enum Reason {
     Level(ShardId, GroupId, [u64; 2]),
     /// A region goes to the group of its neighbour, to be joined with it.
     Gather(ShardId, GroupId),
+    /// A replica of a group goes from a machine that bears more than others to another one; if nothing is borne, from one
+    /// that is away.
+    Replace(GroupId, [NodeId; 2], Spread),
 }
 
-tagged!(Reason {
+carried!(hashed Reason {
     0 Founded,
     1 Join(a),
     2 Leave(a),
@@ -104,6 +111,7 @@ tagged!(Reason {
     12 Relieve(a, b, c),
     13 Gather(a, b),
     14 Level(a, b, c),
+    15 Replace(a, b, c),
 });
 
 /// A configuration.
@@ -120,6 +128,8 @@ pub struct Configuration {
     /// Where regions begin, if shards are stretches of keys. Otherwise the hash of a key says where it lies.
     pub regions: Option<Arc<Table>>,
 }
+
+carried!(struct Configuration { number, reason, owners, groups, regions });
 
 /// What is not stated counts nothing, so that a trace without regions is what it was before there were any.
 impl Hash for Configuration {

@@ -11,7 +11,7 @@ use super::pace::last_move;
 use super::region::balance::Spread;
 use super::region::plan::Cause;
 use crate::base::NodeId;
-use crate::base::hash::tagged;
+use crate::base::carry::carried;
 use crate::base::vec_map::VecMap;
 use crate::raft::host::GroupId;
 use alloc::sync::Arc;
@@ -31,7 +31,7 @@ pub enum Which {
     Home(NodeId),
 }
 
-tagged!(Which { 0 Group(a), 1 Home(a) });
+carried!(hashed Which { 0 Group(a), 1 Home(a) });
 
 /// What the controller is told.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +73,8 @@ pub enum Order {
     Level(ShardId, GroupId, [u64; 2]),
     /// A region goes to the group of its neighbour.
     Gather(ShardId, GroupId),
+    /// A replica of a group goes from one machine to another.
+    Replace(GroupId, [NodeId; 2], Spread),
     /// The region that a key lies in by then is laid on a group.
     Lay(Arc<str>, GroupId),
     /// This is done only if that is still the last configuration: whoever decided it has seen no other.
@@ -81,7 +83,7 @@ pub enum Order {
     Of(Arc<str>, Arc<Self>),
 }
 
-tagged!(Order {
+carried!(hashed Order {
     0 Join { which, capacity, replicas, machines },
     1 Leave(a),
     2 Move(a, b),
@@ -99,6 +101,7 @@ tagged!(Order {
     14 If(a, b),
     15 Of(a, b),
     16 Level(a, b, c),
+    17 Replace(a, b, c),
 });
 
 /// What orders can be about, so that a later one counts.
@@ -109,6 +112,8 @@ enum About {
     Pace(Option<ShardId>),
     Key(Arc<str>),
 }
+
+carried!(enum About { 0 Group(a), 1 Shard(a), 2 Pace(a), 3 Key(a) });
 
 /// Why an order changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -176,6 +181,8 @@ pub struct Controller {
     groups: VecMap<GroupId, Group>,
 }
 
+carried!(struct Controller { configurations, done, latest, groups });
+
 impl Controller {
     /// Begins with a first configuration, if there is none.
     pub fn found(&mut self, first: &Arc<Configuration>) -> Result<Arc<Configuration>, Refusal> {
@@ -220,6 +227,7 @@ impl Controller {
             | Order::Relieve(..)
             | Order::Level(..)
             | Order::Gather(..)
+            | Order::Replace(..)
             | Order::Lay(..)
             | Order::Of(..)
             | Order::If(..) => None,
@@ -316,6 +324,11 @@ impl Controller {
             Order::NewDisk(node, name) => {
                 (Reason::NewDisk(*node, *name), last.groups.clone(), last.owners.clone())
             }
+            Order::Replace(id, way, seen) => (
+                Reason::Replace(*id, *way, *seen),
+                self.replaced(&last, *id, *way)?,
+                last.owners.clone(),
+            ),
             Order::Split(..)
             | Order::Merge(_)
             | Order::Relieve(..)
@@ -333,6 +346,37 @@ impl Controller {
         let next = Arc::new(Configuration { number, reason, owners, groups, regions });
         self.configurations.push(next.clone());
         Ok(next)
+    }
+
+    /// The groups, once one of them has a replica on another machine.
+    fn replaced(
+        &mut self,
+        last: &Configuration,
+        id: GroupId,
+        [from, to]: [NodeId; 2],
+    ) -> Result<Arc<[Group]>, Refusal> {
+        let mut groups = last.groups.to_vec();
+        let group = groups.iter_mut().find(|it| it.id == id).ok_or(Refusal::NoMember)?;
+        if !group.machines.contains(&from) || group.machines.contains(&to) {
+            return Err(Refusal::Changed);
+        }
+        group.machines =
+            group.machines.iter().map(|it| if *it == from { to } else { *it }).collect();
+        if let Some(known) = self.groups.get_mut(&id) {
+            known.machines = group.machines.clone();
+        }
+        Ok(groups.into())
+    }
+
+    /// A group that has ever joined.
+    #[must_use]
+    pub fn group(&self, id: GroupId) -> Option<&Group> {
+        self.groups.get(&id)
+    }
+
+    /// The machines with which groups came, and those of all groups that have ever joined.
+    pub fn machines(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.groups.values().flat_map(|it| it.machines.iter().copied().chain(it.home))
     }
 
     /// The group that a shard left last, or is to leave. A move that was cancelled is not cancelled again.
@@ -370,6 +414,7 @@ impl Controller {
             | Order::Relieve(..)
             | Order::Level(..)
             | Order::Gather(..)
+            | Order::Replace(..)
             | Order::Of(..)
             | Order::If(..) => false,
         }

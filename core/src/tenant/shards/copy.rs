@@ -9,6 +9,7 @@
 
 use super::configuration::ShardId;
 use super::data::{Data, Ending};
+use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::raft::host::GroupId;
 use crate::store::{Item, Key};
@@ -27,6 +28,8 @@ pub struct Mark {
     /// The last key that the round has brought; none between two rounds.
     pub cursor: Option<Key>,
 }
+
+carried!(struct Mark { round, from, upto, cursor });
 
 impl Mark {
     /// True if the copy lacks nothing.
@@ -49,6 +52,11 @@ impl Mark {
     pub fn has_passed(&self, key: &Key) -> bool {
         self.round > 1 || self.cursor.as_ref().is_some_and(|cursor| key <= cursor)
     }
+}
+
+/// A checksum of keys with their versions and values. Those of two parts add up, in whatever order they came.
+pub fn checksum<'i>(items: impl Iterator<Item = &'i Item>) -> u64 {
+    items.fold(0, |sum, item| sum.wrapping_add(Fold::of(item)))
 }
 
 /// A part of a shard on its way.
@@ -78,14 +86,22 @@ pub struct Piece {
     pub keys: u64,
     /// It is a write that the old owner has just done, and that both are to have.
     pub doubled: bool,
+    /// The checksum that all keys must have with it, if it is the last one and copies are verified.
+    pub sum: Option<u64>,
 }
+
+carried!(struct Piece {
+    shard, number, from, to, after, upto, items, ending, whole, wanted, keys, doubled, sum
+});
 
 impl Piece {
     /// How many bytes it takes on a disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let items: u64 = self.items.iter().map(Item::bytes).sum();
-        16 + items + self.ending.as_ref().map_or(0, |ending| ending.bytes())
+        16 + items
+            + self.sum.map_or(0, |_| 8)
+            + self.ending.as_ref().map_or(0, |ending| ending.bytes())
     }
 
     /// True if it only asks how far the copy is.
@@ -101,6 +117,9 @@ impl Hash for Piece {
         (&self.after, &self.upto, &self.wanted, self.ending.is_some()).hash(state);
         if self.doubled {
             self.doubled.hash(state);
+        }
+        if let Some(sum) = self.sum {
+            sum.hash(state);
         }
         for item in self.items.iter() {
             (&item.key, item.version.0).hash(state);

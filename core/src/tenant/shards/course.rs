@@ -83,6 +83,7 @@ mod tests {
             wanted: None,
             keys: 40,
             doubled: false,
+            sum: None,
         };
         let mut course = Course::default();
         assert_eq!(course.left(Time(0)), None);

@@ -7,6 +7,7 @@ mod parts;
 
 use super::configuration::ShardId;
 use super::copy::Mark;
+use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::vec_map::VecMap;
 use crate::client::{Op, Outcome, scan};
@@ -31,6 +32,8 @@ pub struct Call {
     pub region: Option<ShardId>,
 }
 
+carried!(struct Call { client, op, what, region });
+
 impl Hash for Call {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.client, self.op, &self.what).hash(state);
@@ -51,12 +54,16 @@ pub struct Data {
     digest: u64,
 }
 
+carried!(struct Data { items, told, version, bytes, digest });
+
 /// What a shard has beside its keys: a new owner that has it can serve.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Ending {
     told: VecMap<ClientId, (u32, Outcome)>,
     version: u64,
 }
+
+carried!(struct Ending { told, version });
 
 impl Ending {
     /// How many bytes it takes.

@@ -147,6 +147,8 @@ pub struct MoveFact {
     pub waits: (usize, Span),
     /// The new owner serves it.
     pub is_done: bool,
+    /// Its copy was found to be what the old owner had, and so many before it were not.
+    pub verified: (bool, u64),
     /// What one can do about it.
     pub state: Moving,
     /// How many of its keys have come, in hundredths.
@@ -367,6 +369,7 @@ fn configuration(
                 dark: one.dark(now),
                 waits: (one.waits.len(), one.waits.values().copied().max().unwrap_or_default()),
                 is_done: one.started.is_some(),
+                verified: (one.is_verified, one.bad_copies),
             })
             .collect(),
     }

@@ -1,7 +1,9 @@
 //! Which shards and keys are busy when: operations, their bytes and their times by stretches of the run.
 
+mod area;
 mod keys;
 
+pub use area::{Area, Part, operations};
 pub use keys::Edge;
 
 use super::Process;
@@ -9,10 +11,11 @@ use super::configuration::ShardId;
 use super::measure::Measures;
 use crate::base::vec_map::VecMap;
 use crate::base::{Span, Time};
-use crate::tenant::{Measure, View};
+use crate::tenant::View;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 /// Operations are counted for so long together.
 pub const STRETCH: Span = Span::millis(250);
@@ -28,7 +31,9 @@ pub struct Count {
     pub bytes: u64,
     /// Operations that clients had an answer to.
     pub answered: u32,
-    /// How long these took, all together.
+    /// Operations that were given up, or not begun.
+    pub failed: u32,
+    /// How long those took that were answered, all together.
     pub took: Span,
     /// How long operations waited within the stretch, all together: over its length, the mean queue.
     pub waited: Span,
@@ -43,6 +48,7 @@ impl Count {
             writes: self.writes + other.writes,
             bytes: self.bytes + other.bytes,
             answered: self.answered + other.answered,
+            failed: self.failed + other.failed,
             took: self.took + other.took,
             waited: self.waited + other.waited,
         }
@@ -76,14 +82,21 @@ impl<K: Ord + Clone> Heat<K> {
 
     /// An operation has ended, with an answer or without, so long after it was due.
     pub fn ended(&mut self, at: Time, of: K, took: Span, is_answered: bool) {
+        self.waited(at, &of, took);
+        if is_answered {
+            self.answered(at, of, took);
+        } else {
+            self.at(at, of).failed += 1;
+        }
+    }
+
+    /// An operation has waited for so long.
+    fn waited(&mut self, at: Time, of: &K, took: Span) {
         let mut from = at.0.saturating_sub(took.0);
         while from < at.0 {
             let upto = at.0.min((from / STRETCH.0 + 1) * STRETCH.0);
             self.at(Time(from), of.clone()).waited.0 += upto - from;
             from = upto;
-        }
-        if is_answered {
-            self.answered(at, of, took);
         }
     }
 
@@ -113,9 +126,9 @@ impl<K: Ord + Clone> Heat<K> {
         late.flat_map(|counts| counts.iter().map(|(of, count)| (of, *count)))
     }
 
-    /// All counts, with the places of their stretches.
-    pub fn iter(&self) -> impl Iterator<Item = (usize, &K, Count)> + '_ {
-        let each = self.0.iter().enumerate();
+    /// The counts of some stretches, with their places among these.
+    pub fn within(&self, some: &Range<usize>) -> impl Iterator<Item = (usize, &K, Count)> + '_ {
+        let each = self.0.iter().take(some.end).skip(some.start).enumerate();
         each.flat_map(|(at, counts)| counts.iter().map(move |(of, count)| (at, of, *count)))
     }
 }
@@ -125,6 +138,8 @@ impl<K: Ord + Clone> Heat<K> {
 pub struct Row {
     /// What it is called.
     pub name: String,
+    /// Which they are.
+    pub part: Part,
     /// What was done with it in each stretch.
     pub counts: Vec<Count>,
     /// When one of them went to another group.
@@ -134,6 +149,8 @@ pub struct Row {
 /// All shards over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Map {
+    /// When its first stretch begins.
+    pub from: Time,
     /// How long a stretch is.
     pub stretch: Span,
     /// Shards, or keys in their order.
@@ -142,51 +159,93 @@ pub struct Map {
     pub edges: Vec<Edge>,
 }
 
-/// How many stretches are put together so that there are no more columns than that, and how many there are then.
-fn columns(stretches: usize, most: usize) -> (usize, usize) {
-    let wide = stretches.div_ceil(most.max(1)).max(1);
-    (wide, stretches.div_ceil(wide))
-}
-
 impl Map {
-    /// The same as [`Self::of`], with the operations that still wait.
+    /// The map of a store or of an area of it, with so many columns and rows at most: more are put together.
     #[must_use]
-    pub fn now(view: View<'_, Process>, most: usize, rows: usize) -> Option<Self> {
-        let (mut measures, now) = (view.counts()?.clone(), view.site.now());
-        view.measures.client.unended(now).for_each(|open| measures.ended(&open, now));
-        Some(Self::of(&measures, most, rows))
+    pub fn now(
+        view: View<'_, Process>,
+        (most, rows): (usize, usize),
+        area: Option<&Area>,
+    ) -> Option<Self> {
+        let (measures, now) = (view.counts()?, view.site.now());
+        let last = measures.last()?;
+        let (mut shards, mut keys) = (measures.heat.clone(), measures.keys.clone());
+        let mut all = shards.len();
+        for open in view.measures.client.unended(now) {
+            match measures.by_range() {
+                true => keys.waited(now, &open.key.text().into(), open.took),
+                false => shards.waited(now, &last.shard(&open.key), open.took),
+            }
+        }
+        if measures.by_range() {
+            // Regions are cut and joined while nobody asks for anything, too.
+            all = measures.configurations.last().map_or(0, |(at, _)| at.0 / STRETCH.0 + 1) as usize;
+        }
+        let place = |at: Time| (at.0 / STRETCH.0) as usize;
+        let all = all.max(shards.len()).max(keys.len());
+        let some = area.map_or(0..all, |it| place(it.from)..place(it.upto).min(all));
+        let wide = some.len().div_ceil(most.max(1)).max(1);
+        let (from, stretch) = (Time(some.start as u64 * STRETCH.0), Span(STRETCH.0 * wide as u64));
+        let mut map = Self { from, stretch, rows: Vec::new(), edges: Vec::new() };
+        let part = area.map(|it| &it.part);
+        match measures.by_range() {
+            true => map.fill_keys(measures, (&keys, &some), rows, part),
+            false => map.fill(measures, (&shards, &some), rows, part),
+        }
+        Some(map)
     }
 
-    /// The map of a store, with so many columns and rows at most: more are put together.
-    #[must_use]
-    pub fn of(measures: &Measures, most: usize, rows: usize) -> Self {
-        if measures.last().is_some_and(|last| last.regions.is_some()) {
-            return keys::map(measures, most, rows);
+    /// How many stretches a column has.
+    fn wide(&self) -> usize {
+        (self.stretch.0 / STRETCH.0) as usize
+    }
+
+    /// Adds a row in which nothing has happened.
+    fn push(&mut self, name: String, part: Part, stretches: usize) {
+        let counts = alloc::vec![Count::default(); stretches.div_ceil(self.wide())];
+        self.rows.push(Row { name, part, counts, moves: Vec::new() });
+    }
+
+    fn add(&mut self, row: usize, stretch: usize, one: Count) {
+        let column = stretch / self.wide();
+        if let Some(all) = self.rows.get_mut(row).and_then(|row| row.counts.get_mut(column)) {
+            *all = all.and(one);
         }
-        let shards = measures.last().map_or(0, |last| last.shards().count());
-        let high = shards.div_ceil(rows.max(1)).max(1);
-        let (wide, count) = columns(measures.heat.len(), most);
-        let row = |at: usize| {
-            let last = ((at + 1) * high).min(shards) - 1;
-            let name = match at * high {
-                first if first == last => alloc::format!("s{first}"),
-                first => alloc::format!("s{first}–{last}"),
-            };
-            Row { name, counts: alloc::vec![Count::default(); count], moves: Vec::new() }
+    }
+
+    fn fill(
+        &mut self,
+        measures: &Measures,
+        (heat, some): (&Heat, &Range<usize>),
+        rows: usize,
+        part: Option<&Part>,
+    ) {
+        let shards = match part {
+            Some(Part::Shards(shards)) => shards.clone(),
+            _ => 0..measures.last().map_or(0, |last| last.shards().count()),
         };
-        let mut rows: Vec<Row> = (0..shards.div_ceil(high)).map(row).collect();
-        for (at, shard, one) in measures.heat.iter() {
-            if let Some(row) = rows.get_mut(shard.index() / high) {
-                let all = &mut row.counts[at / wide];
-                *all = all.and(one);
+        let high = shards.len().div_ceil(rows.max(1)).max(1);
+        for first in shards.clone().step_by(high) {
+            let next = (first + high).min(shards.end);
+            let name = match next - 1 {
+                last if first == last => alloc::format!("s{first}"),
+                last => alloc::format!("s{first}–{last}"),
+            };
+            self.push(name, Part::Shards(first..next), some.len());
+        }
+        let row = |shard: ShardId| {
+            shards.contains(&shard.index()).then(|| (shard.index() - shards.start) / high)
+        };
+        for (at, shard, one) in heat.within(some) {
+            if let Some(row) = row(*shard) {
+                self.add(row, at, one);
             }
         }
         for one in measures.done() {
-            if let (Some(row), Some(at)) = (rows.get_mut(one.shard.index() / high), one.started) {
-                row.moves.push(at);
+            if let (Some(row), Some(at)) = (row(one.shard), one.started) {
+                self.rows[row].moves.push(at);
             }
         }
-        Self { stretch: Span(STRETCH.0 * wide as u64), rows, edges: Vec::new() }
     }
 }
 
@@ -198,7 +257,11 @@ mod tests {
     fn a_wait_counts_in_every_stretch_that_it_lasted() {
         let mut heat = Heat::default();
         heat.ended(Time(STRETCH.0 * 2 + 5), ShardId(0), Span(STRETCH.0 + 12), false);
-        assert!(heat.iter().map(|(.., count)| count.waited).eq([Span(7), STRETCH, Span(5)]));
+        assert!(heat.within(&(0..9)).map(|(.., count)| count.waited).eq([
+            Span(7),
+            STRETCH,
+            Span(5)
+        ]));
     }
 
     #[test]
@@ -209,12 +272,13 @@ mod tests {
         heat.answered(Time(30), ShardId(3), Span(700));
         let before = heat.clone();
         heat.count(Time(STRETCH.0 * 2), ShardId(1), true, 5);
-        let all: Vec<(usize, &ShardId, Count)> = heat.iter().collect();
+        let all: Vec<(usize, &ShardId, Count)> = heat.within(&(0..9)).collect();
         let first = Count {
             reads: 1,
             writes: 1,
             bytes: 42,
             answered: 1,
+            failed: 0,
             took: Span(700),
             waited: Span::ZERO,
         };

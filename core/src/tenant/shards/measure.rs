@@ -7,7 +7,7 @@ mod leaders;
 mod regions;
 
 use super::app::Happened;
-use super::configuration::{CONTROLLER, Configuration, ShardId};
+use super::configuration::{CONTROLLER, Configuration, Reason, ShardId};
 use super::copy::{Installation, Piece};
 use super::course::Course;
 use super::heat::Heat;
@@ -55,6 +55,10 @@ pub struct Move {
     pub bytes: u64,
     /// When it was cancelled, and the old owner knew that it keeps the shard.
     pub cancelled: Option<Time>,
+    /// Its copy was found to be what the old owner had.
+    pub is_verified: bool,
+    /// How many copies before that were not.
+    pub bad_copies: u64,
     /// How far it is.
     pub course: Course,
     /// Keys that were refused, or waited for, while it moved, and for how long each.
@@ -107,6 +111,9 @@ pub struct Measures {
     pub groups: VecMap<GroupId, Standing>,
     /// Who leads each group, and in which term.
     leaders: VecMap<GroupId, (Term, NodeId)>,
+    /// Who is to lead a group next, as the controller wants it; and how often that has come about.
+    handed: VecMap<GroupId, NodeId>,
+    leader_moves: u64,
     /// Machines that stand still.
     paused: Vec<NodeId>,
     /// When nobody led a group.
@@ -127,6 +134,8 @@ pub struct Measures {
     pub opinions: Arc<[Opinion]>,
     /// It does.
     is_planned: bool,
+    /// It spreads leaders and replicas.
+    is_apart: bool,
     /// The event by which a shard was dark for longest.
     darkest: Option<(Span, u32)>,
 }
@@ -208,11 +217,14 @@ impl Measures {
                     keys,
                     bytes,
                     cancelled: None,
+                    is_verified: false,
+                    bad_copies: 0,
                     course: Course::default(),
                     waits,
                 });
             }
         }
+        self.is_apart |= matches!(next.reason, Reason::Replace(..));
         self.opinions = Arc::default();
         self.configurations.push((at, next.clone()));
         common.changed_at = Some(seq);
@@ -258,6 +270,7 @@ impl Measures {
         it.keys = piece.keys;
         it.bytes += piece.bytes();
         it.course.add(piece, at);
+        it.is_verified |= piece.sum.is_some();
         if it.started.is_none() {
             return;
         }
@@ -267,6 +280,15 @@ impl Measures {
         let has = |key: &Key| piece.items.iter().any(|item| item.key == *key);
         let by = (piece.shard, piece.number);
         self.end_waits(by, at, |key| piece.whole || piece.wanted.as_ref() == Some(key) || has(key));
+    }
+
+    /// A copy begins again.
+    fn differs(&mut self, piece: &Piece) {
+        self.monitor.copied(piece.bytes());
+        let Some(it) = self.at(piece.shard, piece.number) else { return };
+        it.bytes += piece.bytes();
+        it.bad_copies += 1;
+        it.course = Course::default();
     }
 
     /// A client wants a key that nobody can give it now.
@@ -372,10 +394,16 @@ impl Measure for Measures {
                 return self.became(node, (*group, *role, *term), at);
             }
             Note::Left(opinions) => {
+                self.is_apart |= opinions.iter().any(|it| matches!(it, Opinion::Machines(_)));
                 (self.is_planned, self.opinions) = (true, opinions.clone());
                 return;
             }
-            Note::Sent(_) => return,
+            Note::Hands(it) => {
+                self.is_apart = true;
+                self.handed.insert(it.0.region, it.0.to);
+                return;
+            }
+            Note::Sent(_) | Note::Retired(_) => return,
         };
         self.read_gauges(at);
         self.monitor.applied((group, node), index);
@@ -416,6 +444,7 @@ impl Measure for Measures {
             Happened::Adopted(adoption) => self.adopted(group, adoption, at),
             Happened::Installed(it) => self.installed(it, at, seq, common),
             Happened::Copied(piece) => self.copied(piece, at, common),
+            Happened::Differs(piece) => self.differs(piece),
             Happened::Kept(shard, number, starts) => {
                 self.kept(group, (*shard, *number), *starts, at);
             }
@@ -480,6 +509,19 @@ impl Measure for Measures {
             {
                 return None;
             }
+            "verified-moves" | "bad-copies"
+                if !each
+                    .clone()
+                    .flat_map(|m| &m.moves)
+                    .any(|it| it.is_verified || it.bad_copies > 0) =>
+            {
+                return None;
+            }
+            "group-count" | "leader-moves" | "replica-moves"
+                if !each.clone().any(|m| m.is_apart) =>
+            {
+                return None;
+            }
             "group-load" if !each.clone().any(Self::decides) => return None,
             _ => {}
         }
@@ -491,6 +533,10 @@ impl Measure for Measures {
                 // Each was to go and to come back.
                 Number::count(sum(&|m| m.moves.iter().filter(is_kept).count() as u64 / 2))
             }
+            "verified-moves" => {
+                Number::count(sum(&|m| m.done().filter(|it| it.is_verified).count() as u64))
+            }
+            "bad-copies" => Number::count(sum(&|m| m.moves.iter().map(|it| it.bad_copies).sum())),
             "shard-bytes" => Number::bytes(sum(&|m| m.done().map(|it| it.bytes).sum())),
             "dark-time" => {
                 let dark = each.clone().flat_map(|m| m.moves.iter().map(|it| it.dark(now).0));
@@ -521,6 +567,16 @@ impl Measure for Measures {
             "region-count" => {
                 Number::count(sum(&|m| m.last().map_or(0, |it| it.shards().count()) as u64))
             }
+            "group-count" => {
+                Number::count(sum(&|m| m.last().map_or(0, |it| it.groups.len()) as u64))
+            }
+            "leader-moves" => Number::count(sum(&|m| m.leader_moves)),
+            "replica-moves" => Number::count(sum(&|m| {
+                m.configurations
+                    .iter()
+                    .filter(|(_, it)| matches!(it.reason, Reason::Replace(..)))
+                    .count() as u64
+            })),
             "region-cuts" => Number::count(sum(&|m| m.reshaped().0)),
             "region-joins" => Number::count(sum(&|m| m.reshaped().1)),
             "group-load" => {

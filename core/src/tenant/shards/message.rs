@@ -5,7 +5,9 @@ use super::configuration::{Configuration, ShardId};
 use super::controller::Order;
 use super::copy::{Mark, Piece};
 use super::data::Call;
+use super::region::balance::{Spread, Step};
 use super::region::plan::{Opinion, Report};
+use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::base::{Form, NodeId};
 use crate::client::workload::Workload;
@@ -135,9 +137,17 @@ pub enum Message {
     Weigh(u32),
     /// Machine to controller: a group that I lead says this.
     Weighed(Arc<Report>),
+    /// Machine to controller: I am here, and lead nothing.
+    Idle,
+    /// Controller to machine: let the replica over there lead that group.
+    Lead(GroupId, NodeId),
+    /// To the machines of a group: no configuration wants my replica any more. Do you?
+    Spare(GroupId),
+    /// The answer of its leader: it is no member by what is committed up to there.
+    Retire(GroupId, Index),
 }
 
-tagged!(Message {
+carried!(hashed Message {
     0 Groups(a),
     1 Call(a, b),
     2 Answer { op, outcome },
@@ -156,6 +166,10 @@ tagged!(Message {
     15 Forgone { group, shard, number },
     16 Weigh(a),
     17 Weighed(a),
+    18 Idle,
+    19 Lead(a, b),
+    20 Spare(a),
+    21 Retire(a, b),
 });
 
 /// What a message takes beside what it carries.
@@ -179,6 +193,10 @@ impl Message {
             | Self::Recall { .. }
             | Self::Forgone { .. }
             | Self::Weigh(_)
+            | Self::Idle
+            | Self::Lead(..)
+            | Self::Spare(_)
+            | Self::Retire(..)
             | Self::Elsewhere { .. } => HEADER + 8,
             Self::Weighed(report) => HEADER + 32 * report.shards.len() as u64,
             Self::Order(..) => HEADER + 24,
@@ -226,7 +244,10 @@ impl Message {
             Self::Forgone { .. } => "recalled",
             Self::Order(..) => "order",
             Self::Weigh(_) => "load?",
-            Self::Weighed(_) => "load",
+            Self::Weighed(_) | Self::Idle => "load",
+            Self::Lead(..) => "hand over",
+            Self::Spare(_) => "spare?",
+            Self::Retire(..) => "spare",
         }
     }
 
@@ -245,6 +266,10 @@ impl Message {
             | Self::Configurations(_)
             | Self::Weigh(_)
             | Self::Weighed(_)
+            | Self::Idle
+            | Self::Lead(..)
+            | Self::Spare(_)
+            | Self::Retire(..)
             | Self::Recall { .. } => Form::Rule,
             Self::Piece(_) => Form::Block,
             Self::Taken { .. }
@@ -353,6 +378,10 @@ pub enum Note {
     },
     /// The controller leaves things as they are, for these reasons.
     Left(Arc<[Opinion]>),
+    /// The controller wants a group to be led on another machine.
+    Hands(Box<(Step<GroupId, NodeId>, Spread)>),
+    /// A machine deletes a replica that has moved away.
+    Retired(GroupId),
 }
 
 tagged!(Note {
@@ -363,4 +392,6 @@ tagged!(Note {
     4 Held { group, shard, key },
     5 Paused { group, shard, key },
     6 Left(a),
+    7 Hands(a),
+    8 Retired(a),
 });

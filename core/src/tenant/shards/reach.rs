@@ -43,6 +43,7 @@ pub struct ByConfiguration {
     asked: usize,
     belief: Belief,
     breaker: Breaker,
+    timeout: Span,
 }
 
 /// What is kept of an operation.
@@ -50,6 +51,8 @@ pub struct ByConfiguration {
 pub struct Sent {
     call: Arc<Call>,
     hops: u32,
+    /// When it began, or counted last as a timeout.
+    since: Time,
     scan: Option<Box<Scan>>,
     /// The groups that a scan has asked, and that have not said anything.
     silent: VecMap<GroupId, ()>,
@@ -59,6 +62,7 @@ pub struct Sent {
 const HOPS_MAX: u32 = 3;
 /// The pause.
 const PAUSE: Span = Span::millis(10);
+
 impl ByConfiguration {
     /// The configuration that it goes by.
     #[must_use]
@@ -152,6 +156,7 @@ impl Reach for ByConfiguration {
             asked: 0,
             belief: Belief::default(),
             breaker: Breaker::new(config.store.breaker),
+            timeout: config.timeout,
         };
         (way, 0)
     }
@@ -182,13 +187,14 @@ impl Reach for ByConfiguration {
         self.belief.compose((verb, key), work, made, rng)
     }
 
-    fn begin(&mut self, op: u32, ops: &[Op; 1], _: Option<()>, _: &mut ProcessTurn<'_>) -> Sent {
+    fn begin(&mut self, op: u32, ops: &[Op; 1], _: Option<()>, turn: &mut ProcessTurn<'_>) -> Sent {
         let [what] = ops.clone();
         let region = self.region(&what.key);
         let (scan, silent) = (Scan::of(&what), VecMap::new());
         Sent {
             call: Arc::new(Call { client: self.client, op, what, region }),
             hops: 0,
+            since: turn.now,
             scan,
             silent,
         }
@@ -253,6 +259,11 @@ impl Reach for ByConfiguration {
                     return None;
                 }
                 sent.hops += 1;
+                // A group whose machines answer for as long as a timeout, and have no leader, is as good as silent.
+                if turn.now.since(sent.since) >= self.timeout {
+                    sent.since = turn.now;
+                    self.breaker.silence(group, turn.now);
+                }
                 sent.silent.remove(&group);
                 match leader {
                     Some(leader) => drop(self.leaders.insert(group, leader)),
@@ -290,12 +301,17 @@ impl Reach for ByConfiguration {
             | Message::Order(..)
             | Message::Weigh(_)
             | Message::Weighed(_)
+            | Message::Idle
+            | Message::Lead(..)
+            | Message::Spare(_)
+            | Message::Retire(..)
             | Message::Elsewhere { .. } => None,
         }
     }
 
     /// The leader may have changed, or the group.
     fn retry(&mut self, operation: &mut Operation<Self>, turn: &mut ProcessTurn<'_>) {
+        operation.call.since = turn.now;
         let mut silent = core::mem::take(&mut operation.call.silent);
         if let (None, Some(group)) =
             (&operation.call.scan, self.group(&operation.call.call.what.key))
@@ -316,6 +332,14 @@ impl Reach for ByConfiguration {
             false => self.group(&op.key) == Some(group),
         };
         self.breaker.open(now).any(is_needed)
+    }
+
+    /// A scan over regions may come to a silent group on its way.
+    fn is_hopeless(&self, operation: &Operation<Self>, now: Time) -> bool {
+        self.breaker.open(now).any(|group| match &operation.call.scan {
+            Some(scan) => self.wanted(scan).contains_key(&group),
+            None => self.group(&operation.call.call.what.key) == Some(group),
+        })
     }
 
     fn learn(&mut self, op: &Op, outcome: &Outcome) {

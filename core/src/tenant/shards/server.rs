@@ -11,6 +11,7 @@ mod cancel;
 mod double;
 mod give;
 mod order;
+mod replica;
 mod take;
 mod weigh;
 
@@ -49,6 +50,8 @@ pub struct ServerConfig {
     pub host: Arc<host::Config>,
     /// The machines that keep the configurations.
     pub controllers: Arc<[NodeId]>,
+    /// The machines that the store begins with.
+    pub machines: Arc<[NodeId]>,
     /// The first configuration.
     pub first: Arc<Configuration>,
     /// How its groups begin.
@@ -59,6 +62,8 @@ pub struct ServerConfig {
     pub poll: Span,
     /// How its groups give shards away.
     pub way: Way,
+    /// The last piece of each has a checksum of all its keys.
+    pub verifies: bool,
     /// What a controller decides by itself; nothing if it only does what it is told.
     pub policy: Option<Policy>,
     /// Mistakes that it makes.
@@ -393,7 +398,7 @@ impl Server {
 
     /// Says who leads a group.
     fn turn_away(&self, group: GroupId, client: NodeId, op: u32, turn: &mut ProcessTurn<'_>) {
-        let leader = self.leader(group, turn.id);
+        let leader = self.leader(group, turn.id).or_else(|| self.successor(group, op, turn.id));
         turn.send(client, Message::NotLeader { op, group, leader });
     }
 
@@ -474,7 +479,11 @@ impl Server {
             }
             Message::Elsewhere { group, leader } => self.elsewhere(group, leader, turn),
             Message::Weigh(number) => self.weigh(from, number, turn),
-            Message::Weighed(report) => self.planner.hear(&report, turn.now),
+            Message::Weighed(report) => self.planner.hear(from, Some(&report), turn.now),
+            Message::Idle => self.planner.hear(from, None, turn.now),
+            Message::Lead(group, to) => self.ask_raft(group, RaftRequest::Transfer(to)),
+            Message::Spare(group) => self.spare(from, group, turn),
+            Message::Retire(group, index) => self.retire(group, index, turn),
             Message::Groups(_)
             | Message::Call(..)
             | Message::Answer { .. }

@@ -47,6 +47,8 @@ pub struct Spec {
     pub poll: Span,
     /// How shards go to their new owners.
     pub way: Way,
+    /// A new owner holds its copy against a checksum of the old owner's shard.
+    pub verifies: bool,
     /// How large a log may grow before it becomes a snapshot.
     pub log_bytes: u64,
     /// After so many timeouts in a row a client does not wait for a group any more.
@@ -71,6 +73,7 @@ impl Default for Spec {
             controllers: 3,
             poll: Span::millis(100),
             way: Way::default(),
+            verifies: false,
             log_bytes: 64 << 10,
             breaker: None,
         }
@@ -99,6 +102,10 @@ impl Spec {
                 };
                 self.way = *way;
                 reader.take();
+            }
+            "verify" => {
+                reader.take();
+                self.verifies = true;
             }
             "snapshot" | "snapshots" => {
                 reader.take();
@@ -129,7 +136,7 @@ impl Spec {
                 let word = reader.ahead();
                 let Some((even, _)) = EVENS.iter().find(|(_, known)| *known == word) else {
                     return reader.refuse(String::from(
-                        "Shards are spread by: balance load, balance count, balance size, balance off.",
+                        "Shards are spread by: balance load, balance count, balance size, balance apart, balance off.",
                     ));
                 };
                 self.even = Some(*even);
@@ -164,7 +171,7 @@ impl Spec {
             other => {
                 return reader.refuse(format!(
                     "\"{other}\" is nothing that a sharded store has. It has: machines, groups, shards, regions, \
-                     replicas, controllers, poll 100ms, moves catch-up, snapshot every 64kB, breaker 3, timeout, deadline."
+                     replicas, controllers, poll 100ms, moves catch-up, verify, snapshot every 64kB, breaker 3, timeout, deadline."
                 ));
             }
         };

@@ -18,14 +18,17 @@ mod cancel;
 mod incoming;
 mod regions;
 mod scan;
+#[cfg(test)]
+mod tests;
 
 use self::incoming::Copy;
 use super::bugs::{Bug, Bugs};
 use super::configuration::{Configuration, ShardId};
-use super::copy::{Installation, Mark, Piece};
+use super::copy::{Installation, Mark, Piece, checksum};
 use super::data::{Call, Data, Done};
 use crate::base::NodeId;
-use crate::base::hash::{Fold, tagged};
+use crate::base::carry::carried;
+use crate::base::hash::Fold;
 use crate::base::vec_map::VecMap;
 use crate::client::Verb;
 use crate::raft::host::GroupId;
@@ -48,6 +51,8 @@ pub struct Parcel {
     /// What it holds.
     pub data: Arc<Data>,
 }
+
+carried!(struct Parcel { shard, number, from, to, data });
 
 impl Hash for Parcel {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -75,6 +80,8 @@ pub struct Founding {
     /// Mistakes that it makes.
     pub bugs: Bugs,
 }
+
+carried!(struct Founding { group, first, shards, teller, bugs });
 
 impl Hash for Founding {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -104,7 +111,7 @@ pub enum Phase {
     Left,
 }
 
-tagged!(Phase {
+carried!(hashed Phase {
     0 Serving,
     1 Awaited(a),
     2 Left,
@@ -127,6 +134,8 @@ pub struct Shard {
     pub data: Arc<Data>,
 }
 
+carried!(struct Shard { phase, data });
+
 /// What a piece of a shard came to.
 #[derive(Clone, Debug)]
 pub enum Taken {
@@ -134,6 +143,8 @@ pub enum Taken {
     Copied,
     /// The shard is served from now on.
     Installed(Installation),
+    /// The copy is not what the old owner has, and begins again.
+    Differs,
 }
 
 /// What a new configuration means for a group.
@@ -166,6 +177,8 @@ pub struct Store {
     /// Shards that it will not give away with these.
     kept: VecMap<(ShardId, u32), ()>,
 }
+
+carried!(struct Store { id, bugs, configuration, shards, parcels, copies, forgone, kept });
 
 impl Store {
     /// Begins, if it has not begun.
@@ -346,10 +359,20 @@ impl Store {
         }
         copy.mark = piece.upto.clone();
         if fetches {
+            // Clients write here meanwhile, so it is what came that is verified, not what is there.
+            copy.came = copy.came.wrapping_add(checksum(piece.items.iter()));
+            if piece.sum.is_some_and(|sum| sum != copy.came) {
+                (copy.mark, copy.came) = (Mark { round: 1, ..Mark::default() }, 0);
+                return Some(Taken::Differs);
+            }
             self.fill(piece);
             return Some(Taken::Copied);
         }
         copy.data.merge(&piece.items);
+        if piece.sum.is_some_and(|sum| sum != checksum(copy.data.items())) {
+            *copy = Copy::default();
+            return Some(Taken::Differs);
+        }
         copy.join();
         let Some(ending) = &piece.ending else { return Some(Taken::Copied) };
         copy.data.end(ending);

@@ -4,6 +4,7 @@ use super::app::Happened;
 use super::configuration::{CONTROLLER, Configuration, Reason, ShardId};
 use super::controller::Order;
 use super::message::{Message, Note, Request, Timer};
+use super::region::balance::Spread;
 use super::region::plan::{Cause, Opinion, spread_words};
 use super::store::Adoption;
 use crate::base::number::{Number, many};
@@ -47,6 +48,15 @@ pub fn reason(of: &Configuration, nodes: &NodeTable) -> String {
         Reason::Gather(shard, to) => {
             format!("s{} goes to {}, to be joined with its neighbour", shard.0, group(to))
         }
+        Reason::Replace(id, [from, to], seen) => {
+            format!(
+                "a replica of {} goes from {} to {}: {}",
+                group(id),
+                nodes.name(from),
+                nodes.name(to),
+                machines_bear(&seen)
+            )
+        }
         Reason::Founded => String::from("the first one"),
         Reason::Join(id) => format!("{} joins", group(id)),
         Reason::Ready(id) => format!("{} is ready for its share", group(id)),
@@ -58,6 +68,13 @@ pub fn reason(of: &Configuration, nodes: &NodeTable) -> String {
         Reason::Throttle(limit) => limits(limit),
         Reason::NewDisk(node, _) => format!("{} came back with an empty disk", nodes.name(node)),
     }
+}
+
+fn machines_bear(seen: &Spread) -> String {
+    if seen.most == 0 {
+        return String::from("its machine does not answer");
+    }
+    format!("the busiest machine bears {}, the mean is {}", seen.most, seen.mean)
 }
 
 fn causes(cause: Cause) -> String {
@@ -76,6 +93,12 @@ pub fn opinion(opinion: &Opinion) -> String {
             format!("s{} is busy, and is not cut: {}", shard.0, why.words())
         }
         Opinion::Apart(why) => format!("small neighbours are not joined: {}", why.words()),
+        Opinion::Machines(true) => {
+            String::from("nothing moves: no machine bears much more than the others")
+        }
+        Opinion::Machines(false) => String::from(
+            "a machine bears more than the others, and no move of a leader or a replica helps",
+        ),
         Opinion::Even => String::from("nothing moves: no group bears much more than the others"),
         Opinion::Useless => String::from(
             "nothing moves: one group bears more than others, and no move would change that",
@@ -164,6 +187,10 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             format!("we never take s{} by configuration {number}", shard.0)
         }
         Message::Weigh(_) => String::from("how large and how busy are your shards?"),
+        Message::Idle => String::from("I lead no group"),
+        Message::Lead(id, _) => format!("let another replica lead {}", group(*id)),
+        Message::Spare(id) => format!("does {} still need my replica?", group(*id)),
+        Message::Retire(id, _) => format!("{} does not need your replica", group(*id)),
         Message::Weighed(report) => {
             let load: u64 = report.shards.iter().filter_map(|it| Some(it.load?.0)).sum();
             format!("{} bears {load} operations a second", group(report.group))
@@ -222,6 +249,7 @@ fn ordered(order: &Order) -> String {
         Order::Relieve(shard, to, _) | Order::Level(shard, to, _) | Order::Gather(shard, to) => {
             format!("let s{} go to {}", shard.0, group(*to))
         }
+        Order::Replace(id, ..) => format!("move a replica of {}", group(*id)),
         Order::Move(shard, to) => format!("lay s{} on {}", shard.0, group(*to)),
     }
 }
@@ -278,6 +306,20 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
             "shard-sent",
             format!("{} sends s{} to {}", group(it.from), it.shard.0, group(it.to)),
         ),
+        Note::Hands(it) => {
+            let ((step, seen), name) = (&**it, |node| nodes.name(node));
+            let text = format!(
+                "{} is to be led by {}, not {}: {}",
+                group(step.region),
+                name(step.to),
+                name(step.from),
+                machines_bear(seen)
+            );
+            (Lane::Note, "hands-over", text)
+        }
+        Note::Retired(id) => {
+            (Lane::Note, "retired", format!("deletes its replica of {}", group(*id)))
+        }
         Note::Left(opinions) => {
             let all: Vec<String> = opinions.iter().map(opinion).collect();
             (Lane::Note, "left-as-is", all.join("; "))
@@ -337,6 +379,14 @@ fn applied(id: GroupId, what: &Happened, nodes: &NodeTable) -> (Lane, &'static s
             );
             (Lane::Wire, "copied", text)
         }
+        Happened::Differs(it) => {
+            let (shard, from) = (it.shard.0, group(it.from));
+            let text = format!(
+                "{}: the copy of s{shard} is not what {from} has, and begins again",
+                group(id)
+            );
+            (Lane::Note, "copy-differs", text)
+        }
         Happened::Forgone(shard, number) => {
             let text = format!("{} never takes s{} by configuration {number}", group(id), shard.0);
             (Lane::Wire, "forgone", text)
@@ -362,12 +412,15 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
             Happened::Installed(..) => "shard-installed",
             Happened::Released(..) => "shard-deleted",
             Happened::Kept(..) => "move-cancelled",
+            Happened::Differs(_) => "copy-differs",
             _ => return None,
         },
         Note::Became { .. }
         | Note::TurnedAway { .. }
         | Note::Held { .. }
         | Note::Left(_)
+        | Note::Hands(_)
+        | Note::Retired(_)
         | Note::Paused { .. } => return None,
     };
     Some((word, node))
@@ -377,9 +430,9 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {
-        Note::Applied { what: Happened::Configured(_), .. } => Mark::Plain,
+        Note::Applied { what: Happened::Configured(_) | Happened::Differs(_), .. } => Mark::Plain,
         Note::Applied { what: Happened::Refused(..), .. } => Mark::Refused,
-        Note::Sent(_) => Mark::Plain,
+        Note::Sent(_) | Note::Hands(_) => Mark::Plain,
         _ => Mark::Quiet,
     }
 }

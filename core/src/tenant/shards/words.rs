@@ -23,7 +23,7 @@ pub const OPTIONS: &[Entry] = &[
     ("split-load", "a region with as many operations a second is cut: split-load 100/s"),
     (
         "balance",
-        "how shards are spread while it runs: balance load, balance count, balance size, balance off",
+        "how shards are spread while it runs: balance load, balance count, balance size, balance off; with balance apart each has a group of its own, whose leader and replicas move by load",
     ),
     ("replicas", "how many replicas a group has: 3 replicas"),
     ("controllers", "how many more nodes keep the configurations: 3 controllers"),
@@ -31,6 +31,10 @@ pub const OPTIONS: &[Entry] = &[
     (
         "moves",
         "how shards go to their new owners: moves stop-copy, moves catch-up, moves on-demand, moves dual-write, moves atomic-slot",
+    ),
+    (
+        "verify",
+        "a new owner holds its copy against the old owner's checksum before that deletes the shard, and has it copied again if they differ",
     ),
     ("snapshot", "how large a log may grow: snapshot every 64kB"),
     (
@@ -58,6 +62,7 @@ pub const EVENTS: &[Entry] = &[
     ("adopted", "a group goes by a new configuration"),
     ("shard-sent", "the old owner sends a shard"),
     ("shard-installed", "the new owner has a shard, and serves it"),
+    ("copy-differs", "a verified copy is not what the old owner has, and begins again"),
     ("move-cancelled", "a shard that was to move stays with its group"),
     ("region-cut", "a region has become two"),
     ("region-joined", "two regions have become one"),
@@ -69,6 +74,8 @@ pub const METRICS: &[Entry] = &[
     ("configurations", "how many configurations there have been"),
     ("shard-moves", "shards that have gone from one group to another"),
     ("cancelled-moves", "shards that were to move, and have stayed"),
+    ("verified-moves", "shards whose copy was found to be what the old owner had"),
+    ("bad-copies", "copies that were verified, differed, and were made again"),
     ("shard-bytes", "bytes of the shards that have moved"),
     ("dark-time", "how long a shard that moved was served by nobody, at most"),
     (
@@ -115,6 +122,9 @@ pub const METRICS: &[Entry] = &[
     ("region-count", "regions that there are"),
     ("region-cuts", "regions that became two"),
     ("region-joins", "regions that became one with their neighbour"),
+    ("group-count", "groups that take part"),
+    ("leader-moves", "how often a group's leader has handed over because the controller said so"),
+    ("replica-moves", "how often the controller has laid a replica on another machine"),
     (
         "group-load",
         "what the busiest group bore in the last two seconds, over the mean of all groups",

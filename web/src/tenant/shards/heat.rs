@@ -2,12 +2,13 @@
 //! group, and where regions begin.
 
 use shardlab_view::prelude::*;
-use web_sys::MouseEvent;
 
+use super::choice::Choice;
 use crate::layout::unit;
 use crate::player::Player;
+use crate::player::fact::Time;
 use crate::player::fact::tenant::shards;
-use crate::player::fact::tenant::shards::heat::{Count, Map, Row};
+use crate::player::fact::tenant::shards::heat::{Area, Count, Map, Row};
 use crate::views::chart::{Heat, HeatMap, Scale};
 use crate::widgets::button::Button;
 
@@ -28,15 +29,17 @@ enum What {
     Bytes,
     Latency,
     Queue,
+    Failed,
 }
 
-const WHATS: [(What, &str); 6] = [
+const WHATS: [(What, &str); 7] = [
     (What::All, "All"),
     (What::Reads, "Reads"),
     (What::Writes, "Writes"),
     (What::Bytes, "Bytes"),
     (What::Latency, "Latency"),
     (What::Queue, "Queue"),
+    (What::Failed, "Failed"),
 ];
 
 impl What {
@@ -48,6 +51,7 @@ impl What {
             Self::Writes => u64::from(it.writes),
             Self::Bytes => it.bytes,
             Self::Queue => it.waited.0,
+            Self::Failed => u64::from(it.failed),
             Self::Latency => it.took.0.checked_div(u64::from(it.answered)).unwrap_or(0),
         }
     }
@@ -59,6 +63,7 @@ impl What {
             Self::Reads => "reads",
             Self::Writes => "writes",
             Self::Bytes => "bytes",
+            Self::Failed => "failures",
             Self::Latency | Self::Queue => "us",
         }
     }
@@ -69,7 +74,9 @@ fn maps(player: Player) -> Signal<Vec<(String, Map)>> {
     player.watch(|session| {
         let views = session.views::<shards::Process>();
         views
-            .filter_map(|it| Some((it.site.name().to_owned(), Map::now(it, COLUMNS, ROWS)?)))
+            .filter_map(|it| {
+                Some((it.site.name().to_owned(), Map::now(it, (COLUMNS, ROWS), None)?))
+            })
             .collect::<Vec<_>>()
     })
 }
@@ -114,53 +121,73 @@ fn charted(map: &Map, what: What) -> Heat {
 
 /// The maps beside the stage, with moves and the edges of regions.
 pub fn heat(player: Player) -> View {
-    let (maps, what) = (maps(player), RwSignal::new(What::All));
+    let what = RwSignal::new(What::All);
+    let count = player.watch_text(|session| session.of::<shards::Process>().len());
     view! {
         {buttons(what)}
-        {move || maps.with(|maps| maps.iter().map(|(name, map)| one(player, name, map, what.get())).collect_view())}
+        {move || (0..count.get()).map(|store| one(player, store, what)).collect_view()}
     }
 }
 
-fn one(player: Player, name: &str, map: &Map, what: What) -> View {
-    let columns = map.rows.first().map_or(0, |row| row.counts.len());
-    if columns == 0 {
-        return view! { <p class="quiet">"Nothing was read or written yet."</p> };
-    }
+fn one(player: Player, store: usize, what: RwSignal<What>) -> View {
+    let zoom = RwSignal::new(None::<Area>);
+    let map = player.watch(move |session| {
+        let view = session.views::<shards::Process>().nth(store)?;
+        zoom.with(|zoom| Map::now(view, (COLUMNS, ROWS), zoom.as_ref()))
+            .filter(|it| it.columns() > 0)
+    });
+    let name = player.watch_text(move |session| {
+        session
+            .sites::<shards::Process>()
+            .nth(store)
+            .map(|it| it.name().to_owned())
+            .filter(|it| !it.is_empty())
+    });
+    let choice = Choice::new(player, store, map, zoom);
+    let is_there = Signal::memo(move || map.with(Option::is_some));
+    let of = move |draw: fn(&Map, What) -> View| {
+        move || map.with(|map| map.as_ref().map(|map| draw(map, what.get())))
+    };
+    let figure = move || {
+        if !is_there.get() {
+            return view! { <p class="quiet">"Nothing was read or written yet."</p> };
+        }
+        let labels = of(|map, _| {
+            map.rows.iter().map(|row| view! { <li>{row.name.clone()}</li> }).collect_view()
+        });
+        view! {
+            <figure class="heat" data-role="heat">
+                {move || name.get().map(|name| view! { <b>{name}</b> })}
+                <div>
+                    <ol aria-hidden="true">{labels}</ol>
+                    {choice.frame(view! { {of(picture)} })}
+                </div>
+                <figcaption>{of(|map, what| said(map, what).into_view())}</figcaption>
+            </figure>
+        }
+    };
+    view! { {figure}{choice.chosen()} }
+}
+
+fn picture(map: &Map, what: What) -> View {
     let most = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.of(*it)).max();
     let most = most.unwrap_or(0);
-    let (width, height) = (columns * CELL.0, map.rows.len() * CELL.1);
-    let stretch = map.stretch.0;
-    let go = move |event: MouseEvent| {
-        let Some(share) = share(&event) else { return };
-        player.pause();
-        player.seek((share * columns as f64 * stretch as f64) as u64);
-    };
+    let (width, height) = (map.columns() * CELL.0, map.rows.len() * CELL.1);
     let shades = (1..SHADES).map(|shade| {
         view! { <path class=format!("heat-{shade}") d=cells(map, what, most, shade)></path> }
     });
-    let labels = map.rows.iter().map(|row| view! { <li>{row.name.clone()}</li> });
     view! {
-        <figure class="heat" data-role="heat">
-            {(!name.is_empty()).then(|| view! { <b>{name.to_owned()}</b> })}
-            <div>
-                <ol aria-hidden="true">{labels.collect_view()}</ol>
-                <svg viewBox=format!("0 0 {width} {height}") preserveAspectRatio="none" role="img" aria-label=said(map, what) on:click=go>
-                    {shades.collect_view()}
-                    <path class="heat-moves" d=moves(map)></path>
-                    <path class="heat-edges" d=edges(map, width)></path>
-                </svg>
-            </div>
-            <figcaption>{said(map, what)}</figcaption>
-        </figure>
+        <svg viewBox=format!("0 0 {width} {height}") preserveAspectRatio="none" aria-hidden="true">
+            {shades.collect_view()}
+            <path class="heat-moves" d=moves(map)></path>
+            <path class="heat-edges" d=edges(map, width)></path>
+        </svg>
     }
 }
 
-/// Where in the picture somebody clicked, from left to right.
-fn share(event: &MouseEvent) -> Option<f64> {
-    let target = event.current_target()?;
-    let place = web_sys::wasm_bindgen::JsCast::dyn_into::<web_sys::Element>(target).ok()?;
-    let place = place.get_bounding_client_rect();
-    Some(((f64::from(event.client_x()) - place.left()) / place.width().max(1.0)).clamp(0.0, 1.0))
+/// Where a moment lies, from the left.
+fn across(map: &Map, at: Time) -> f64 {
+    (at.0 as f64 - map.from.0 as f64) * CELL.0 as f64 / map.stretch.0 as f64
 }
 
 /// The shade of a number: each is for twice as much as the one before.
@@ -190,7 +217,7 @@ fn moves(map: &Map) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
         for at in &row.moves {
-            let x = at.0 as f64 * CELL.0 as f64 / map.stretch.0 as f64;
+            let x = across(map, *at);
             path += &format!("M{x:.1} {}v{}", y * CELL.1, CELL.1 - 1);
         }
     }
@@ -199,12 +226,11 @@ fn moves(map: &Map) -> String {
 
 /// A line for the first key of each region, as long as it is that.
 fn edges(map: &Map, width: usize) -> String {
-    let across = |at: u64| at as f64 * CELL.0 as f64 / map.stretch.0 as f64;
     let mut path = String::new();
     for edge in &map.edges {
         let y = f64::from(edge.place) * CELL.1 as f64 / 1_000.0;
-        let end = edge.upto.map_or(width as f64, |upto| across(upto.0));
-        path += &format!("M{:.1} {y:.1}H{end:.1}", across(edge.from.0));
+        let end = edge.upto.map_or(width as f64, |upto| across(map, upto));
+        path += &format!("M{:.1} {y:.1}H{end:.1}", across(map, edge.from));
     }
     path
 }
@@ -216,6 +242,9 @@ fn said(map: &Map, what: What) -> String {
     let most = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.of(*it)).max();
     let (most, column) = (most.unwrap_or(0) as f64, unit::time(map.stretch.0 as f64));
     let Some(busiest) = map.rows.iter().max_by_key(|row| sum(row)) else { return String::new() };
+    if most == 0.0 {
+        return format!("Every cell is empty. A column is {column}.");
+    }
     let (name, own) = (&busiest.name, sum(busiest));
     let who = match (map.edges.is_empty(), what) {
         (true, What::Latency) => format!("{name} answers slowest, in"),

@@ -1,6 +1,7 @@
 //! A sharded store: its groups with their shards, its machines with their replicas, and what became of every
 //! configuration.
 
+mod choice;
 pub mod heat;
 pub mod history;
 pub mod monitor;

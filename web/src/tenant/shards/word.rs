@@ -105,6 +105,12 @@ pub fn machine(fact: &MachineFact) -> String {
 pub fn course(fact: &MoveFact) -> String {
     let (keys, bytes) = fact.size;
     let size = format!("{keys} keys, {}", unit::bytes(bytes as f64));
+    let size = match fact.verified {
+        (false, 0) => size,
+        (true, 0) => format!("{size}, verified"),
+        (false, _) => format!("a copy differed; {size}"),
+        (true, bad) => format!("{size}, copy {} verified", bad + 1),
+    };
     match (fact.state, fact.is_dark, bytes) {
         (Moving::Over, ..) => size,
         (Moving::Cancelled, ..) => "cancelled".to_owned(),

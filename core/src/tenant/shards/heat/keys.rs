@@ -3,13 +3,14 @@
 //! Regions come and go, keys stay. So a row is a stretch of keys, and the edge of a region is a line over the rows for as
 //! long as it is there.
 
-use super::{Count, Heat, Map, Row, STRETCH, columns};
+use super::{Heat, Map, Part};
+use crate::base::Time;
 use crate::base::vec_map::VecMap;
-use crate::base::{Span, Time};
 use crate::tenant::shards::measure::Measures;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 /// Where a region begins, for as long as it does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +26,7 @@ pub struct Edge {
 /// All keys that were ever read or written, in order. What clients did not find is none of them.
 fn all(heat: &Heat<Arc<str>>) -> Vec<&Arc<str>> {
     let mut keys: Vec<&Arc<str>> = heat
-        .iter()
+        .within(&(0..usize::MAX))
         .filter(|(_, _, count)| count.reads + count.writes > 0)
         .map(|(_, key, _)| key)
         .collect();
@@ -60,41 +61,49 @@ fn edges(measures: &Measures) -> Vec<(Arc<str>, Time, Option<Time>)> {
     edges
 }
 
-/// The map of a store whose shards are regions.
-pub(super) fn map(measures: &Measures, most: usize, rows: usize) -> Map {
-    let heat = &measures.keys;
-    // Regions are cut and joined while nobody asks for anything, too.
-    let last = measures.configurations.last().map_or(0, |(at, _)| at.0 / STRETCH.0 + 1);
-    let (keys, (wide, count)) = (all(heat), columns(heat.len().max(last as usize), most));
-    let high = keys.len().div_ceil(rows.max(1)).max(1);
-    let row = |keys: &[&Arc<str>]| {
-        let name = keys.first().map_or_else(String::new, |key| String::from(&***key));
-        Row { name, counts: alloc::vec![Count::default(); count], moves: Vec::new() }
-    };
-    let mut all: Vec<Row> = keys.chunks(high).map(row).collect();
-    let place = |key: &str| keys.partition_point(|other| ***other < *key);
-    for (at, key, one) in heat.iter() {
-        // A key that is in no row counts for the one before it.
-        let before = keys.partition_point(|other| **other <= *key).saturating_sub(1);
-        if let Some(row) = all.get_mut(before / high) {
-            let all = &mut row.counts[at / wide];
-            *all = all.and(one);
+impl Map {
+    /// Fills the map of a store whose shards are regions.
+    pub(super) fn fill_keys(
+        &mut self,
+        measures: &Measures,
+        (heat, some): (&Heat<Arc<str>>, &Range<usize>),
+        rows: usize,
+        part: Option<&Part>,
+    ) {
+        let (first, last) = match part {
+            Some(Part::Keys(first, next)) => (first.clone(), next.clone()),
+            _ => (Arc::default(), None),
+        };
+        let is_in = |key: &str| *key >= *first && last.as_ref().is_none_or(|last| *key < **last);
+        let mut keys = all(heat);
+        keys.retain(|key| is_in(key));
+        let high = keys.len().div_ceil(rows.max(1)).max(1);
+        for at in (0..keys.len()).step_by(high) {
+            let from = if at == 0 { &first } else { keys[at] };
+            let next = keys.get(at + high).copied().or(last.as_ref());
+            self.push(
+                String::from(&**keys[at]),
+                Part::Keys(from.clone(), next.cloned()),
+                some.len(),
+            );
         }
-    }
-    for one in measures.done() {
-        let of = measures.configurations.iter().find(|(_, it)| it.number == one.number);
-        let stretch = of.and_then(|(_, it)| it.regions.as_ref()?.stretch(one.shard));
-        let (Some((first, next)), Some(at)) = (stretch, one.started) else { continue };
-        let upto = next.map_or(keys.len(), |next| place(next)).div_ceil(high);
-        for row in all.iter_mut().take(upto).skip(place(first) / high) {
-            row.moves.push(at);
+        let place = |key: &str| keys.partition_point(|other| ***other < *key);
+        for (at, key, one) in heat.within(some).filter(|(_, key, _)| is_in(key)) {
+            // A key that is in no row counts for the one before it.
+            let before = keys.partition_point(|other| **other <= *key).saturating_sub(1);
+            self.add(before / high, at, one);
         }
+        for one in measures.done() {
+            let of = measures.configurations.iter().find(|(_, it)| it.number == one.number);
+            let stretch = of.and_then(|(_, it)| it.regions.as_ref()?.stretch(one.shard));
+            let (Some((first, next)), Some(at)) = (stretch, one.started) else { continue };
+            let (from, upto) = (place(first), next.map_or(keys.len(), |next| place(next)));
+            let rows = self.rows.iter_mut().take(upto.div_ceil(high)).skip(from / high);
+            rows.filter(|_| from < upto).for_each(|row| row.moves.push(at));
+        }
+        let edge = |(key, from, upto): (Arc<str>, Time, Option<Time>)| {
+            is_in(&key).then(|| Edge { place: (place(&key) * 1_000 / high) as u32, from, upto })
+        };
+        self.edges = edges(measures).into_iter().filter_map(edge).collect();
     }
-    let edge = |(key, from, upto): (Arc<str>, Time, Option<Time>)| Edge {
-        place: (place(&key) * 1_000 / high) as u32,
-        from,
-        upto,
-    };
-    let edges = edges(measures).into_iter().map(edge).collect();
-    Map { stretch: Span(STRETCH.0 * wide as u64), rows: all, edges }
 }

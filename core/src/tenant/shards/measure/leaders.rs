@@ -21,6 +21,7 @@ impl Measures {
             if known.is_none_or(|(last, _)| last < term) {
                 self.leaders.insert(group, (term, node));
                 self.outages.end(group, at);
+                self.leader_moves += u64::from(self.handed.remove(&group) == Some(node));
             }
         } else if known.is_some_and(|(_, leader)| leader == node) {
             self.leaders.remove(&group);

@@ -9,6 +9,7 @@
 //! the region then bears less than the other one did, so a hot region does not go round for ever. Another owner among
 //! the replicas is free; only if that does not help does a replica move, with its data.
 
+use crate::base::carry::carried;
 use crate::base::vec_map::VecMap;
 use alloc::vec::Vec;
 
@@ -50,6 +51,8 @@ pub struct Spread {
     /// The least.
     pub least: u64,
 }
+
+carried!(struct Spread { most, mean, least });
 
 /// Why nothing moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,6 +11,7 @@
 //! Each function says why it does something, and why it does nothing. They know no messages: who calls them has asked
 //! the owners how large and how busy their regions are (`tally`), and has one plan made of all (`plan`).
 
+pub mod apart;
 pub mod balance;
 pub mod merge;
 pub mod plan;

@@ -4,6 +4,7 @@
 use super::balance::{self, Rules, Spread, Stay, balance};
 use super::merge::{Apart, Limits, Weight, merge};
 use super::split::{Nowhere, Verdict};
+use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::raft::host::GroupId;
 use crate::tenant::shards::configuration::{Configuration, ShardId};
@@ -25,11 +26,18 @@ pub enum Even {
     Load = 2,
     /// By their bytes, as MongoDB does it.
     Size = 3,
+    /// Each has a group of its own, and leaders and replicas are spread over machines by load (`apart`).
+    Apart = 4,
 }
 
 /// The words for that, and what they do.
-pub const EVENS: &[(Even, &str)] =
-    &[(Even::Off, "off"), (Even::Count, "count"), (Even::Load, "load"), (Even::Size, "size")];
+pub const EVENS: &[(Even, &str)] = &[
+    (Even::Off, "off"),
+    (Even::Count, "count"),
+    (Even::Load, "load"),
+    (Even::Size, "size"),
+    (Even::Apart, "apart"),
+];
 
 /// What a controller goes by that decides by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +49,7 @@ pub struct Policy {
 }
 
 /// A group may bear so many hundredths more than the mean.
-const THRESHOLD: u64 = 20;
+pub(super) const THRESHOLD: u64 = 20;
 
 /// By size, groups may differ by so many of the largest regions.
 const GAP: u64 = 3;
@@ -57,7 +65,7 @@ pub enum Cause {
     Load(u64),
 }
 
-tagged!(Cause { 0 Wanted, 1 Size(a), 2 Load(a) });
+carried!(hashed Cause { 0 Wanted, 1 Size(a), 2 Load(a) });
 
 /// What a group says of a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +82,8 @@ pub struct Said {
     pub middle: Option<Arc<str>>,
 }
 
+carried!(struct Said { shard, bytes, load, verdict, middle });
+
 /// What the leader of a group says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
@@ -86,6 +96,8 @@ pub struct Report {
     /// Its shards.
     pub shards: Vec<Said>,
 }
+
+carried!(struct Report { group, number, is_settled, shards });
 
 /// Two reports that say the same of all loads and sizes are the same.
 impl Hash for Report {
@@ -119,9 +131,11 @@ pub enum Opinion {
     Even,
     /// One does, and no move helps.
     Useless,
+    /// Each shard has a group of its own, and no machine bears much more than the others; or one does, and no move helps.
+    Machines(bool),
 }
 
-tagged!(Opinion { 0 Uncut(a, b), 1 Apart(a), 2 Even, 3 Useless });
+tagged!(Opinion { 0 Uncut(a, b), 1 Apart(a), 2 Even, 3 Useless, 4 Machines(a) });
 
 /// What is to be done, and why other things are not.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -144,7 +158,7 @@ pub fn plan(last: &Configuration, known: &[Known], policy: &Policy) -> Plan {
     if is_cut && is_whole && plan.orders.is_empty() {
         join(last, known, &policy.limits, &mut plan);
     }
-    if is_whole && plan.orders.is_empty() && policy.even != Even::Off {
+    if is_whole && plan.orders.is_empty() && !matches!(policy.even, Even::Off | Even::Apart) {
         spread(last, known, policy, &mut plan);
     }
     if !is_whole || known.iter().any(|it| it.said.load.is_none()) {
@@ -220,7 +234,7 @@ fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Pla
             let load = match policy.even {
                 Even::Load => it.said.load.map_or(0, |(mean, _)| mean),
                 Even::Size => it.said.bytes,
-                Even::Count | Even::Off => 1,
+                Even::Count | Even::Off | Even::Apart => 1,
             };
             let (id, owner) = (it.said.shard, it.group);
             balance::Region { id, load, shared: 0, owner, others: Vec::new() }

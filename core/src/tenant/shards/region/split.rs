@@ -5,6 +5,7 @@
 //! is popular or not, and the operations move in one direction or not. These are the rules of CockroachDB.
 
 use crate::base::Rng;
+use crate::base::carry::{Carry, carried};
 use alloc::vec::Vec;
 
 /// So many keys are in a sample.
@@ -49,6 +50,8 @@ pub struct Nowhere {
     pub one_way: bool,
 }
 
+carried!(struct Nowhere { popular, one_way });
+
 impl Nowhere {
     /// Why no cut helps, in words.
     #[must_use]
@@ -74,6 +77,8 @@ pub enum Verdict<K> {
     /// No cut helps.
     Nowhere(Nowhere),
 }
+
+carried!(enum Verdict<K> where K: Carry { 0 Early, 1 Cut(a), 2 Nowhere(a) });
 
 /// A sample of the keys that are asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]

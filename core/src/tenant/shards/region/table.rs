@@ -1,5 +1,6 @@
 //! Which region a key lies in: every region by its first key, in the order of the keys' texts.
 
+use crate::base::carry::carried;
 use crate::tenant::shards::configuration::ShardId;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -7,6 +8,8 @@ use alloc::vec::Vec;
 /// The regions of a store. The first one begins before every key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Table(Vec<(Arc<str>, ShardId)>);
+
+carried!(struct Table { 0 });
 
 impl Table {
     /// So many regions with as many of these keys each, as far as there are keys enough.

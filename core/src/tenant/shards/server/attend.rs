@@ -156,6 +156,7 @@ impl Server {
         self.double_again(turn);
         self.give_up_pauses(now);
         self.tell_disk(turn);
+        self.tend_replicas(turn);
         self.decide(turn);
         self.attend_all(turn);
     }

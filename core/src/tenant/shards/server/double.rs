@@ -104,6 +104,7 @@ impl Server {
             wanted: None,
             keys: data.keys(),
             doubled: true,
+            sum: None,
         });
         if let Some(target) = self.target(to, turn.id) {
             self.post(target, Message::Piece(piece.clone()), turn);

@@ -11,7 +11,7 @@ use crate::raft::host::GroupId;
 use crate::tenant::shards::app::Command;
 use crate::tenant::shards::bugs::Bug;
 use crate::tenant::shards::configuration::{Configuration, ShardId};
-use crate::tenant::shards::copy::{Mark, Piece};
+use crate::tenant::shards::copy::{Mark, Piece, checksum};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Note};
 use crate::tenant::shards::store::{Parcel, Phase, Store};
@@ -170,7 +170,8 @@ impl Server {
         if let Some(load) = load
             && let Some(to) = self.target(parcel.to, turn.id)
         {
-            let piece = piece(parcel, &copy.mark, load);
+            let sum = (self.config.verifies && load.whole).then(|| checksum(parcel.data.items()));
+            let piece = Piece { sum, ..piece(parcel, &copy.mark, load) };
             let (asks, bytes) = (piece.only_asks(), piece.bytes());
             let under_way = self.under_way(turn.now);
             let lately = copy.asked.is_some_and(|at| turn.now.since(at) < self.config.poll);
@@ -321,6 +322,6 @@ fn piece(parcel: &Parcel, after: &Mark, load: Load) -> Piece {
     let Parcel { shard, number, from, to, ref data } = *parcel;
     let Load { items, upto, ending, whole } = load;
     let (after, items, keys) = (after.clone(), items.into(), data.keys());
-    let (wanted, doubled) = (None, false);
-    Piece { shard, number, from, to, after, upto, items, ending, whole, wanted, keys, doubled }
+    let (wanted, doubled, sum) = (None, false, None);
+    Piece { shard, number, from, to, after, upto, items, ending, whole, wanted, keys, doubled, sum }
 }

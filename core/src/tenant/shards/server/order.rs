@@ -18,6 +18,7 @@ use crate::tenant::shards::controller::{Controller, Order};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::Message;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 impl Server {
     /// An order has come, maybe not for the first time.
@@ -97,12 +98,20 @@ impl Server {
             },
         };
         for next in &self.known[self.placed..] {
-            let Reason::Join(id) = next.reason else { continue };
-            let Some(group) = next.group(id).filter(|it| it.machines.contains(&own)) else {
-                continue;
+            let (id, machines) = match next.reason {
+                // One that comes back has its replicas, and nothing is done for it.
+                Reason::Join(id) => match next.group(id).filter(|it| it.machines.contains(&own)) {
+                    Some(group) => (id, group.machines.to_vec()),
+                    None => continue,
+                },
+                // A newcomer is no member until the leader says so.
+                Reason::Replace(id, [_, to], _) if to == own => (id, Vec::new()),
+                _ => continue,
             };
-            // One that comes back has its replicas, and nothing is done for it.
-            let machines = group.machines.to_vec();
+            // After a start it goes through all of them again.
+            if self.host.has_destroyed(id) && self.is_spare(id, own) {
+                continue;
+            }
             self.work.push_back(Work::Ask(match next.number > forgot {
                 true => Request::Found(id, machines),
                 false => Request::Create(id, machines),

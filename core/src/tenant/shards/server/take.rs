@@ -79,7 +79,7 @@ impl Server {
     pub(super) fn confirm(&mut self, group: GroupId, what: &Happened, turn: &mut ProcessTurn<'_>) {
         let piece = match what {
             Happened::Installed(it) => &it.piece,
-            Happened::Copied(piece) => piece,
+            Happened::Copied(piece) | Happened::Differs(piece) => piece,
             Happened::Released(parcel, _) => {
                 self.copies.remove(&(parcel.shard, parcel.number));
                 self.streams.remove(&(parcel.shard, parcel.number));

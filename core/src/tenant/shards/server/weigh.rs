@@ -5,6 +5,7 @@
 //! by then.
 
 use super::Server;
+use super::replica::lacking;
 use crate::base::hash::Fold;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
@@ -14,11 +15,13 @@ use crate::tenant::shards::configuration::{CONTROLLER, Configuration, Reason, Sh
 use crate::tenant::shards::controller::{Controller, Order};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Note};
+use crate::tenant::shards::region::apart::{Heard, Next, apart};
 use crate::tenant::shards::region::merge::Weight;
-use crate::tenant::shards::region::plan::{Even, Known, Opinion, Policy, Report, Said, plan};
+use crate::tenant::shards::region::plan::{Even, Known, Opinion, Plan, Policy, Report, Said, plan};
 use crate::tenant::shards::region::split::by_size;
 use crate::tenant::shards::region::tally::Tally;
 use crate::tenant::shards::store::Store;
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -29,10 +32,23 @@ const FRESH: Span = Span::seconds(1);
 /// After something was moved by its load, loads are counted anew for so long.
 const COUNTED: Span = Span::seconds(2);
 
+/// A machine that has not answered for so long loses its replicas, where these move.
+const AWAY: Span = Span::seconds(5);
+/// One that did not take the lead gets nothing for so long.
+const SHUNNED: Span = Span::seconds(20);
+
 /// What the leader of the controller remembers. A new one begins anew.
 #[derive(Clone, Debug)]
 pub(super) struct Planner {
     reports: VecMap<GroupId, (Time, Arc<Report>)>,
+    /// Who has said that, and when each machine has answered last.
+    leaders: VecMap<GroupId, NodeId>,
+    heard: VecMap<NodeId, Time>,
+    /// When each was asked first.
+    asked_first: VecMap<NodeId, Time>,
+    /// Who was to lead which group last; and who did not, and when that was seen.
+    handed: Option<(GroupId, NodeId)>,
+    shunned: Option<(NodeId, Time)>,
     asked: Time,
     /// It has looked at the configurations up to this one.
     number: u32,
@@ -50,14 +66,31 @@ impl Planner {
     pub(super) fn new(now: Time) -> Self {
         let (reports, changed, opinions) = (VecMap::new(), VecMap::new(), Arc::default());
         let (asked, ordered) = (Time::ZERO, (0, Time::ZERO));
-        Self { reports, asked, number: 0, changed, since: now, opinions, ordered }
+        let (leaders, heard) = (VecMap::new(), VecMap::new());
+        Self {
+            reports,
+            leaders,
+            heard,
+            asked_first: VecMap::new(),
+            handed: None,
+            shunned: None,
+            asked,
+            number: 0,
+            changed,
+            since: now,
+            opinions,
+            ordered,
+        }
     }
 
-    /// A group has said what it bears.
-    pub(super) fn hear(&mut self, report: &Arc<Report>, now: Time) {
+    /// A machine has said what a group bears, or that it leads none.
+    pub(super) fn hear(&mut self, from: NodeId, report: Option<&Arc<Report>>, now: Time) {
+        self.heard.insert(from, now);
+        let Some(report) = report else { return };
         let known = self.reports.get(&report.group);
         if known.is_none_or(|(_, known)| known.number <= report.number) {
             self.reports.insert(report.group, (now, report.clone()));
+            self.leaders.insert(report.group, from);
         }
     }
 
@@ -72,6 +105,7 @@ impl Planner {
                 Reason::Split(one, other, _) => all.extend([one, other]),
                 // What is joined may be joined again at once.
                 Reason::Gather(..) => all.clear(),
+                Reason::Replace(..) => self.since = now,
                 _ => {}
             }
             for shard in all {
@@ -84,6 +118,54 @@ impl Planner {
             self.opinions = Arc::default();
         }
         self.number = controller.last().map_or(0, |last| last.number);
+    }
+
+    /// Gives each shard a group, and spreads leaders and replicas once loads were counted anew.
+    fn drive(
+        &mut self,
+        controller: &Controller,
+        known: &[Known],
+        plan: &mut Plan,
+        turn: &mut ProcessTurn<'_>,
+    ) {
+        let now = turn.now;
+        let is_counted = now.since(self.since) >= COUNTED;
+        if let Some((group, to)) = self.handed.take_if(|_| is_counted) {
+            self.shunned =
+                (self.leaders.get(&group) != Some(&to)).then_some((to, now)).or(self.shunned);
+        }
+        let live = self.heard.iter().filter(|(_, at)| now.since(**at) < FRESH);
+        let live: Vec<NodeId> = live.map(|(machine, _)| *machine).collect();
+        let leader = |group| {
+            let (at, report) = self.reports.get(&group)?;
+            self.leaders
+                .get(&group)
+                .copied()
+                .filter(|_| now.since(*at) < FRESH && report.number == self.number)
+        };
+        let heard = Heard {
+            leader: &leader,
+            live: &live,
+            is_away: &|machine| {
+                self.heard
+                    .get(&machine)
+                    .or(self.asked_first.get(&machine))
+                    .is_some_and(|at| now.since(*at) >= AWAY)
+            },
+            shunned: self.shunned.filter(|(_, at)| now.since(*at) < SHUNNED).map(|it| it.0),
+        };
+        match apart(controller, known, &heard) {
+            Some(Next::Order(order)) if is_counted || !matches!(order, Order::Replace(..)) => {
+                plan.orders.push(order);
+            }
+            Some(Next::Lead(step, seen)) if is_counted => {
+                (self.since, self.handed) = (now, Some((step.region, step.to)));
+                turn.note(Note::Hands(Box::new((step, seen))));
+                turn.send(step.from, Message::Lead(step.region, step.to));
+            }
+            Some(Next::Stay(opinion)) => plan.opinions.push(opinion),
+            _ => {}
+        }
     }
 
     /// Shards with what their owners say, in the order of their keys: those whose owners have the last configuration.
@@ -130,10 +212,15 @@ impl Server {
             led.filter(|it| *it != CONTROLLER && self.led(*it).is_some()).collect();
         // Who leads again later begins to count anew.
         self.tallies.retain(|(group, _), _| led.contains(group));
+        if led.is_empty() && self.is_apart() {
+            turn.send(from, Message::Idle);
+        }
         for group in led {
             let Some(member) = self.led(group) else { continue };
-            let store = member.state().clone();
-            let report = self.report(group, &store.store, &policy, turn.now);
+            let (store, moves) =
+                (member.state().clone(), self.is_apart() && lacking(group, member).is_some());
+            let mut report = self.report(group, &store.store, &policy, turn.now);
+            report.is_settled &= !moves;
             turn.send(from, Message::Weighed(Arc::new(report)));
         }
     }
@@ -172,14 +259,26 @@ impl Server {
             self.planner.asked = turn.now;
             let mut machines: Vec<NodeId> =
                 last.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
+            if self.is_apart() {
+                machines.extend(
+                    state.controller.machines().chain(self.config.machines.iter().copied()),
+                );
+            }
             crate::base::order::sort(&mut machines);
             machines.dedup();
             for machine in machines {
+                if self.is_apart() {
+                    // One that has just come is not away yet.
+                    self.planner.asked_first.at(machine, || turn.now);
+                }
                 turn.send(machine, Message::Weigh(last.number));
             }
         }
         let known = self.planner.known(last, turn.now);
-        let plan = plan(last, &known, &policy);
+        let mut plan = plan(last, &known, &policy);
+        if self.is_apart() && plan.orders.is_empty() {
+            self.planner.drive(&state.controller, &known, &mut plan, turn);
+        }
         if !plan.opinions.is_empty() && plan.opinions != *self.planner.opinions {
             self.planner.opinions = plan.opinions.into();
             turn.note(Note::Left(self.planner.opinions.clone()));

@@ -1,5 +1,6 @@
 //! A copy at a new owner that is not whole: how far it is, and single writes that came beyond that.
 
+use crate::base::carry::carried;
 use crate::base::vec_map::VecMap;
 use crate::store::Key;
 use crate::tenant::shards::copy::{Mark, Piece};
@@ -13,11 +14,15 @@ pub(super) struct Copy {
     pub(super) data: Data,
     /// Keys that came out of turn, or that there are not.
     pub(super) fetched: VecMap<Key, ()>,
+    /// The checksum of what has come in turn since the shard is served.
+    pub(super) came: u64,
     /// Versions of single writes that came beyond the mark.
     doubled: VecMap<u64, ()>,
     /// There have been such writes.
     is_doubled: bool,
 }
+
+carried!(struct Copy { mark, data, fetched, came, doubled, is_doubled });
 
 impl Copy {
     /// True if it goes on with a piece.

@@ -1,0 +1,143 @@
+//! What node processes run together: one replicated store, or a sharded one of several groups.
+
+use std::sync::Arc;
+
+use shardlab::base::carry::Carry;
+use shardlab::base::{NodeId, Span};
+use shardlab::client::{Noted, Op, Reply};
+use shardlab::machine::Machine;
+use shardlab::raft::host::GroupId;
+use shardlab::raft::{self, Membership};
+use shardlab::tenant::replicated::kv::Rules;
+use shardlab::tenant::replicated::read_mode::ReadMode;
+use shardlab::tenant::replicated::replica::ReplicaConfig;
+use shardlab::tenant::shards::bugs::Bugs;
+use shardlab::tenant::shards::build::Built;
+use shardlab::tenant::shards::configuration::ShardId;
+use shardlab::tenant::shards::controller::Order;
+use shardlab::tenant::shards::{Happened, Spec};
+use shardlab::tenant::{replicated, shards};
+
+/// A process has a machine with the number of its place, and those with so much more.
+pub(super) const PLACES: u32 = 500;
+
+/// How long a client waits for one answer, and in all.
+const PATIENCE: (Span, Span) = (Span::millis(250), Span::millis(900));
+
+type Config<S> = <<S as Service>::Process as Machine>::Config;
+type Request<S> = <<S as Service>::Process as Machine>::Request;
+
+/// A kind of store.
+pub(super) trait Service {
+    /// What its machines let be seen.
+    type Note;
+    /// Its machines.
+    type Process: Machine<Reply = Reply, Note = Noted<Self::Note>, Message: Carry>;
+
+    /// The machines of the process at a place, among so many.
+    fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, Config<Self>)>;
+
+    /// A client of so many processes.
+    fn client(&self, count: u32) -> Config<Self>;
+
+    /// What lets a client do operations as one; nothing if the store cannot.
+    fn request(all: Vec<Op>) -> Option<Request<Self>>;
+
+    /// What lets the second machine of a process move some shard to some group, under a number; nothing if there are no shards.
+    fn moves(&self, _number: u64, _shard: u64, _group: u64) -> Option<Request<Self>> {
+        None
+    }
+
+    /// The shard that has come to its new owner, and by which configuration.
+    fn moved(_: &Self::Note) -> Option<(u16, u32)> {
+        None
+    }
+}
+
+/// Each process is a replica of one group.
+pub(super) struct Replicated {
+    pub(super) reading: ReadMode,
+    pub(super) snapshot: u64,
+}
+
+impl Service for Replicated {
+    type Note = replicated::Note;
+    type Process = replicated::Process;
+
+    fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, replicated::Config)> {
+        let voters = (0..count).map(NodeId);
+        let set_up = raft::Config {
+            members: Arc::new(Membership::of(voters.clone())),
+            lease: (self.reading == ReadMode::Lease).then_some(Span::millis(100)),
+            ..raft::Config::default()
+        };
+        let config = ReplicaConfig {
+            raft: Arc::new(set_up),
+            founders: voters.collect(),
+            joins: None,
+            log_bytes: self.snapshot,
+            preloaded: Arc::new([]),
+            rules: Rules::default(),
+            reads_at_once: false,
+        };
+        vec![(NodeId(place), replicated::Config::Replica(Arc::new(config)))]
+    }
+
+    fn client(&self, count: u32) -> replicated::Config {
+        use replicated::reach::{ClientConfig, Start};
+        let start = Start { replicas: (0..count).map(NodeId).collect(), reading: self.reading };
+        replicated::Config::Client(Arc::new(ClientConfig::new(PATIENCE, start)))
+    }
+
+    fn request(all: Vec<Op>) -> Option<replicated::Request> {
+        Some(replicated::Request::Call(all.into(), None))
+    }
+}
+
+/// Each process is a machine with replicas of several groups; the first three are controllers, too.
+pub(super) struct Sharded(pub(super) Spec);
+
+impl Sharded {
+    fn built(&self, count: u32) -> (Spec, Built) {
+        let mut spec = self.0;
+        spec.replicas = spec.replicas.min(count);
+        let controllers = (0..spec.controllers.min(count)).map(|place| NodeId(PLACES + place));
+        (spec, spec.built((0..count).map(NodeId).collect(), controllers.collect(), &[]))
+    }
+}
+
+impl Service for Sharded {
+    type Note = shards::Note;
+    type Process = shards::Process;
+
+    fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, shards::Config)> {
+        let (spec, built) = self.built(count);
+        let own =
+            built.machines.iter().chain(&*built.controllers).filter(|it| it.0 % PLACES == place);
+        let config = |node| Arc::new(spec.server(&built, node, &[], Bugs::default()));
+        own.map(|node| (*node, shards::Config::Server(config(*node)))).collect()
+    }
+
+    fn client(&self, count: u32) -> shards::Config {
+        use shards::reach::{ClientConfig, Start};
+        let Built { first, controllers, .. } = self.built(count).1;
+        let start = Start { controllers, first, breaker: None };
+        shards::Config::Client(Arc::new(ClientConfig::new(PATIENCE, start)))
+    }
+
+    /// A shard is one log: what is about several keys would need several.
+    fn request(all: Vec<Op>) -> Option<shards::Request> {
+        <[Op; 1]>::try_from(all).ok().map(|[op]| shards::Request::Do(op))
+    }
+
+    fn moves(&self, number: u64, shard: u64, group: u64) -> Option<shards::Request> {
+        let shard = ShardId((shard % u64::from(self.0.shards)) as u16);
+        let group = GroupId((group % u64::from(self.0.groups)) as u32 + 1);
+        Some(shards::Request::Order(number, Arc::new(Order::Move(shard, group))))
+    }
+
+    fn moved(note: &shards::Note) -> Option<(u16, u32)> {
+        let shards::Note::Applied { what: Happened::Installed(it), .. } = note else { return None };
+        Some((it.piece.shard.0, it.piece.number))
+    }
+}
