@@ -101,6 +101,9 @@ pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
     let window = &lab.0.window;
     window.press(".lanes")?;
     lab.shows("[data-role=sql-tables]", "90 rows")?;
+    // A schema of which a table is there already is not taken in part.
+    types(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
+    lab.shows(".sql-wrong", "Nothing was run")?;
     // Nobody can foresee that this one ends at the limit.
     let endless = "select count(*) from generate_series(1, 1000000) a where exists \
         (select 1 from generate_series(a, a + 1000000) b where b < 0)";

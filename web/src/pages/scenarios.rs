@@ -80,6 +80,7 @@ pub const PATHS: [Path; 3] = [
             "paper-hot",
             "logical-shards",
             "directory-tenant",
+            "sql-own",
         ],
         own: Some(("Compare the columns of your table", url::CHOOSE)),
     },

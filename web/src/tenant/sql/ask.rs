@@ -38,15 +38,24 @@ fn watch(more: u64) -> Go {
     if rows + more > LONG.0 && wall() - began > LONG.1 { Go::Stop } else { Go::On }
 }
 
-/// Whether a statement would hold the page. It is begun on a copy of the shards to find that out.
-fn is_long(player: Player, person: &str, text: &str) -> bool {
+/// Whether a statement would hold the page: it is begun on a copy of the shards to find that out. A schema is taken whole or not
+/// at all, so what the copy refuses of one is an error.
+fn is_long(player: Player, it: &Long) -> Result<bool, String> {
     TRIED.set((0, wall()));
+    let mut refused = None;
     player.read(|session| {
         for view in session.views::<Process>() {
-            let _ = rehearse(view, (person, text), watch);
+            refused = rehearse(view, (&it.person, &it.text), watch).and_then(Result::err);
         }
     });
-    watch(0) == Go::Stop
+    let is_long = watch(0) == Go::Stop;
+    match refused.filter(|_| !is_long && it.statements > 1 && order::may_be_foreign(&it.text)) {
+        Some(problem) => Err(format!(
+            "{}\nNothing was run. The scenario “Your own schema” begins without tables.",
+            problem.shown(&it.text)
+        )),
+        None => Ok(is_long),
+    }
 }
 
 /// A statement for the first table that has rows; none while no table has any.
@@ -143,10 +152,14 @@ pub fn field(
                 // The answer comes below the field.
                 area.scroll_into_view();
                 let it = Long { person, text, statements };
-                if !is_long(player, &it.person, &it.text) {
-                    return add(it);
+                match is_long(player, &it) {
+                    Ok(false) => add(it),
+                    Ok(true) => with_rare(move || long.set(Some(it.clone()))),
+                    Err(message) => {
+                        left.set(Vec::new());
+                        wrong.set(Some(message));
+                    }
                 }
-                with_rare(move || long.set(Some(it.clone())));
             }
             Err((message, place)) => {
                 wrong.set(Some(message));

@@ -49,12 +49,20 @@ pub fn outcomes(desk: Desk, fact: Signal<Option<SqlFact>>, small: bool) -> View 
             .collect_view()
     };
     let change = move || {
-        let all = all.get();
+        let mut all = all.get();
+        // What is asked again later may meet faults that have nothing to do with the change.
+        let (since, mut asked) = (around_change(&all)?.0.seq, Vec::new());
+        all.retain(|it| {
+            let is_first = it.seq <= since || !asked.contains(&it.outcome.text);
+            asked.extend((it.seq > since).then(|| it.outcome.text.clone()));
+            is_first
+        });
         let (change, pairs) = around_change(&all)?;
         Some(compared(&format!("Before and after: {}", change.outcome.text), &pairs))
     };
     view! {
         {(!small).then(|| view! {
+            <p class="state waiting" hidden=move || desk.player.until.with(Option::is_none)>"No answer yet: what is below is earlier"</p>
             {change}
             <ol class="sql-list" reversed=true aria-label="Statements, the newest first" data-role="sql-list">{list}</ol>
         })}

@@ -49,7 +49,7 @@ pub fn plan(player: Player, name: &str, ended: &Ended, other: Option<&Ended>) ->
                 ask::run(player, FORCED, &text);
                 player.run_until("forced, after row");
             };
-            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force {word}")}</button> }
+            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {word}")}</button> }
         });
         let (mut figures, mut flow) = (<[String; 4]>::default(), 0);
         let text = match line.share {
