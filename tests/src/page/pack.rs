@@ -6,11 +6,11 @@ use std::path::Path;
 use lzma_rust2::{EncodeMode, LzmaOptions, LzmaReader, LzmaWriter, MfType};
 use wasm_encoder::{CustomSection, Section as _};
 
-/// What suits wasm, whose code has no columns of four bytes.
+/// What suits wasm, whose code has no columns of four bytes. Five bits of the byte before say most of the next in the large parts.
 fn options(length: usize) -> LzmaOptions {
     LzmaOptions {
         dict_size: u32::try_from(length.max(1 << 16)).unwrap_or(u32::MAX),
-        lc: 3,
+        lc: 5,
         lp: 0,
         pb: 0,
         mode: EncodeMode::Normal,
