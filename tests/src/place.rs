@@ -21,6 +21,12 @@ pub fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 
+/// Whether this user is root, whom some programs refuse.
+#[must_use]
+pub fn is_superuser() -> bool {
+    std::process::Command::new("id").arg("-u").output().is_ok_and(|it| it.stdout == b"0\n")
+}
+
 /// The folder of this user in which tools are kept between runs and checkouts.
 pub fn cache() -> Result<PathBuf, String> {
     let base = std::env::var_os("XDG_CACHE_HOME")

@@ -6,6 +6,8 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
+use crate::place;
+
 /// A server of our own, in a folder of its own.
 #[derive(Debug)]
 pub struct Server {
@@ -14,18 +16,17 @@ pub struct Server {
 }
 
 /// A command of the server's; as root it runs as the user that the server's package brings.
-fn command(name: &str) -> Option<Command> {
+fn command(name: &str) -> Command {
     let folders =
         ["/usr/lib/postgresql/15/bin", "/usr/lib/postgresql/16/bin", "/usr/lib/postgresql/17/bin"];
     let found = folders.iter().map(|folder| Path::new(folder).join(name)).find(|it| it.is_file());
     let program = found.unwrap_or_else(|| PathBuf::from(name));
-    let root = Command::new("id").arg("-u").output().ok()?.stdout == b"0\n";
-    if !root {
-        return Some(Command::new(program));
+    if !place::is_superuser() {
+        return Command::new(program);
     }
     let mut command = Command::new("setpriv");
     command.args(["--reuid=postgres", "--regid=postgres", "--clear-groups", "--"]).arg(program);
-    Some(command)
+    command
 }
 
 impl Server {
@@ -37,14 +38,14 @@ impl Server {
         // The server refuses to run as root, so the folder must be another user's then.
         let _ = Command::new("chown").arg("postgres").arg(&folder).stderr(Stdio::null()).status();
         let data = folder.join("data");
-        let mut initdb = command("initdb").ok_or("there is no way to run it")?;
+        let mut initdb = command("initdb");
         initdb.args(["-A", "trust", "-U", "postgres", "--no-sync", "-D"]).arg(&data);
         initdb.stdout(Stdio::null()).stderr(Stdio::null());
         match initdb.status() {
             Ok(status) if status.success() => {}
             other => return Err(format!("initdb: {other:?}")),
         }
-        let mut server = command("postgres").ok_or("there is no way to run it")?;
+        let mut server = command("postgres");
         server.arg("-D").arg(&data).args(["-h", "", "-k"]).arg(&folder);
         for setting in [
             "fsync=off",

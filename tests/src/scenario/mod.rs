@@ -15,5 +15,6 @@ pub mod run;
 pub mod seed;
 pub mod summary;
 pub mod sweep;
+pub mod traced;
 pub mod vary;
 pub mod words;

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{Report, Tally, cargo};
 use crate::scenario::report::report;
+use crate::scenario::traced;
 use crate::site::Site;
 use crate::tool::Toolbox;
 use crate::visit::ensure;
@@ -69,13 +70,9 @@ fn bundled(toolbox: &Toolbox, program: &Path) -> Result<Report, String> {
 
 /// The texts of the gallery, each with the hash of its trace.
 fn scenarios() -> Result<String, String> {
-    let mut known = Vec::new();
-    for file in place::files(&place::root().join("static/scenarios")) {
-        let (name, text) = (file.display().to_string(), place::read(&file)?);
-        let hash = report(&name, &text)?.hash;
-        known.push(json!({ "name": name, "text": text, "hash": format!("{hash:016x}") }));
-    }
-    Ok(json!(known).to_string())
+    let known = traced::gallery()?.iter();
+    let known = known.map(|it| json!({ "name": it.name, "text": it.text, "hash": it.hash }));
+    Ok(json!(known.collect::<Vec<_>>()).to_string())
 }
 
 fn copy(from: &Path, to: &Path) -> Result<(), String> {

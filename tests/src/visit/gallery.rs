@@ -2,8 +2,7 @@
 
 use super::lab::Lab;
 use super::{Visit, ensure};
-use crate::place;
-use crate::scenario::report::report;
+use crate::scenario::traced::{self, Traced};
 
 pub(super) fn hero_works(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.open("")?;
@@ -69,13 +68,12 @@ pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
 pub(super) fn hashes_are_native(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.open("")?;
     let mut different = Vec::new();
-    for file in place::files(&place::root().join("static/scenarios")) {
-        let text = place::read(&file)?;
-        let native = report(&file.display().to_string(), &text)?.hash;
+    for Traced { name, text, hash } in traced::gallery()? {
         let script = "return window.wasmBindings.run(arguments[0]).hash";
-        let here = visit.window.run_async(script, &[text.into()])?;
-        if here != format!("{native:016x}") {
-            different.push(format!("{}: {here} here, {native:016x} natively", file.display()));
+        let here = visit.window.run_async(script, &[text.as_str().into()]);
+        let here = here.map_err(|error| format!("{name}: {error}"))?;
+        if here != *hash {
+            different.push(format!("{name}: {here} here, {hash} natively"));
         }
     }
     ensure(different.is_empty(), different.join("\n"))

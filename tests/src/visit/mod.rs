@@ -194,14 +194,22 @@ impl<'a> Visit<'a> {
 
     /// Leaves the page and has the browser forget it.
     fn leave(&self) -> Result<(), String> {
-        self.window.visit(&self.host(BLANK))?;
+        self.go_blank()?;
         self.window.run_async(FORGET, &[]).map(drop)
+    }
+
+    /// Goes to an empty page of the same host. WebKit may say that it is there while the old page still takes scripts.
+    fn go_blank(&self) -> Result<(), String> {
+        self.window.visit(&self.host(BLANK))?;
+        self.window.wait_until(&format!(
+            "location.pathname === '{BLANK}' && document.readyState === 'complete'"
+        ))
     }
 
     /// Opens the page as somebody who was here before.
     fn come_back(&mut self, state: &str) -> Result<(), String> {
         // The blank page between is needed because a change behind `#` alone loads nothing.
-        self.window.visit(&self.host(BLANK))?;
+        self.go_blank()?;
         self.window.visit(&format!("{}{state}", self.address))?;
         self.window.wait_until("window.wasmBindings")?;
         self.alive = true;

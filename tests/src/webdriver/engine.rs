@@ -7,6 +7,7 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 
 use super::process::Process;
+use crate::place;
 use crate::tool::{self, Toolbox};
 
 /// A family of browsers.
@@ -36,9 +37,8 @@ impl Engine {
 }
 
 /// What Chromium needs to run alone, without a screen, and without talking to anybody.
-const CHROMIUM_OPTIONS: [&str; 11] = [
+const CHROMIUM_OPTIONS: [&str; 10] = [
     "--headless",
-    "--no-sandbox",
     "--disable-gpu",
     "--disable-quic",
     "--no-first-run",
@@ -53,7 +53,10 @@ const CHROMIUM_OPTIONS: [&str; 11] = [
 /// What Chromium's driver is told about the browser to start.
 #[must_use]
 pub fn chromium_options(installed: &tool::Browser) -> Value {
-    json!({ "args": CHROMIUM_OPTIONS, "binary": installed.binary })
+    // As root it starts only without its sandbox; everybody else keeps that.
+    let options =
+        CHROMIUM_OPTIONS.into_iter().chain(place::is_superuser().then_some("--no-sandbox"));
+    json!({ "args": options.collect::<Vec<_>>(), "binary": installed.binary })
 }
 
 /// A running driver, and the screen it draws on where it needs one.
@@ -104,6 +107,8 @@ pub(super) fn start(engine: Engine, toolbox: &Toolbox) -> Result<(Driver, Value)
             // WebKitGTK 2.50 on x86-64 now and then overwrites the locals of any large wasm function when a compiler
             // thread interrupts it: see ARCHITECTURE.md. All its compilers still run, but the page waits for them.
             command.env("JSC_useConcurrentJIT", "false");
+            // Without a graphics card its compositor runs on Mesa's software driver, in which it has crashed with its page.
+            command.env("WEBKIT_DISABLE_COMPOSITING_MODE", "1");
             command.env_remove("WAYLAND_DISPLAY").env("GDK_BACKEND", "x11");
             let options = json!({ "binary": installed.binary, "args": ["--automation"] });
             json!({ "webkitgtk:browserOptions": options })
