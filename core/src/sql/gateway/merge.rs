@@ -123,7 +123,9 @@ impl Write {
             let rows = match answer {
                 Answer::Rows(rows) => rows,
                 Answer::Failed(problem) => return Err(problem),
-                Answer::Done => return Err(Problem::new("a shard did not say what it found")),
+                Answer::Done | Answer::Groups(_) => {
+                    return Err(Problem::new("a shard did not say what it found"));
+                }
             };
             for row in rows {
                 if known[*at].enter(&table.indexes[*at].key(&row)).1 {

@@ -163,20 +163,21 @@ impl Read {
         let mut answers = answers.into_iter();
         for at in self.asked.0..self.asked.1 {
             let stage = &self.schedule.stages[at];
-            let mut rows = Vec::new();
+            let (mut rows, mut blocks) = (Vec::new(), Vec::new());
             for _ in sent.iter().filter(|it| it.0 == at) {
                 match answers.next() {
                     Some(Answer::Rows(mut more)) if rows.is_empty() => {
                         core::mem::swap(&mut rows, &mut more);
                     }
                     Some(Answer::Rows(mut more)) => rows.append(&mut more),
+                    Some(Answer::Groups(block)) => blocks.push(block),
                     Some(Answer::Failed(problem)) => return Err(problem),
                     Some(Answer::Done) | None => {
                         return Err(Problem::new("a shard did not send rows"));
                     }
                 }
             }
-            self.given[at] = Some(Arc::new(Given::new(rows, stage.is_set)));
+            self.given[at] = Some(Arc::new(Given::new(rows, stage.is_set).with(blocks)));
         }
         Ok(())
     }

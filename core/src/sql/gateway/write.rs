@@ -313,7 +313,9 @@ impl Write {
             let rows = match answer {
                 Answer::Rows(rows) => rows,
                 Answer::Failed(problem) => return Err(problem),
-                Answer::Done => return Err(Problem::new("a shard did not say what it found")),
+                Answer::Done | Answer::Groups(_) => {
+                    return Err(Problem::new("a shard did not say what it found"));
+                }
             };
             for row in rows {
                 let number = &row[last..=last];

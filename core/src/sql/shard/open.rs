@@ -134,9 +134,9 @@ impl Store {
         } else {
             match request {
                 Request::Run(step, given) => self.covers(scene, false).and_then(|covers| {
-                    let (rows, done) = self.run(step, given, Some(&covers));
+                    let (answer, done) = self.run(step, given, Some(&covers));
                     work = done;
-                    rows.map(Answer::Rows)
+                    answer
                 }),
                 Request::Find(table, index, keys) => self
                     .covers(scene, true)

@@ -74,11 +74,7 @@ impl Product {
             (Self::Postgres, _) => {
                 return postgres_hash(&key, kind, PARTITION_SEED).wrapping_add(COMBINE) % shards;
             }
-            (Self::VitessHash, Value::Integer(key)) => {
-                let mut block = key.to_be_bytes().into();
-                Des::new(&[0; 8].into()).encrypt_block(&mut block);
-                u64::from_be_bytes(block.into())
-            }
+            (Self::VitessHash, Value::Integer(key)) => vitess_hash(*key),
             (Self::VitessNumeric, Value::Integer(key)) => *key as u64,
             (Self::VitessReverseBits, Value::Integer(key)) => key.reverse_bits() as u64,
             _ => 0,
@@ -87,6 +83,14 @@ impl Product {
         let bits = if shards <= 256 { 8 } else { 16 };
         (((id >> (64 - bits)) + 1) * shards - 1) >> bits
     }
+}
+
+/// DES with a key of zeros. It is a function of its own, so that a page fetches its tables only when they are needed.
+#[inline(never)]
+fn vitess_hash(key: i64) -> u64 {
+    let mut block = key.to_be_bytes().into();
+    Des::new(&[0; 8].into()).encrypt_block(&mut block);
+    u64::from_be_bytes(block.into())
 }
 
 /// PostgreSQL's 64-bit hash of a value. With the seed 0, its low half is the 32-bit hash.

@@ -9,7 +9,7 @@ use crate::base::vec_map::VecMap;
 use crate::sql::catalog::{Index, Table};
 use crate::sql::dialect::Dialect;
 use crate::sql::problem::{Outcome, Problem};
-use crate::sql::step::{Given, Go, Meter, Run, Step, Watch, scanned};
+use crate::sql::step::{Given, Go, Meter, Phase, Run, Step, Watch, scanned};
 use crate::sql::value::{Row, Value};
 use alloc::format;
 use alloc::string::String;
@@ -83,9 +83,9 @@ impl Store {
             }
             Request::Run(step, given) => {
                 self.want(step);
-                let (rows, done) = self.run(step, given, None);
+                let (answer, done) = self.run(step, given, None);
                 work = done;
-                rows.map(Answer::Rows)
+                answer
             }
             Request::Find(table, index, keys) => {
                 self.find(table, (*index, keys), None).map(Answer::Rows)
@@ -128,7 +128,7 @@ impl Store {
         step: &Step,
         given: &[(usize, Arc<Given>)],
         covers: Option<&Covers>,
-    ) -> (Outcome<Vec<Row>>, u64) {
+    ) -> (Outcome<Answer>, u64) {
         let last = given.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0);
         let mut stages = vec![None; last];
         for (stage, rows) in given {
@@ -142,8 +142,13 @@ impl Store {
             outer: None,
             meter: &meter,
         };
-        let rows = run.all(step);
-        (rows, meter.done())
+        let answer = match step {
+            Step::Group(group) if group.phase == Phase::Sent => {
+                run.block(group).map(Answer::Groups)
+            }
+            _ => run.all(step).map(Answer::Rows),
+        };
+        (answer, meter.done())
     }
 
     /// The rows that have these values in the columns of an index.

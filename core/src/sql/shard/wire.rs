@@ -2,7 +2,7 @@
 
 use crate::sql::catalog::Table;
 use crate::sql::problem::Problem;
-use crate::sql::step::{Given, Step};
+use crate::sql::step::{Block, Given, Step};
 use crate::sql::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -75,6 +75,8 @@ pub enum Answer {
     Done,
     /// These are the rows.
     Rows(Vec<Row>),
+    /// These are its parts of groups, a row for each.
+    Groups(Block),
     /// It could not be done.
     Failed(Problem),
 }
@@ -85,8 +87,12 @@ const HEAD: u64 = 32;
 /// What a message of a transaction has besides: whose, and what it sees.
 const SCENE: u64 = 36;
 
+fn row_bytes(row: &[Value]) -> u64 {
+    4 + row.iter().map(Value::bytes).sum::<u64>()
+}
+
 fn bytes(rows: &[Row]) -> u64 {
-    rows.iter().map(|row| 4 + row.iter().map(Value::bytes).sum::<u64>()).sum()
+    rows.iter().map(|row| row_bytes(row)).sum()
 }
 
 impl Request {
@@ -125,12 +131,20 @@ impl Answer {
     /// How many rows it carries.
     #[must_use]
     pub fn rows(&self) -> u64 {
-        if let Self::Rows(rows) = self { rows.len() as u64 } else { 0 }
+        match self {
+            Self::Rows(rows) => rows.len() as u64,
+            Self::Groups(block) => block.rows().len() as u64,
+            Self::Done | Self::Failed(_) => 0,
+        }
     }
 
     /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        HEAD + if let Self::Rows(rows) = self { bytes(rows) } else { 0 }
+        HEAD + match self {
+            Self::Rows(rows) => bytes(rows),
+            Self::Groups(block) => block.rows().map(row_bytes).sum(),
+            Self::Done | Self::Failed(_) => 0,
+        }
     }
 }

@@ -93,7 +93,7 @@ impl Planner<'_> {
             input,
             &group.keys,
             &group.calls,
-            Phase::Partial,
+            Phase::Sent,
             format!("group{by}, a part on each shard"),
         )?;
         let width = group.keys.len() + group.width();

@@ -7,7 +7,7 @@ use crate::sql::catalog::Table;
 use crate::sql::plan::{ColumnId, Expr, Ids, PlanExpr};
 use crate::sql::problem::Outcome;
 use crate::sql::shard::{Access, Sharding};
-use crate::sql::step::{Keeps, Phase, Step};
+use crate::sql::step::{Keeps, Step};
 use alloc::format;
 use alloc::vec;
 
@@ -22,7 +22,7 @@ fn needs(step: &Step, keys: usize) -> bool {
         | Step::Distinct(input) => needs(input, keys),
         // A count of no rows is a row.
         Step::Group(group) => {
-            (group.phase == Phase::Partial || !group.keys.is_empty()) && needs(&group.input, keys)
+            (group.phase.is_part() || !group.keys.is_empty()) && needs(&group.input, keys)
         }
         Step::Join(join) if join.keeps != Keeps::Both => {
             let is_enough = join.keeps == Keeps::None || join.left == Step::Given(keys);

@@ -29,6 +29,29 @@ fn twin(calls: &[Call], at: usize) -> Option<usize> {
     calls[..at].iter().position(|it| summed(it) == Some(own))
 }
 
+/// Up to this limit the first words of a batch are found by keeping them in order.
+const FEW: usize = 32;
+
+/// Between which words the first so many lie; none if there are fewer.
+fn best(words: &[i64], count: usize, descending: bool) -> Option<(i64, i64)> {
+    // With all bits turned, the greatest word is the least.
+    let turn = -i64::from(descending);
+    let mut least = [i64::MAX; FEW];
+    let (least, last) = (&mut least[..count], count - 1);
+    for word in words {
+        let (word, mut at) = (word ^ turn, last);
+        if word < least[last] {
+            while at > 0 && word < least[at - 1] {
+                least[at] = least[at - 1];
+                at -= 1;
+            }
+            least[at] = word;
+        }
+    }
+    let edge = least[last] ^ turn;
+    (words.len() >= count).then_some(if descending { (edge, i64::MAX) } else { (i64::MIN, edge) })
+}
+
 impl Run<'_> {
     /// Whether rows can be grouped batch by batch.
     pub(super) fn is_bulk(&self, group: &Group) -> bool {
@@ -44,19 +67,19 @@ impl Run<'_> {
         self.batches(&group.input, &grouped(group), &mut |batch| {
             let lanes = self.lanes(&mut group.keys.iter(), batch)?;
             if !numbering.fits(&lanes) {
-                numbering = Numbering::new(&lanes, false);
-                firsts.clear();
+                // Keys of a second kind may be equal to those of the first: from then on values are compared, not words.
+                numbering = Numbering::new(&lanes, !firsts.is_empty());
+                numbering.enter(&groups.keys);
             }
             let numbers = numbering.numbers(&lanes, batch.len, true);
-            let (mut row, mut key) = (0, Vec::new());
-            let new = numbering.len() - firsts.len();
-            groups.states.reserve(new * group.calls.len());
-            groups.keys.reserve(new, lanes.len());
+            groups.grow(self, group, numbering.len() - firsts.len())?;
+            let mut row = 0;
             while firsts.len() < numbering.len() {
                 if numbers[row] as usize == firsts.len() {
-                    key.clear();
-                    key.extend(lanes.iter().map(|lane| lane.value(row)));
-                    firsts.push((groups.enter(self, group, &key)? * group.calls.len()) as u32);
+                    for lane in &lanes {
+                        groups.keys.push(lane.value(row));
+                    }
+                    firsts.push((firsts.len() * group.calls.len()) as u32);
                 }
                 row += 1;
             }
@@ -203,6 +226,11 @@ impl Run<'_> {
                 }
             };
             let mut wanted = bound(found);
+            // Until the order has a bound, the batch gives one: every shard begins without.
+            let is_plain = wanted.is_none() && nulls.is_empty() && words.unit != Unit::Real;
+            if let (true, Some(key), Some(limit @ 1..=FEW)) = (is_plain, key, found.limit) {
+                wanted = best(values, limit, key.descending);
+            }
             for at in 0..batch.len {
                 if let Some((low, high)) = wanted
                     && values.get(at).is_some_and(|it| *it < low || *it > high)
@@ -211,7 +239,7 @@ impl Run<'_> {
                     continue;
                 }
                 found.take(self, batch.seen(at, &mut spare))?;
-                wanted = bound(found);
+                wanted = bound(found).or(wanted);
             }
             Ok(())
         })

@@ -4,10 +4,28 @@ use super::Keys;
 use crate::sql::value::{Row, Value};
 use alloc::vec::Vec;
 
+/// Rows that are read once and kept by nobody, as a shard's part of each group is: they share one allocation.
+#[derive(Clone, Debug)]
+pub struct Block {
+    pub(super) len: usize,
+    pub(super) width: usize,
+    pub(super) values: Vec<Value>,
+}
+
+impl Block {
+    /// Its rows.
+    #[must_use]
+    pub fn rows(&self) -> impl ExactSizeIterator<Item = &[Value]> {
+        (0..self.len).map(|at| &self.values[at * self.width..][..self.width])
+    }
+}
+
 /// What an earlier stage gave.
 #[derive(Clone, Debug)]
 pub struct Given {
     rows: Vec<Row>,
+    /// In place of rows, where groups were sent: only their merge reads these.
+    pub(super) blocks: Vec<Block>,
     /// Which first values there are, and whether NULL is among them.
     set: Option<(Keys, bool)>,
 }
@@ -27,7 +45,14 @@ impl Given {
             }
             (keys, has_null)
         });
-        Self { rows, set }
+        Self { rows, blocks: Vec::new(), set }
+    }
+
+    /// The same with what came in blocks.
+    #[must_use]
+    pub fn with(mut self, blocks: Vec<Block>) -> Self {
+        self.blocks = blocks;
+        self
     }
 
     /// Its rows.

@@ -2,7 +2,7 @@
 
 use super::sketch::{self, Sketch};
 use super::variance::Moments;
-use super::{Code, Go, Keys, Run, See, Seen, Step};
+use super::{Block, Code, Go, Keys, Run, See, Seen, Step};
 use crate::sql::dialect::Dialect;
 use crate::sql::operator::Infix;
 use crate::sql::plan::Aggregate;
@@ -33,8 +33,18 @@ pub enum Phase {
     Whole,
     /// What a shard can do alone: what comes out is to be merged.
     Partial,
+    /// The same as the last step of a shard, with nothing between it and the merge: it travels as a [`Block`].
+    Sent,
     /// What shards have done is merged: the keys come first, then what each call needs.
     Final,
+}
+
+impl Phase {
+    /// Whether what comes out is still to be merged.
+    #[must_use]
+    pub fn is_part(self) -> bool {
+        matches!(self, Self::Partial | Self::Sent)
+    }
 }
 
 /// An aggregate function with what it is given.
@@ -75,7 +85,10 @@ pub(super) enum State {
 
 /// Groups on their way.
 pub(super) struct Groups {
-    pub(super) keys: Keys,
+    /// The values of their keys, one group after the other.
+    pub(super) keys: Vec<Value>,
+    /// How many there are.
+    count: usize,
     /// For each group a state for each call.
     pub(super) states: Vec<State>,
     /// What has counted already, for each call that takes equal values once.
@@ -85,50 +98,38 @@ pub(super) struct Groups {
 impl Groups {
     pub(super) fn new(group: &Group) -> Self {
         let seen = group.calls.iter().map(|_| Keys::default()).collect();
-        let mut groups = Self { keys: Keys::default(), states: Vec::new(), seen };
+        let mut groups = Self { keys: Vec::new(), count: 0, states: Vec::new(), seen };
         if group.keys.is_empty() {
-            groups.keys.enter(&[]);
-            groups.begin(group);
+            groups.begin(group, 1);
         }
         groups
     }
 
-    fn begin(&mut self, group: &Group) {
-        self.states.extend(group.calls.iter().map(|it| State::new(it.function)));
+    fn begin(&mut self, group: &Group, more: usize) {
+        self.count += more;
+        self.states.reserve(more * group.calls.len());
+        for _ in 0..more {
+            for call in &group.calls {
+                self.states.push(State::new(call.function));
+            }
+        }
     }
 
-    /// The number of a group.
-    pub(super) fn enter(&mut self, run: &Run<'_>, group: &Group, key: &[Value]) -> Outcome<usize> {
-        let (number, is_new) = self.keys.enter(key);
-        if is_new {
-            let sketches = group.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
-            run.holds(key.len() + group.calls.len() + sketches.count() * sketch::HELD)?;
-            self.begin(group);
-        }
-        Ok(number)
+    /// Makes room for so many more groups, if there is any.
+    pub(super) fn grow(&mut self, run: &Run<'_>, group: &Group, more: usize) -> Outcome<()> {
+        let sketches = group.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
+        run.holds(more * (group.keys.len() + group.calls.len() + sketches.count() * sketch::HELD))?;
+        self.begin(group, more);
+        Ok(())
     }
 }
 
 impl Run<'_> {
     pub(super) fn group(&self, group: &Group, see: &mut See<'_>) -> Outcome<Go> {
-        self.foresee(&group.input)?;
-        let mut groups = Groups::new(group);
-        if !self.is_bulk(group) || !self.tried(&mut || self.bulk(group, &mut groups)) {
-            groups = self.by_rows(group)?;
-        }
-        let (keys, states) = (groups.keys, groups.states);
-        let mut row = Vec::new();
-        for number in 0..keys.len() {
+        let (groups, mut row) = (self.groups(group)?, Vec::new());
+        for number in 0..groups.count {
             row.clear();
-            row.extend_from_slice(keys.key(number));
-            let first = number * group.calls.len();
-            for (call, state) in group.calls.iter().zip(&states[first..]) {
-                if group.phase == Phase::Partial {
-                    state.part(call.function, &mut row);
-                } else {
-                    row.push(state.result(call.function, self.dialect)?);
-                }
-            }
+            self.write(group, &groups, number, &mut row)?;
             if see(Seen::passing(&row))? == Go::Stop {
                 return Ok(Go::Stop);
             }
@@ -136,17 +137,67 @@ impl Run<'_> {
         Ok(Go::On)
     }
 
-    fn by_rows(&self, group: &Group) -> Outcome<Groups> {
+    /// All groups as they are sent.
+    pub fn block(&self, group: &Group) -> Outcome<Block> {
+        let groups = self.groups(group)?;
+        let width = group.calls.iter().fold(group.keys.len(), |sum, it| sum + it.function.width());
+        self.holds(groups.count * width)?;
+        let mut values = Vec::with_capacity(groups.count * width);
+        for number in 0..groups.count {
+            self.write(group, &groups, number, &mut values)?;
+        }
+        Ok(Block { len: groups.count, width, values })
+    }
+
+    fn groups(&self, group: &Group) -> Outcome<Groups> {
+        self.foresee(&group.input)?;
         let mut groups = Groups::new(group);
+        if self.is_bulk(group) && self.tried(&mut || self.bulk(group, &mut groups)) {
+            return Ok(groups);
+        }
+        self.by_rows(group)
+    }
+
+    /// Puts the row of a group behind other values.
+    fn write(
+        &self,
+        group: &Group,
+        groups: &Groups,
+        number: usize,
+        row: &mut Vec<Value>,
+    ) -> Outcome<()> {
+        for value in &groups.keys[number * group.keys.len()..][..group.keys.len()] {
+            row.push(value.clone());
+        }
+        for (call, state) in group.calls.iter().zip(&groups.states[number * group.calls.len()..]) {
+            if group.phase.is_part() {
+                state.part(call.function, row);
+            } else {
+                row.push(state.result(call.function, self.dialect)?);
+            }
+        }
+        Ok(())
+    }
+
+    fn by_rows(&self, group: &Group) -> Outcome<Groups> {
+        let (mut groups, mut keys) = (Groups::new(group), Keys::default());
         let mut key = Vec::with_capacity(group.keys.len());
         self.each(&group.input, &mut |row| {
             let mut first = 0;
             if !group.keys.is_empty() {
-                key.clear();
-                for code in &group.keys {
-                    key.push(self.evaluate(code, row.values)?);
+                let (number, is_new) = if group.phase == Phase::Final {
+                    keys.enter(row.values.get(..group.keys.len()).ok_or_else(too_little)?)
+                } else {
+                    key.clear();
+                    for code in &group.keys {
+                        key.push(self.evaluate(code, row.values)?);
+                    }
+                    keys.enter(&key)
+                };
+                if is_new {
+                    groups.grow(self, group, 1)?;
                 }
-                first = groups.enter(self, group, &key)? * group.calls.len();
+                first = number * group.calls.len();
             }
             let states = &mut groups.states[first..];
             if group.phase == Phase::Final {
@@ -164,6 +215,7 @@ impl Run<'_> {
             }
             Ok(Go::On)
         })?;
+        groups.keys = keys.into_values();
         Ok(groups)
     }
 
@@ -357,7 +409,7 @@ impl State {
     /// Takes in what a shard has done.
     fn merge(&mut self, function: Aggregate, part: &[Value]) -> Outcome<()> {
         let (Some(first), Some(last)) = (part.first(), part.last()) else {
-            return Err(Problem::new("a shard sent less than was asked for"));
+            return Err(too_little());
         };
         let is_sum = matches!(self, Self::Sum(..) | Self::Span(..) | Self::Exact(..));
         if is_sum && matches!(last, Value::Interval(_) | Value::Numeric(_)) {
@@ -443,6 +495,10 @@ impl State {
             }
         })
     }
+}
+
+fn too_little() -> Problem {
+    Problem::new("a shard sent less than was asked for")
 }
 
 fn mean(all: &Decimal, count: i64) -> Outcome<Value> {

@@ -63,7 +63,7 @@ impl Keys {
     /// The number of a key, and whether it is new.
     pub fn enter(&mut self, key: &[Value]) -> (usize, bool) {
         if self.digests.len() * 2 >= self.places.len() {
-            self.grow(self.places.len() * 2);
+            self.grow();
         }
         let digest = digest(key);
         match self.seek(key, digest) {
@@ -78,17 +78,14 @@ impl Keys {
         }
     }
 
-    /// Makes room for so many more keys of a width.
-    pub fn reserve(&mut self, more: usize, width: usize) {
-        self.values.reserve(more * width);
-        let size = ((self.len() + more) * 2).next_power_of_two();
-        if size > self.places.len() {
-            self.grow(size);
-        }
+    /// The values of all keys, one key after the other.
+    #[must_use]
+    pub fn into_values(self) -> Vec<Value> {
+        self.values
     }
 
-    fn grow(&mut self, size: usize) {
-        let size = size.max(16);
+    fn grow(&mut self) {
+        let size = (self.places.len() * 2).max(16);
         self.places = vec![0; size];
         for (number, digest) in self.digests.iter().enumerate() {
             let mut at = *digest as usize & (size - 1);

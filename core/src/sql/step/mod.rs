@@ -28,7 +28,7 @@ mod work;
 
 pub use batch::scanned;
 pub use evaluate::constant;
-pub use given::Given;
+pub use given::{Block, Given};
 pub use group::{Call, Group, Phase};
 pub use join::{Join, Keeps};
 pub use keys::Keys;
@@ -315,10 +315,19 @@ impl Run<'_> {
             }
             Step::Scan(table, access) => self.scan(table, access, see),
             Step::Given(stage) => {
-                for row in self.given(*stage)?.rows() {
+                let given = self.given(*stage)?;
+                for row in given.rows() {
                     self.works(1)?;
                     if see(Seen::kept(row))? == Go::Stop {
                         return Ok(Go::Stop);
+                    }
+                }
+                for block in &given.blocks {
+                    for row in block.rows() {
+                        self.works(1)?;
+                        if see(Seen::passing(row))? == Go::Stop {
+                            return Ok(Go::Stop);
+                        }
                     }
                 }
                 Ok(Go::On)

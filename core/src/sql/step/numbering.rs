@@ -3,6 +3,7 @@
 use super::Keys;
 use super::join::END;
 use super::lane::{Lane, Unit, is_null, picks};
+use crate::sql::value::Value;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -88,6 +89,19 @@ impl Level {
         done
     }
 
+    /// The same, but a word that is new does not end it while all words are small.
+    fn small(&mut self, numbers: &mut [u32], words: &[i64], enters: bool) -> usize {
+        let mut done = 0;
+        loop {
+            done += self.recall(&mut numbers[done..], &words[done..]);
+            if done == numbers.len() || !enters || self.far > 0 {
+                return done;
+            }
+            numbers[done] = self.enter(words[done], 0, numbers.len());
+            done += 1;
+        }
+    }
+
     /// Tells rows apart by one more column.
     fn tell(&mut self, numbers: &mut [u32], words: &[i64], nulls: &[bool], enters: bool) {
         let rows = numbers.len();
@@ -112,7 +126,7 @@ impl Level {
     }
 
     /// The word of a value in a column that has none of its own.
-    fn word(&mut self, value: crate::sql::value::Value, enters: bool) -> i64 {
+    fn word(&mut self, value: Value, enters: bool) -> i64 {
         let number =
             if enters { Some(self.values.enter(&[value]).0) } else { self.values.find(&[value]) };
         number.map_or(-1, |it| it as i64)
@@ -144,13 +158,25 @@ impl Numbering {
         self.0.last().map_or(0, |level| level.count as usize)
     }
 
+    /// Numbers keys whose values stand one behind the other. It must be one that takes any.
+    pub(super) fn enter(&mut self, values: &[Value]) {
+        for key in values.chunks(self.0.len().max(1)) {
+            let mut number = [0];
+            for (level, value) in self.0.iter_mut().zip(key) {
+                let word = level.word(value.clone(), true);
+                level.tell(&mut number, &[word], &[], true);
+            }
+        }
+    }
+
     /// The number of each row's key. One that is not there gets the next number, or `END`.
     pub(super) fn numbers(&mut self, lanes: &[Lane<'_>], len: usize, enters: bool) -> Vec<u32> {
         let mut numbers = vec![0; len];
         for (column, (level, lane)) in self.0.iter_mut().zip(lanes).enumerate() {
             if let (Some(_), Lane::Words(words)) = (level.unit, lane) {
                 let is_plain = column == 0 && words.nulls.is_empty();
-                let done = if is_plain { level.recall(&mut numbers, &words.values) } else { 0 };
+                let done =
+                    if is_plain { level.small(&mut numbers, &words.values, enters) } else { 0 };
                 level.tell(&mut numbers[done..], &words.values[done..], &words.nulls, enters);
                 continue;
             }

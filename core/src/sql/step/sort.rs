@@ -54,7 +54,7 @@ fn put_in_order(rows: &mut [(u32, Row)], keys: &[Key]) {
 /// The first rows in an order, or all.
 pub(super) struct First<'k> {
     keys: &'k [Key],
-    limit: Option<usize>,
+    pub(super) limit: Option<usize>,
     rows: Vec<(u32, Row)>,
     /// The number of the next row.
     number: u32,

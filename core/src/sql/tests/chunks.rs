@@ -207,3 +207,39 @@ fn chunks_answer_what_rows_answer() {
     }
     assert!((50..600).contains(&failed), "some fail, and not most: {failed} of 900");
 }
+
+#[test]
+fn a_key_stays_one_group_when_later_chunks_write_it_in_another_way() {
+    let mut both = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
+    both[1].by_rows();
+    // Whole chunks of 1.0, then of 1.00, then of NULL; and of dates that begin with a chunk of NULL.
+    let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, n NUMERIC, day DATE);
+        INSERT INTO t SELECT i, (i % 7) * 1.0, NULL FROM generate_series(1, 40000) i;
+        INSERT INTO t SELECT i, (i % 9) * 1.00, DATE '2024-01-01' + i % 2 FROM generate_series(40001, 80000) i;
+        INSERT INTO t SELECT i, NULL, NULL FROM generate_series(80001, 120000) i;
+        INSERT INTO t SELECT i, (i % 9) * 1.0, NULL FROM generate_series(120001, 160000) i";
+    both.iter_mut().for_each(|it| drop(it.run(text).expect("rows")));
+    for (keys, groups) in [("n", 10), ("day", 3), ("n, day", 28), ("day, n", 28)] {
+        let query = format!("SELECT {keys}, count(*), avg(id) FROM t GROUP BY {keys}");
+        let [one, other] = both.each_mut().map(|it| super::said(it, &query));
+        assert_eq!((one.len(), &one), (groups, &other), "{keys}");
+    }
+}
+
+#[test]
+fn the_first_few_rows_of_chunks_are_those_of_rows() {
+    let mut both = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
+    both[1].by_rows();
+    let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, few INTEGER, many BIGINT, far BIGINT);
+        INSERT INTO t SELECT i, uniform(i, 1, 5), uniform(i, -90000, 90000),
+            CASE i % 2 WHEN 0 THEN 9223372036854775807 ELSE -9223372036854775807 - 1 END FROM generate_series(1, 9000) i";
+    both.iter_mut().for_each(|it| drop(it.run(text).expect("rows")));
+    for order in ["few", "few DESC, many", "many", "many DESC", "far", "far DESC", "id DESC"] {
+        for (filter, limit) in [(1, 1), (1, 10), (1, 32), (1, 33), (700, 10)] {
+            let query =
+                format!("SELECT id FROM t WHERE id % {filter} = 0 ORDER BY {order} LIMIT {limit}");
+            let [one, other] = both.each_mut().map(|it| super::said(it, &query));
+            assert_eq!((one.len(), &one), (limit, &other), "{query}");
+        }
+    }
+}

@@ -68,8 +68,14 @@ pub struct Told {
 impl Hash for Told {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.place, self.work, self.answer.bytes()).hash(state);
-        if let Answer::Rows(rows) = &*self.answer {
-            rows.hash(state);
+        match &*self.answer {
+            Answer::Rows(rows) => rows.hash(state),
+            // A trace does not tell how rows lie in memory.
+            Answer::Groups(block) => {
+                block.rows().len().hash(state);
+                block.rows().for_each(|row| row.hash(state));
+            }
+            Answer::Done | Answer::Failed(_) => {}
         }
     }
 }

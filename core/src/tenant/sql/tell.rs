@@ -57,9 +57,9 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::Ask(asked) => wanted(&asked.wanted),
         Message::Tell(told) => match &*told.answer {
             Answer::Done => String::from("done"),
-            Answer::Rows(rows) => {
+            Answer::Rows(_) | Answer::Groups(_) => {
                 let read = many(told.work, "row");
-                format!("{}, from {read} that were read", many(rows.len(), "row"))
+                format!("{}, from {read} that were read", many(told.answer.rows(), "row"))
             }
             Answer::Failed(problem) => problem.message.clone(),
         },

@@ -16,7 +16,7 @@ use super::write::{Cut, FIRST, SHARED};
 pub(super) struct Lab {
     /// What its file is called.
     pub name: &'static str,
-    /// The word that begins its lines in a text.
+    /// The word that begins its lines in a text, as a regular expression.
     pub word: &'static str,
     /// Paths of what is in it. All else that only this reaches comes with it.
     paths: &'static [&'static str],
@@ -40,10 +40,10 @@ pub(super) const LABS: [Lab; 6] = [
 ];
 
 /// The reader of other databases' schemas is cut from the engine of SQL: it comes when somebody pastes one, and the page
-/// asks for it by its word.
+/// asks for it by its word. So is the cipher by which Vitess places rows, which comes with a text that names it.
 pub(super) const SCHEMAS: Lab = Lab {
     name: "schemas",
-    word: "schemas",
+    word: "(schemas|.*vitess_hash)",
     paths: &[
         "shardlab::sql::adopt::",
         "shardlab::sql::measure::",
@@ -51,10 +51,12 @@ pub(super) const SCHEMAS: Lab = Lab {
         "::Ended>::csv",
         "shardlab::sql::csv::",
         "::rehearse::said",
+        "::product::vitess_hash",
     ],
 };
 /// The ways into it. The tables for a stopwatch lie there, too, the views of a statement that takes long, and the writer of CSV.
-const DOORS: [&str; 6] = [
+const DOORS: [&str; 7] = [
+    "::product::vitess_hash",
     "::Ended>::csv",
     "::rehearse::said",
     "::adopt::adopt",

@@ -127,7 +127,13 @@ fn line(
 ) -> View {
     let event = fact.event.0;
     let choose = move |_| chosen.set(Some([event, newest]));
-    let took = unit::time(fact.took.0 as f64);
+    let word = match fact.fate {
+        Fate::Answered => "",
+        Fate::Refused => "refused, ",
+        Fate::Partial => "partial, ",
+        Fate::Unanswered => "failed, ",
+    };
+    let took = format!("{word}{}", unit::time(fact.took.0 as f64));
     view! {
         <li>
             <button type="button" class="link" aria-pressed=is_shown.to_string() on:click=choose>
