@@ -46,10 +46,14 @@ fn main() -> std::io::Result<()> {
         };
         let lab = LABS.iter().position(begins);
         let word = lab.map_or("", |lab| LABS[lab].0);
+        // What the card says is not downloaded twice.
+        let rest =
+            text.strip_prefix(&format!("title    {title}\nsummary  {summary}\ntags     {tags}\n"));
+        let (is_cut, text) = (rest.is_some(), rest.unwrap_or(&text));
         // Writing to a string cannot fail.
         let _ = writeln!(
             headers,
-            "    Header {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, seconds: {seconds}, word: {word:?} }},"
+            "    Header {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, seconds: {seconds}, word: {word:?}, is_cut: {is_cut} }},"
         );
         let _ = writeln!(arms[lab.unwrap_or(LABS.len())], "        {name:?} => {text:?},");
     }

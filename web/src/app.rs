@@ -242,7 +242,7 @@ fn renew() {
 /// The text of a link, and what there is to say about a link that is not whole.
 fn unpack(link: &str) -> (String, Option<Notice>) {
     if let Some(name) = url::in_gallery(link) {
-        let text = scenarios::named(name).to_owned();
+        let text = scenarios::named(name);
         let none = || format!("The gallery has no scenario “{name}”. Its list is one step back.");
         let told = text.is_empty().then(|| Notice::new(Tone::Fault, none()));
         return (text, told);

@@ -211,7 +211,7 @@ fn Card(header: &'static Header, sought: RwSignal<Sought>) -> View {
         let now = seen.get();
         if now && player.get_untracked().is_none() {
             // The player belongs to the card, not to the effect that opened it.
-            let text = scenarios::named(header.name);
+            let text = &scenarios::named(header.name);
             let opened = owner
                 .clone()
                 .map_or_else(|| Player::open(text), |owner| owner.with(|| Player::open(text)));

@@ -17,6 +17,8 @@ pub struct Header {
     seconds: u32,
     /// The word of the lab with whose engine its text comes; none if that of all labs is enough.
     pub word: &'static str,
+    /// Its text is kept without the first three lines, which say what stands here.
+    is_cut: bool,
 }
 
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
@@ -131,8 +133,16 @@ pub fn next(title: &str) -> Option<&'static Header> {
 /// the second part of the engine.
 #[must_use]
 #[inline(never)]
-pub fn named(name: &str) -> &'static str {
-    header(name).map_or("", text_of)
+pub fn named(name: &str) -> String {
+    let Some(header @ Header { title, summary, tags, .. }) = header(name) else {
+        return String::new();
+    };
+    let text = text_of(header);
+    if header.is_cut {
+        format!("title    {title}\nsummary  {summary}\ntags     {tags}\n{text}")
+    } else {
+        text.to_owned()
+    }
 }
 
 /// What is said about a scenario by its name. As a function of its own it comes with the second part of the engine, and so
@@ -290,6 +300,15 @@ mod tests {
         assert!(text.contains(header.title) && text.contains(header.summary));
         assert_eq!(header.tags().next(), Some("growth"));
         assert!(named("none").is_empty());
+    }
+
+    #[test]
+    #[cfg(not(target_arch = "wasm32"))]
+    fn every_text_is_that_of_its_file() {
+        for Header { name, .. } in HEADERS {
+            let file = format!("{}/../static/scenarios/{name}.lab", env!("CARGO_MANIFEST_DIR"));
+            assert_eq!(named(name), std::fs::read_to_string(file).expect("its file"));
+        }
     }
 
     #[test]
