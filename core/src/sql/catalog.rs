@@ -83,6 +83,8 @@ pub struct Index {
     pub name: String,
     /// The places of its columns.
     pub columns: Vec<usize>,
+    /// Those of further columns that its entries carry.
+    pub included: Vec<usize>,
     /// Whether no two rows may be equal in them.
     pub unique: bool,
     /// Whether it is the primary key.
@@ -109,10 +111,11 @@ impl Index {
         self.columns.iter().map(|at| if has { row[*at].clone() } else { Value::Null }).collect()
     }
 
-    /// Whether its key or its WHERE names a column.
+    /// Whether its key, its INCLUDE or its WHERE names a column.
     #[must_use]
     pub fn names(&self, column: usize) -> bool {
         self.columns.contains(&column)
+            || self.included.contains(&column)
             || self.partial.as_ref().is_some_and(|it| it.columns.contains(&column))
     }
 

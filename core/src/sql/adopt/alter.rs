@@ -34,7 +34,10 @@ impl Schema {
             return;
         };
         let mut draft = core::mem::take(&mut self.drafts[at]);
-        if reader.is(&["partition", "by"]) || reader.takes(&["set", "locality"]) {
+        if reader.is(&["partition", "by"])
+            || reader.is(&["shard", "by"])
+            || reader.takes(&["set", "locality"])
+        {
             self.tail(&mut draft, reader);
         } else if !draft.is_piece {
             for action in listed(reader.tokens) {

@@ -62,7 +62,10 @@ pub(super) struct Foreign {
 pub(super) struct Index {
     pub(super) name: String,
     pub(super) unique: bool,
-    pub(super) global: bool,
+    /// GLOBAL or GLOBAL ASYNC as it is written here, with a blank before it; empty for a local one.
+    pub(super) scope: &'static str,
+    /// Its INCLUDE.
+    pub(super) included: Vec<String>,
     /// Its WHERE; empty if it has all rows.
     pub(super) filter: Vec<Token>,
     pub(super) columns: Vec<String>,
@@ -85,6 +88,8 @@ pub(super) enum Spread {
     List(String),
     /// Every shard has all rows.
     Reference,
+    /// By SHARD BY: what stands behind these words.
+    Ours(String),
 }
 
 /// A piece of a table.

@@ -103,6 +103,7 @@ fn is_ours(statement: &[Token]) -> bool {
         "drop" => word(2) != "if",
         "copy" => statement.iter().any(|it| it.text == "csv"),
         "truncate" => true,
+        "prepare" => word(1) == "transaction",
         word => super::parse::BEGINNINGS.contains(&word),
     }
 }
@@ -206,6 +207,8 @@ impl Schema {
         let line = statement.first().map_or(1, |it| it.line);
         if reader.is(&["{"]) {
             self.vschema(statement);
+        } else if self.is_in_turn(statement) {
+            self.rest.push((Path::default(), line, statement.into()));
         } else if reader.takes(&["create"]) {
             self.create(reader, line);
         } else if reader.takes(&["alter"]) {
@@ -220,6 +223,27 @@ impl Schema {
             let why = if NOISE.contains(&word) { IDLE } else { "this is not known here" };
             self.leave(line, &word.to_uppercase(), why);
         }
+    }
+
+    /// Whether a definition is done where it stands, not with its table: one of ours behind a query or a change, which is to
+    /// meet the table as it was, or a table that is made of rows.
+    fn is_in_turn(&self, statement: &[Token]) -> bool {
+        let mut reader = Reader::new(statement);
+        let is_late = if reader.takes(&["create", "table"]) {
+            reader.takes(&["if", "not", "exists"]);
+            reader.path().is_some() && reader.is(&["as"])
+        } else {
+            let is_change = reader.takes(&["alter", "table"])
+                && reader.path().is_some()
+                && [["add", "column"], ["drop", "column"], ["shard", "by"]]
+                    .iter()
+                    .any(|it| reader.is(it));
+            let is_index = Reader::new(statement).is(&["create", "index"])
+                || Reader::new(statement).is(&["create", "unique", "index"]);
+            // Only views have names there.
+            (is_change || is_index) && self.rest.iter().any(|it| it.0.name.is_empty())
+        };
+        is_late && parse(&self.expression(statement), Dialect::Postgres).is_ok()
     }
 
     fn create(&mut self, mut reader: Reader<'_>, line: u32) {

@@ -47,6 +47,16 @@ impl<'t> Reader<'t> {
         are
     }
 
+    /// Takes these words off the end, if they stand there.
+    pub(super) fn ends(&mut self, words: &[&str]) -> bool {
+        let (before, last) = self.tokens.split_at(self.tokens.len().saturating_sub(words.len()));
+        let are = Self::new(last).is(words);
+        if are {
+            self.tokens = before;
+        }
+        are
+    }
+
     /// Goes behind the first of these words that is there.
     pub(super) fn takes_any(&mut self, words: &[&'static str]) -> Option<&'static str> {
         words.iter().copied().find(|word| self.takes(&[word]))

@@ -22,10 +22,14 @@ fn bound(tokens: &[Token]) -> Option<Vec<Token>> {
 impl Schema {
     /// What stands behind the columns of CREATE TABLE.
     pub(super) fn tail(&mut self, draft: &mut Draft, mut reader: Reader<'_>) {
-        while reader.seeks(&["partition", "inherits", "locality", "regional", "global"]) {
+        while reader.seeks(&["partition", "inherits", "locality", "regional", "global", "shard"]) {
             let line = reader.peek().map_or(draft.line, |it| it.line);
             if reader.takes(&["partition", "by"]) {
                 self.partition_by(draft, &mut reader, line);
+            } else if reader.takes(&["shard", "by"]) {
+                draft.spread = Spread::Ours(self.expression(reader.tokens));
+                draft.pieces.clear();
+                return;
             } else if reader.takes(&["inherits"]) {
                 let parents = reader.group().map(listed).unwrap_or_default();
                 for parent in parents {

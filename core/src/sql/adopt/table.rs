@@ -337,6 +337,13 @@ impl Schema {
             self.leave(line, &what, "an index is on columns, not on expressions");
             return;
         };
+        // A local index finds whole rows anyway.
+        let included = reader.takes(&["include"]).then(|| reader.names()).flatten();
+        let scope = reader.ends(&["global", "async"]).then_some(" global async");
+        let scope = scope.or_else(|| reader.ends(&["global"]).then_some(" global"));
+        let (included, scope) =
+            (scope.and(included).unwrap_or_default(), scope.unwrap_or_default());
+        reader.ends(&["local"]);
         let mut filter = Vec::new();
         if reader.seeks(&["where"]) && reader.takes(&["where"]) {
             while let Some(token) = reader.next() {
@@ -346,6 +353,6 @@ impl Schema {
         if what.starts_with("an index") {
             what = format!("{}_{}_idx", draft.name, columns.join("_"));
         }
-        draft.indexes.push(Index { global: false, name: what, unique, columns, filter, line });
+        draft.indexes.push(Index { scope, included, name: what, unique, columns, filter, line });
     }
 }

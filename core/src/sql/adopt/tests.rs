@@ -328,3 +328,42 @@ fn circles_and_torn_texts_end() {
         }
     }
 }
+
+#[test]
+fn our_own_words_in_a_foreign_text_are_kept() {
+    let (text, left) = taken(
+        "create extension citus;
+        create table a (id int primary key, p int, e text) shard by range (p) at (10, 20);
+        create table b (id int, p int) shard by (p) colocate with a;
+        create table c (id int primary key);
+        alter table c shard by reference;
+        create unique index by_e on a (e) include (id) where id > 0 global;
+        create index late on b (id) global async;",
+    );
+    let kept = [
+        ") shard by range(p) at(10, 20);",
+        ") shard by (p) colocate with a;",
+        ") shard by reference;",
+        "on a (e) include (id) where id > 0 global;",
+        "on b (id) global async;",
+    ];
+    holds(&text, &kept);
+    assert_eq!(left, ["line 1: citus: there is no CREATE EXTENSION"]);
+}
+
+#[test]
+fn what_is_defined_behind_a_query_stays_behind_it() {
+    let (text, left) = taken(
+        "create table a (id int primary key, p int); select create_distributed_table('a', 'id');
+        begin; insert into a values (1, 2); prepare transaction 'x'; commit prepared 'x';
+        select * from a;
+        alter table a add column z int default 3;
+        create index by_p on a (p) global;
+        alter table a shard by hash (p);
+        create table b as select * from a;",
+    );
+    let parts =
+        ["prepare transaction", "select * from a", "add column z", "by_p", "hash(p)", "table b"];
+    let places: Vec<_> = parts.iter().map(|it| text.find(it)).collect();
+    assert!(places[0].is_some() && places.is_sorted() && left.is_empty(), "{text}{left:?}");
+}

@@ -99,7 +99,8 @@ impl Schema {
                 self.drafts[at].indexes.push(Index {
                     name,
                     unique,
-                    global: true,
+                    scope: " global",
+                    included: Vec::new(),
                     columns,
                     filter: Vec::new(),
                     line,

@@ -133,14 +133,18 @@ impl Schema {
         }
         for index in &draft.indexes {
             let unique = if index.unique { "unique " } else { "" };
-            let scope = if index.global { " global" } else { "" };
+            let scope = index.scope;
+            let included = match &*index.included {
+                [] => String::new(),
+                included => format!(" include ({})", names(included)),
+            };
             let filter = match &*index.filter {
                 [] => String::new(),
                 filter => format!(" where {}", self.expression(bare(filter))),
             };
             let create = |called: &str| {
                 format!(
-                    "create {unique}index {} on {own} ({}){filter}{scope};\n",
+                    "create {unique}index {} on {own} ({}){included}{filter}{scope};\n",
                     name(called),
                     names(&index.columns)
                 )
@@ -231,6 +235,7 @@ impl Schema {
     fn spread_of(&mut self, draft: &Draft) -> String {
         match &draft.spread {
             Spread::Open => String::new(),
+            Spread::Ours(rule) => format!(" shard by {rule}"),
             Spread::Reference => " shard by reference".to_string(),
             Spread::Hash(column) => format!(" shard by hash ({})", name(column)),
             Spread::Product(column, product) => {

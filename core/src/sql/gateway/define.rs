@@ -197,6 +197,7 @@ impl Gateway {
             table.indexes.push(Index {
                 name,
                 columns,
+                included: Vec::new(),
                 unique: true,
                 primary,
                 scope: IndexScope::Local,
@@ -252,13 +253,15 @@ impl Gateway {
             let message = format!("there is an index {} already", create.name.text);
             return Err(Problem::at(create.name.span, message));
         }
-        let columns =
-            create.columns.iter().map(|it| place(&table, it)).collect::<Outcome<Vec<usize>>>()?;
+        let places = |names: &[Name]| -> Outcome<Vec<usize>> {
+            names.iter().map(|it| place(&table, it)).collect()
+        };
         let name = create.name.text.clone();
         let mut new = (*table).clone();
         let mut index = Index {
             name: name.clone(),
-            columns,
+            columns: places(&create.columns)?,
+            included: places(&create.included)?,
             unique: create.unique,
             primary: false,
             scope: create.scope,

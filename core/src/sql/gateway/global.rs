@@ -1,6 +1,6 @@
 //! Global indexes: tables of their own, sharded by the indexed column, that say on which shard a row lies.
 //!
-//! An entry has the number and the form of its row, with NULL in all columns but the indexed ones and the shard key. So
+//! An entry has the number and the form of its row, with NULL in all columns but the indexed and included ones and the shard key. So
 //! transactions, snapshots and disks treat it as any row. A synchronous index is written in one more round of the statement.
 //! The changes of an ASYNC one wait in the gateway's outbox from their commit until REFRESH INDEX.
 

@@ -74,6 +74,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Name) -> Outcome
     table.indexes.retain(|it| !it.names(at));
     for index in &mut table.indexes {
         without.shift(&mut index.columns);
+        without.shift(&mut index.included);
         if let Some(partial) = &mut index.partial {
             without.shift(&mut partial.columns);
             partial.condition = partial.condition.turn(&mut without)?;

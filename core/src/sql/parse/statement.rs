@@ -255,6 +255,8 @@ pub struct CreateIndex {
     pub table: Name,
     /// The columns.
     pub columns: Vec<Name>,
+    /// INCLUDE: further columns that its entries carry.
+    pub included: Vec<Name>,
     /// WHERE.
     pub filter: Option<Expr>,
 }

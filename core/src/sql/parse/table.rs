@@ -79,6 +79,12 @@ impl Parser<'_> {
             let parts: Vec<&str> = columns.iter().map(|it| it.text.as_str()).collect();
             Name { text: format!("{}_{}_idx", table.text, parts.join("_")), span: table.span }
         });
+        let mut included = Vec::new();
+        if self.takes("include") {
+            self.needs_sign("(")?;
+            included = self.listed(|parser| parser.name("a column"))?;
+            self.needs_sign(")")?;
+        }
         let filter = if self.takes("where") { Some(self.expression()?) } else { None };
         let scope = if self.takes("global") {
             if self.takes("async") { IndexScope::Async } else { IndexScope::Global }
@@ -93,6 +99,7 @@ impl Parser<'_> {
             scope,
             table,
             columns,
+            included,
             filter,
         }))
     }

@@ -3,7 +3,8 @@
 
 use super::scan::covers;
 use super::{Place, Placed, Planner, Schedule, Ship, Work};
-use crate::sql::catalog::Table;
+use crate::sql::catalog::{Index, Table};
+use crate::sql::parse::statement::IndexScope;
 use crate::sql::plan::{ColumnId, Expr, Ids, PlanExpr};
 use crate::sql::problem::Outcome;
 use crate::sql::shard::{Access, Sharding};
@@ -30,6 +31,15 @@ fn needs(step: &Step, keys: usize) -> bool {
         }
         _ => false,
     }
+}
+
+/// Whether the entries of a covering index can stand for their rows. Who changes or locks rows needs their numbers, and so
+/// goes to the table; an index that lags is never enough.
+fn is_enough(table: &Table, index: &Index, columns: &[ColumnId], needed: &Ids) -> bool {
+    let has = |at: usize| index.names(at) || table.sharding.columns.contains(&at);
+    index.scope == IndexScope::Global
+        && !index.included.is_empty()
+        && columns.iter().enumerate().all(|(at, id)| has(at) || !needed.has(*id))
 }
 
 impl Ship {
@@ -59,6 +69,7 @@ impl Planner<'_> {
         &mut self,
         table: &Table,
         conditions: &[PlanExpr],
+        needed: &Ids,
         scan: &mut Placed,
     ) -> Outcome<()> {
         let Place::Shards(shards, _) = &scan.place else { return Ok(()) };
@@ -68,12 +79,17 @@ impl Planner<'_> {
             if !self.is_listed(key, conditions) || !covers(index, &scan.columns, conditions) {
                 continue;
             }
-            let mut found = self.scan(entries, &scan.columns, conditions)?;
+            let mut found = self.scan(entries, &scan.columns, conditions, needed)?;
             if found.place == Place::Free {
                 continue;
             }
             found.rows = conditions.iter().fold(scan.rows, |rows, it| self.after(rows, it));
             found.note = self.note(|| format!("read the global index {}", index.name), vec![]);
+            if is_enough(table, index, &scan.columns, needed) {
+                found.note.text += " alone: it has all columns that are needed";
+                *scan = found;
+                break;
+            }
             let mut wanted = table.sharding.key(&scan.columns);
             wanted.insert(0, key);
             let found = self.gather(Self::aligned(found, &wanted), &Ids::of(&wanted));

@@ -209,7 +209,7 @@ impl<'p> Planner<'p> {
     fn place(&mut self, plan: &Plan, needed: &Ids) -> Outcome<Placed> {
         match &plan.operation {
             Operation::Values(rows) => self.values(plan, rows),
-            Operation::Scan(table) => self.scan(table, &plan.columns, &[]),
+            Operation::Scan(table) => self.scan(table, &plan.columns, &[], needed),
             Operation::Filter(input, conditions) => self.filter(input, conditions, needed),
             Operation::Project(input, exprs) => self.project(plan, input, exprs, needed),
             Operation::Inner(inputs, on) => self.inner(inputs, on, needed, u64::MAX),
@@ -251,7 +251,7 @@ impl<'p> Planner<'p> {
         let mut wanted = needed.clone();
         conditions.iter().for_each(|it| wanted.add_named(it));
         let placed = match &input.operation {
-            Operation::Scan(table) => self.scan(table, &input.columns, conditions)?,
+            Operation::Scan(table) => self.scan(table, &input.columns, conditions, &wanted)?,
             _ => self.place(input, &wanted)?,
         };
         self.filtered(placed, conditions.iter().collect(), &wanted)

@@ -52,6 +52,7 @@ impl Planner<'_> {
         table: &Arc<Table>,
         columns: &[ColumnId],
         conditions: &[PlanExpr],
+        needed: &Ids,
     ) -> Outcome<Placed> {
         let sizes = self.sizes.get(&table.name);
         let all: u64 = sizes.map_or(0, |sizes| sizes.iter().sum());
@@ -106,7 +107,7 @@ impl Planner<'_> {
         let step = Step::Scan(table.name.clone(), access);
         let mut scan =
             Placed { step, columns: columns.to_vec(), place, rows, ships: Vec::new(), note };
-        self.by_global_index(table, conditions, &mut scan)?;
+        self.by_global_index(table, conditions, needed, &mut scan)?;
         Ok(scan)
     }
 

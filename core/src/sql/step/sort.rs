@@ -51,6 +51,44 @@ fn put_in_order(rows: &mut [(u32, Row)], keys: &[Key]) {
     });
 }
 
+/// So many runs are merged at most; more than these are not what shards have sorted.
+const RUNS: usize = 64;
+
+/// Rows cut wherever one comes before the one in front of it. Of shards that have sorted their rows, each gives one run at most.
+fn runs<'r>(rows: &'r [Row], keys: &[Key]) -> Option<Vec<&'r [Row]>> {
+    let (mut runs, mut from) = (Vec::new(), 0);
+    for at in 1..=rows.len() {
+        if at == rows.len() || compare(&rows[at], &rows[at - 1], keys).is_lt() {
+            if runs.len() == RUNS {
+                return None;
+            }
+            runs.push(&rows[from..at]);
+            from = at;
+        }
+    }
+    Some(runs)
+}
+
+/// A k-way merge: shows the first so many rows of all runs. Of equal ones, that of the earlier run comes first.
+fn merge(mut runs: Vec<&[Row]>, keys: &[Key], limit: usize, see: &mut See<'_>) -> Outcome<Go> {
+    for _ in 0..limit {
+        let mut first: Option<(usize, &Row)> = None;
+        for (at, run) in runs.iter().enumerate() {
+            if let Some(row) = run.first()
+                && first.is_none_or(|(_, best)| compare(row, best, keys).is_lt())
+            {
+                first = Some((at, row));
+            }
+        }
+        let Some((at, row)) = first else { break };
+        runs[at] = &runs[at][1..];
+        if see(Seen::kept(row))? == Go::Stop {
+            return Ok(Go::Stop);
+        }
+    }
+    Ok(Go::On)
+}
+
 /// The first rows in an order, or all.
 pub(super) struct First<'k> {
     keys: &'k [Key],
@@ -101,6 +139,13 @@ impl Run<'_> {
         see: &mut See<'_>,
     ) -> Outcome<Go> {
         self.foresee(input)?;
+        if let (Step::Given(stage), Some(limit)) = (input, limit) {
+            let rows = self.given(*stage)?.rows();
+            if let Some(runs) = runs(rows, keys) {
+                self.works(rows.len())?;
+                return merge(runs, keys, limit, see);
+            }
+        }
         let mut found = First::new(keys, limit);
         let is_bulk = (limit.is_some() || joins(input)) && self.has_batches(input);
         if !is_bulk || !self.tried(&mut || self.first(input, keys.first(), &mut found)) {

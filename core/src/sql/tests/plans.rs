@@ -96,3 +96,43 @@ fn a_plan_says_what_else_there_was() {
     let again: String = said(&mut shop(), query).join("\n");
     assert_eq!(lines, again);
 }
+
+#[test]
+fn a_covering_index_answers_alone_and_follows_its_table() {
+    let before =
+        "CREATE TABLE u (id INTEGER PRIMARY KEY, x INTEGER, email TEXT, name TEXT, age INTEGER);
+        INSERT INTO u SELECT i, 0, 'e' || i, 'n' || i, i % 50 FROM generate_series(1, 300) i;
+        CREATE UNIQUE INDEX by_email ON u (email) INCLUDE (name) GLOBAL;
+        ALTER TABLE u DROP COLUMN x;
+        UPDATE u SET name = 'new' WHERE email = 'e7';
+        DELETE FROM u WHERE email = 'e8';
+        BEGIN; UPDATE u SET name = 'undone' WHERE id = 9; ROLLBACK;
+        BEGIN; UPDATE u SET name = 'open' WHERE id = 10";
+    let some = "FROM u WHERE email IN ('e7', 'e8', 'e9', 'e10') ORDER BY name";
+    super::everywhere(before, &alloc::format!("SELECT name {some}"), &["n9", "new", "open"]);
+    super::everywhere(before, &alloc::format!("SELECT age {some}"), &["9", "7", "10"]);
+    let mut cluster = super::cluster(8, crate::sql::Dialect::Postgres);
+    cluster.run(before).expect("a table");
+    for (query, is_alone) in [
+        ("SELECT id, name FROM u WHERE email = 'e7'", true),
+        ("SELECT name FROM u WHERE email = 'e7' AND age = 7", false),
+        ("SELECT * FROM u WHERE email = 'e7'", false),
+        ("DELETE FROM u WHERE email = 'e7'", false),
+    ] {
+        let plan = super::said(&mut cluster, &alloc::format!("EXPLAIN {query}")).join("\n");
+        assert!(plan.contains("by_email") && plan.contains("alone") == is_alone, "{plan}");
+    }
+}
+
+#[test]
+fn what_shards_have_sorted_is_merged_as_a_sort_would_have_it() {
+    let before = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER);
+        INSERT INTO t SELECT i, nullif(i * 7 % 10, 0) FROM generate_series(1, 200) i";
+    let query = "SELECT n, id FROM t ORDER BY n DESC, id DESC LIMIT 4 OFFSET 18";
+    super::everywhere(before, query, &["- 20", "- 10", "9 197", "9 187"]);
+    super::everywhere(
+        before,
+        "SELECT id FROM t WHERE id > 198 ORDER BY id LIMIT 9",
+        &["199", "200"],
+    );
+}
