@@ -126,17 +126,28 @@ pub fn App() -> View {
         let again = visit.clone();
         // The text of a scenario comes with its lab.
         let word = url::in_gallery(&address.link).and_then(scenarios::header).map(|it| it.word);
-        let text = match word {
-            Some(word) => format!("{word} "),
-            None => unpack(&address.link).0,
-        };
         let come = move || {
             // Who has gone back in the meantime is not called forward again.
             if matches!(page.get_untracked(), Page::Coming) {
                 again(url::present());
             }
         };
-        if crate::shell::has_labs(&text, come) { visit(address) } else { page.set(Page::Coming) }
+        // Its text may want a further part.
+        let has_all = {
+            let (link, come) = (address.link.clone(), come.clone());
+            move || crate::shell::has_labs(&unpack(&link).0, come)
+        };
+        let later = has_all.clone();
+        let read = move || {
+            if later() {
+                come();
+            }
+        };
+        if crate::shell::has_labs(word.unwrap_or_default(), read) && has_all() {
+            visit(address);
+        } else {
+            page.set(Page::Coming);
+        }
     };
     let whole = RwSignal::new(false);
     crate::shell::when_whole(false, move || whole.set(true));

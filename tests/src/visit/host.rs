@@ -17,12 +17,13 @@ const SAID: &str = "document.getElementById('shell-said')?.textContent ?? ''";
 const WHOLE: &str = "'whole' in document.querySelector('link[rel=engine]').dataset";
 
 /// A scenario of each kind.
-const OF_EACH_LAB: [&str; 10] = [
+const OF_EACH_LAB: [&str; 11] = [
     "raft-election",
     "quorum-levels",
     "ids-snowflake-limit",
     "storage-engines",
     "sql-joins",
+    "sql-products",
     "shards-join",
     "regions",
     "commit-two-phase",

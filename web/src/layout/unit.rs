@@ -35,6 +35,12 @@ pub fn grouped(value: u64) -> String {
     text
 }
 
+/// So many rows: `1 row`, `2,000 rows`.
+#[must_use]
+pub fn rows(count: u64) -> String {
+    grouped(count) + if count == 1 { " row" } else { " rows" }
+}
+
 /// A count: grouped while it is short, then in thousands and millions.
 #[must_use]
 pub fn count(value: f64) -> String {

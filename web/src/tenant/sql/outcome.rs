@@ -191,7 +191,7 @@ fn straggler(shards: &[LaneFact]) -> Option<String> {
 /// What a shard or a step did, in words.
 fn share(share: &Share) -> String {
     let (rows, bytes) = (unit::count(share.rows as f64), unit::bytes(share.bytes as f64));
-    format!("{} rows read, {rows} moved ({bytes})", unit::count(share.work as f64))
+    format!("{} read, {rows} moved ({bytes})", unit::rows(share.work))
 }
 
 /// A lane for each shard, as long as it took.

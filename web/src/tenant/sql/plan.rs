@@ -79,8 +79,8 @@ pub fn plan(player: Player, name: &str, ended: &Ended, other: Option<&Ended>) ->
 /// What a shard made of a step.
 fn part(it: &Share) -> View {
     let (read, gave, took) =
-        (unit::grouped(it.work), unit::grouped(it.rows), unit::time(it.took.0 as f64));
-    view! { <li>{format!("n{} read {read} rows and gave {gave}, in {took}", it.at + 1)}</li> }
+        (unit::rows(it.work), unit::grouped(it.rows), unit::time(it.took.0 as f64));
+    view! { <li>{format!("n{} read {read} and gave {gave}, in {took}", it.at + 1)}</li> }
 }
 
 /// What queries cost before and after; what is a tenth less, or more, is marked.

@@ -108,7 +108,7 @@ fn table(fact: &TableFact, shards: &[ShardFact], rekey: View) -> View {
     view! {
         <figure>
             <figcaption><b>{fact.name.clone()}</b>{format!(" ({})", fact.columns)}</figcaption>
-            <p>{format!("{} rows, {}", unit::grouped(fact.count), fact.spread)}{skew}</p>
+            <p>{format!("{}, {}", unit::rows(fact.count), fact.spread)}{skew}</p>
             <p data-role="sql-bytes">{format!("{} in all, {} on the fullest node", bytes(fact.bytes.iter().sum()), bytes(fact.bytes.iter().copied().max().unwrap_or(0)))}</p>
             <svg viewBox=format!("0 0 {width} {height}") width=width role="img" aria-label=label>{bars.collect_view()}</svg>
             {(!fact.keys.is_empty()).then_some(rekey)}
