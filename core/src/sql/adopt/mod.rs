@@ -214,6 +214,9 @@ impl Schema {
         } else if reader.takes(&["alter"]) {
             self.alter(reader, line);
         } else if reader.is(&["select"]) && self.distribute(reader, line) {
+        } else if reader.is(&["drop"]) && self.drafts.is_empty() {
+            // Done behind the tables, it would drop them.
+            self.leave(line, "DROP", "nothing is there yet");
         } else if is_ours(statement) {
             self.rest.push((Path::default(), line, statement.into()));
         } else if reader.is(&["copy"]) {

@@ -367,3 +367,16 @@ fn what_is_defined_behind_a_query_stays_behind_it() {
     let places: Vec<_> = parts.iter().map(|it| text.find(it)).collect();
     assert!(places[0].is_some() && places.is_sorted() && left.is_empty(), "{text}{left:?}");
 }
+
+#[test]
+fn a_dump_that_cleans_up_first_keeps_its_tables() {
+    let (text, left) = taken(
+        "DROP INDEX public.by_id; DROP TABLE public.a; CREATE TABLE public.a (id int); COMMENT ON TABLE public.a IS 'x';
+        CREATE INDEX by_id ON public.a USING btree (id); SELECT count(*) FROM a;",
+    );
+    holds(&text, &["create index by_id", "select count(*) from a"]);
+    assert!(
+        !text.contains("drop") && left[0].contains("nothing is there yet (1 more)"),
+        "{text}{left:?}"
+    );
+}
