@@ -173,6 +173,14 @@ pub fn adopt(text: &str) -> Adopted {
     schema.write()
 }
 
+/// The table of an ALTER TABLE, and what is done to it.
+fn altered(statement: &[Token]) -> Option<(String, Reader<'_>)> {
+    let mut reader = Reader::new(statement);
+    reader.takes(&["alter", "table"]).then_some(())?;
+    reader.takes(&["only"]);
+    Some((reader.path()?.name, reader))
+}
+
 /// Hands on each statement; a VSchema has no semicolon.
 fn statements<'t>(tokens: &'t [Token], mut each: impl FnMut(&'t [Token])) {
     let mut reader = Reader::new(tokens);
@@ -214,8 +222,8 @@ impl Schema {
         } else if reader.takes(&["alter"]) {
             self.alter(reader, line);
         } else if reader.is(&["select"]) && self.distribute(reader, line) {
-        } else if reader.is(&["drop"]) && self.drafts.is_empty() {
-            // Done behind the tables, it would drop them.
+        } else if reader.is(&["drop"]) && is_ours(statement) && !self.has_named(reader) {
+            // Run after all tables were created, it would drop a new one.
             self.leave(line, "DROP", "nothing is there yet");
         } else if is_ours(statement) {
             self.rest.push((Path::default(), line, statement.into()));
@@ -228,23 +236,38 @@ impl Schema {
         }
     }
 
-    /// Whether a definition is done where it stands, not with its table: one of ours behind a query or a change, which is to
-    /// meet the table as it was, or a table that is made of rows.
+    /// Whether what a DROP names has been defined so far.
+    fn has_named(&self, mut reader: Reader<'_>) -> bool {
+        reader.next();
+        reader.next();
+        let Some(path) = reader.path() else { return true };
+        let creates = |tokens: &[Token]| {
+            Reader::new(tokens).is(&["create"]) && tokens.iter().any(|it| it.text == path.name)
+        };
+        self.place(&path).is_some()
+            || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == path.name)
+            || self.rest.iter().any(|it| creates(&it.2))
+    }
+
+    /// Whether a definition keeps its place among the queries and changes, instead of becoming a part of CREATE TABLE.
+    /// CREATE TABLE AS does. So do a new index and an ALTER TABLE of ours that follow a query or a change, and from then
+    /// on every ALTER TABLE of that table.
     fn is_in_turn(&self, statement: &[Token]) -> bool {
         let mut reader = Reader::new(statement);
+        // Of what is done as it stands, views have a name; queries and changes have none.
+        let has_begun = || self.rest.iter().any(|it| it.0.name.is_empty());
         let is_late = if reader.takes(&["create", "table"]) {
             reader.takes(&["if", "not", "exists"]);
             reader.path().is_some() && reader.is(&["as"])
+        } else if let Some((table, action)) = altered(statement) {
+            if self.rest.iter().any(|it| altered(&it.2).is_some_and(|it| it.0 == table)) {
+                return true;
+            }
+            let ours = [["add", "column"], ["drop", "column"], ["shard", "by"]];
+            ours.iter().any(|it| action.is(it)) && has_begun()
         } else {
-            let is_change = reader.takes(&["alter", "table"])
-                && reader.path().is_some()
-                && [["add", "column"], ["drop", "column"], ["shard", "by"]]
-                    .iter()
-                    .any(|it| reader.is(it));
-            let is_index = Reader::new(statement).is(&["create", "index"])
-                || Reader::new(statement).is(&["create", "unique", "index"]);
-            // Only views have names there.
-            (is_change || is_index) && self.rest.iter().any(|it| it.0.name.is_empty())
+            (reader.is(&["create", "index"]) || reader.is(&["create", "unique", "index"]))
+                && has_begun()
         };
         is_late && parse(&self.expression(statement), Dialect::Postgres).is_ok()
     }

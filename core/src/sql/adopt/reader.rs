@@ -47,10 +47,15 @@ impl<'t> Reader<'t> {
         are
     }
 
-    /// Takes these words off the end, if they stand there.
+    /// Takes these words off the end, if they stand there and are no operand of a condition.
     pub(super) fn ends(&mut self, words: &[&str]) -> bool {
         let (before, last) = self.tokens.split_at(self.tokens.len().saturating_sub(words.len()));
-        let are = Self::new(last).is(words);
+        let wants_more = |it: &Token| match it.kind {
+            Kind::Sign => it.text != ")",
+            Kind::Word => ["where", "and", "or", "not"].contains(&it.text.as_str()),
+            _ => false,
+        };
+        let are = Self::new(last).is(words) && !before.last().is_some_and(wants_more);
         if are {
             self.tokens = before;
         }

@@ -380,3 +380,25 @@ fn a_dump_that_cleans_up_first_keeps_its_tables() {
         "{text}{left:?}"
     );
 }
+
+#[test]
+fn a_drop_is_left_out_only_if_nothing_has_its_name_yet() {
+    let (text, _) = taken(
+        "create extension x; drop table a; create table a (id int); drop table b; create table b (id int);
+        create table c as select 1 i; drop table c; select * from b;",
+    );
+    holds(&text, &["drop table c", "select * from b"]);
+    assert!(!text.contains("drop table b"), "{text}");
+}
+
+#[test]
+fn a_late_column_costs_no_table_and_a_column_is_no_scope() {
+    let (text, left) = taken(
+        "create extension x; create table a (id int primary key, c int, global bool);
+        create unique index i on a (c) where global; insert into a values (1, 1, false), (2, 1, false);
+        alter table a add column z int; alter table a add constraint k unique (z); select * from a;",
+    );
+    holds(&text, &["where global;", "insert into a", "add column z", "select * from a"]);
+    holds(&text, &["add constraint k"]);
+    assert_eq!(left, ["line 1: x: there is no CREATE EXTENSION"]);
+}
