@@ -5,14 +5,14 @@
 use super::workload::Workload;
 use super::{Op, Outcome, TEXT_MAX, Verb};
 use crate::base::Rng;
-use crate::base::vec_map::VecMap;
+use crate::base::layered::Layered;
 use crate::store::{Key, Value};
 use alloc::format;
 use alloc::string::String;
 
 /// What keys hold, by their places, as far as the client knows.
 #[derive(Clone, Debug, Default)]
-pub struct Belief(VecMap<u64, Value>);
+pub struct Belief(Layered<u64, Value, 32>);
 
 /// It remembers what so many keys hold.
 const BELIEF_MAX: usize = 1_000;
@@ -77,7 +77,7 @@ impl Belief {
             Outcome::Refused | Outcome::Unknown | Outcome::Rows(_) => return,
         };
         let place = op.key.position();
-        if self.0.len() < BELIEF_MAX || self.0.contains_key(&place) {
+        if self.0.len() < BELIEF_MAX || self.0.get(&place).is_some() {
             self.0.insert(place, value);
         }
     }

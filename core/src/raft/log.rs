@@ -2,15 +2,15 @@
 
 use super::entry::{Entry, Payload};
 use super::entry_id::{EntryId, Index, Term};
+use crate::base::shelf::Shelf;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 
 /// The entries behind a mark. What was appended together is shared with the message that brought it and
 /// the write that keeps it, so that a log, its disk and their copies hold one entry once.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Log<P: Payload> {
     base: EntryId,
-    entries: Vec<Slot<P>>,
+    entries: Shelf<Slot<P>>,
     bytes: u64,
 }
 
@@ -33,13 +33,13 @@ impl<P: Payload> PartialEq for Slot<P> {
     }
 }
 
-fn bytes_of<P: Payload>(slots: &[Slot<P>]) -> u64 {
-    slots.iter().map(|slot| slot.entry().bytes()).sum()
+fn bytes_of<'s, P: Payload + 's>(slots: impl Iterator<Item = &'s Slot<P>>) -> u64 {
+    slots.map(|slot| slot.entry().bytes()).sum()
 }
 
 impl<P: Payload> Default for Log<P> {
     fn default() -> Self {
-        Self { base: EntryId::default(), entries: Vec::new(), bytes: 0 }
+        Self { base: EntryId::default(), entries: Shelf::default(), bytes: 0 }
     }
 }
 
@@ -104,7 +104,7 @@ impl<P: Payload> Log<P> {
     pub fn from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry<P>)> {
         let start = index.max(self.base.index.next());
         let place = self.place(start).unwrap_or(0).min(self.entries.len());
-        (start.0..).map(Index).zip(self.entries[place..].iter().map(Slot::entry))
+        (start.0..).map(Index).zip(self.entries.from(place).map(Slot::entry))
     }
 
     /// The entries from a place on: at least one if there is any, then as many as fit. They are not copied
@@ -112,41 +112,40 @@ impl<P: Payload> Log<P> {
     #[must_use]
     pub fn slice(&self, from: Index, bytes_max: u64) -> Arc<[Entry<P>]> {
         let Some(place) = self.place(from) else { return Arc::new([]) };
-        let rest = self.entries.get(place..).unwrap_or(&[]);
         let mut bytes = 0;
         let mut count = 0;
-        for slot in rest {
+        for slot in self.entries.from(place) {
             bytes += slot.entry().bytes();
             if count > 0 && bytes > bytes_max {
                 break;
             }
             count += 1;
         }
-        let taken = &rest[..count];
-        match taken {
+        match (self.entries.get(place), self.entries.get(place + count.max(1) - 1)) {
             // Those that were appended together stand side by side, from the first of them on.
-            [first, .., last] | [first @ last]
+            (Some(first), Some(last))
                 if (first.at, first.among.len()) == (0, count)
                     && Arc::ptr_eq(&first.among, &last.among) =>
             {
                 first.among.clone()
             }
-            _ => taken.iter().map(|slot| slot.entry().clone()).collect(),
+            _ => self.entries.from(place).take(count).map(|slot| slot.entry().clone()).collect(),
         }
     }
 
     /// Adds entries at the end.
     pub fn append(&mut self, entries: &Arc<[Entry<P>]>) {
         self.bytes += entries.iter().map(Entry::bytes).sum::<u64>();
-        let slots = (0..entries.len() as u32).map(|at| Slot { among: entries.clone(), at });
-        self.entries.extend(slots);
+        for at in 0..entries.len() as u32 {
+            self.entries.push(Slot { among: entries.clone(), at });
+        }
     }
 
     /// Cuts off what stands behind a place.
     pub fn truncate(&mut self, after: Index) {
         let kept = after.0.saturating_sub(self.base.index.0) as usize;
         if kept < self.entries.len() {
-            self.bytes -= bytes_of(&self.entries[kept..]);
+            self.bytes -= bytes_of(self.entries.from(kept));
             self.entries.truncate(kept);
         }
     }
@@ -155,14 +154,14 @@ impl<P: Payload> Log<P> {
     pub fn compact(&mut self, upto: Index) {
         let Some(term) = self.term(upto) else { return };
         let gone = (upto.0 - self.base.index.0) as usize;
-        self.bytes -= bytes_of(&self.entries[..gone]);
-        self.entries.drain(..gone);
+        self.bytes -= bytes_of(self.entries.from(0).take(gone));
+        self.entries.forget(gone);
         self.base = EntryId::new(upto, term);
     }
 
     /// Begins anew behind a mark.
     pub fn restart(&mut self, base: EntryId) {
-        *self = Self { base, entries: Vec::new(), bytes: 0 };
+        *self = Self { base, entries: Shelf::default(), bytes: 0 };
     }
 
     /// The last entry at or before a place whose term is not greater than one: where two logs could

@@ -149,7 +149,9 @@ impl Timeline {
         let last = self.checkpoints.last().map_or(0, Run::progress);
         let running = self.front.step(script, &mut self.events);
         self.record();
-        if !self.front.is_working() && self.front.progress() >= last + SPACING {
+        // Those that lie closer would be the first to be given up.
+        let spacing = SPACING.max(last / CHECKPOINTS_MAX as u64);
+        if !self.front.is_working() && self.front.progress() >= last + spacing {
             self.checkpoints.push(self.front.clone());
             let most = if self.front.work() < HEAVY { CHECKPOINTS_MAX } else { HEAVY_MAX };
             while self.checkpoints.len() > most {
