@@ -86,15 +86,28 @@ fn a_day_that_shows_a_mistake_of_the_quorum_store_becomes_short() {
         let file = folder.join(format!("{word}.lab"));
         let text = std::fs::read_to_string(&file).unwrap_or_else(|_| panic!("no day finds {word}"));
         let seed = found(&text).unwrap_or_else(|| panic!("{SEEDS} seeds do not show {word}"));
-        let session = whole(&text, seed);
-        let verdicts = session.verdicts();
-        let failing = verdicts.iter().find(|it| it.holds == Some(false)).expect("one fails");
-        let mut shrink = Shrink::new(&Session::open(&text).text_with_seed(seed), &failing.text);
-        let before = shrink.left();
-        while !shrink.step() {}
-        println!("{word}: {before} to {} statements\n{}", shrink.left(), shrink.text());
-        assert!(shrink.left() <= SHORT && shrink.left() < before, "{word}\n{}", shrink.text());
-        let short = whole(&shrink.text(), Session::open(&shrink.text()).scenario().seed);
-        assert!(short.verdicts().iter().any(|it| it.holds == Some(false)), "{word}");
+        becomes_short(word, &Session::open(&text).text_with_seed(seed), SHORT);
+    }
+}
+
+/// Shrinks a text in which an expectation fails, and sees that it still does in so many statements at most.
+pub(crate) fn becomes_short(word: &str, text: &str, most: usize) {
+    let failing = |text: &str| {
+        let verdicts = whole(text, Session::open(text).scenario().seed).verdicts();
+        let failing = verdicts.into_iter().find(|it| it.holds == Some(false) && !it.is_untested());
+        failing.unwrap_or_else(|| panic!("{word}: nothing fails in\n{text}")).text
+    };
+    let mut shrink = Shrink::new(text, &failing(text));
+    let before = shrink.left();
+    while !shrink.step() {}
+    println!("{word}: {before} to {} statements\n{}", shrink.left(), shrink.text());
+    assert!(shrink.left() <= most && shrink.left() < before, "{word}\n{}", shrink.text());
+    failing(&shrink.text());
+}
+
+/// The same for a day of a sweep, if `SHRINK=1` asks for it: all of them take minutes.
+pub(crate) fn becomes_short_if_asked(word: &str, text: &str) {
+    if std::env::var_os("SHRINK").is_some() {
+        becomes_short(word, text, 2 * SHORT);
     }
 }

@@ -25,6 +25,7 @@ mod sessions;
 mod shards_audited;
 mod shards_courses;
 mod shards_crash;
+mod shards_figures;
 mod sketches;
 mod sql;
 mod sql_data;

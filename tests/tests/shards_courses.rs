@@ -11,6 +11,7 @@ use shardlab::base::Time;
 use shardlab::session::Session;
 use shardlab::session::tenant::shards::Process;
 use shardlab::session::tenant::shards::configuration::Configuration;
+use shardlab::session::tenant::shards::controller::Controller;
 
 const RELIABLE: &str = "network latency 1ms..3ms\n";
 /// MIT's network loses a tenth of all messages and holds each back for up to 27 ms.
@@ -349,25 +350,66 @@ mod dslabs {
     }
 
     #[test]
-    fn shard_master_joins_leaves_moves_and_keeps_its_history() {
+    fn master_test01_commands_return_ok() {
+        // The first one, two for each join, a move and a leave.
+        assert_eq!(master(1, ORDERS).len(), 7);
+    }
+
+    #[test]
+    fn master_test02_initial_query_returns_no_config() {
+        let controller = Controller::default();
+        assert!(controller.last().is_none() && controller.after(0).is_empty());
+    }
+
+    #[test]
+    fn master_test03_commands_return_error() {
+        let orders = "at 1s join g1\nat 2s move s0 to g1\nat 3s leave g1\n";
+        assert_eq!(master(1, orders).len(), 1);
+    }
+
+    #[test]
+    fn master_test04_initial_config_correct() {
+        let (shares, first) = master(1, "").remove(0);
+        assert_eq!((first.number, shares, first.groups[0].machines.len()), (1, vec![10], 3));
+    }
+
+    #[test]
+    fn master_test05_basic_join_leave() {
         let all = master(1, ORDERS);
         let shares: Vec<&[usize]> = all.iter().map(|it| &it.0[..]).collect();
         assert_eq!(
             shares,
             [&[10][..], &[10, 0], &[5, 5], &[5, 5, 0], &[4, 3, 3], &[3, 3, 4], &[5, 5]]
         );
-        assert!((1..).zip(&all).all(|(number, it)| it.1.number == number));
         let moved: Vec<usize> = all.windows(2).map(|it| it[0].1.moves(&it[1].1).len()).collect();
         assert_eq!(moved, [0, 5, 0, 3, 1, 3]);
     }
 
     #[test]
-    fn shard_master_returns_errors() {
-        assert_eq!(master(1, "at 1s join g1\nat 2s move s0 to g1\nat 3s leave g1\n").len(), 1);
+    fn master_test06_historical_queries() {
+        let mut session =
+            played(&format!("{RELIABLE}shards 9 machines, 1 group, 10 shards\n{ORDERS}end 5s\n"));
+        let all: Vec<_> = configurations(&mut session).into_iter().map(|it| it.1).collect();
+        let site = session.sites::<Process>().next().expect("there is a store");
+        let last = site.nodes().last().and_then(|node| site.machine(node));
+        let Some(Process::Server(server)) = last else { panic!("the last node is a controller") };
+        let (_, replica) = server.replicas().next().expect("it has a replica");
+        for number in 0..all.len() {
+            assert_eq!(replica.state().controller.after(number as u32), &all[number..]);
+        }
     }
 
     #[test]
-    fn shard_master_is_deterministic() {
+    fn master_test07_move_shards() {
+        let moves: String =
+            (0..5).map(|it| format!("at {}ms move s{it} to g2\n", 2_000 + 100 * it)).collect();
+        let all = master(1, &format!("at 1s join g2\n{moves}at 3s join g3\n"));
+        assert!(all[2..8].iter().map(|it| it.0[0]).eq((0..=5).rev()));
+        assert_eq!(all[9].0, [3, 4, 3]);
+    }
+
+    #[test]
+    fn master_test08_determinism() {
         assert!((2..6).all(|seed| master(seed, ORDERS) == master(1, ORDERS)));
     }
 
@@ -469,6 +511,17 @@ mod dslabs {
             "seed {seed}\n{network}transfers {shape}, 12 accounts = 100, two-phase, snapshot-reads\n{story}\nend 6s\n\
             expect bank-total\nexpect all-or-nothing\nexpect true-answers\n"
         ))
+    }
+
+    #[test]
+    fn transactions_test01_single_basic() {
+        // Both accounts lie in one group.
+        bank(
+            1,
+            RELIABLE,
+            "2 shards, 3 replicas",
+            "at 1s pay 30 from 1 to 3\nexpect transferred = 1",
+        );
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! One shard moves, and a machine falls: each of the three that lead the old owner, the new one and the controller,
-//! before each event between the order and the last deletion. Every such run is tried, with a disk that stays and
+//! and a client, before each event between the order and the last deletion. Every such run is tried, with a disk that stays and
 //! with one that is empty afterwards, and for every way in which shards move. What clients saw has an order, no key
 //! is lost, and nothing is left behind.
 //!
-//! There are some 8,700 of them. Every 48th is tried, and all with `FALLS=1 cargo test -p lab --test suites
+//! Every 113th of them is tried, and all with `FALLS=1 cargo test -p lab --test suites
 //! shards_crash -- --nocapture`.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -66,11 +66,9 @@ fn texts(way: &str, more: &str) -> Vec<String> {
     let day = DAY.replace("WAY", way) + more;
     let (times, leaders) = moments(&played(&day));
     let mut texts = Vec::new();
-    for (at, time) in times.iter().enumerate() {
-        for (number, node) in leaders.iter().enumerate() {
-            // Every other one loses its disk, and at the next event it is the other way round.
-            let fall = if (at + number).is_multiple_of(2) { "crash" } else { "wipe" };
-            let time = time.0;
+    let falls = leaders.iter().flat_map(|node| [("crash", &**node), ("wipe", node)]);
+    for (fall, node) in falls.chain([("crash", "c1")]) {
+        for Time(time) in &times {
             let back = time + 400_000;
             texts.push(format!("{day}at {time}us {fall} {node}\nat {back}us restart {node}\n"));
         }
@@ -80,7 +78,7 @@ fn texts(way: &str, more: &str) -> Vec<String> {
 
 #[test]
 fn a_move_survives_the_fall_of_each_leader_before_each_event() {
-    let each = std::env::var("FALLS").ok().and_then(|each| each.parse().ok()).unwrap_or(48);
+    let each = std::env::var("FALLS").ok().and_then(|each| each.parse().ok()).unwrap_or(113);
     for (way, more) in WAYS.into_iter().flat_map(|way| [(way, ""), (way, CANCELLED)]) {
         let texts: Vec<String> = texts(way, more).into_iter().step_by(each).collect();
         let next = AtomicUsize::new(0);

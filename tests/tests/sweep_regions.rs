@@ -87,7 +87,9 @@ fn played(seed: u64, text: &str) -> ([u64; 4], Vec<String>) {
     let verdicts = session.verdicts().into_iter();
     let verdicts = verdicts
         .filter(|it| it.holds == Some(false) && !it.reason.contains("never put to the test"));
-    let broken = verdicts.map(|it| format!("seed {seed}: {}: {}", it.text, it.reason)).collect();
+    let mut broken: Vec<String> =
+        verdicts.map(|it| format!("seed {seed}: {}: {}", it.text, it.reason)).collect();
+    broken.extend((count("bad-copies") > 0).then(|| format!("seed {seed}: a copy differed")));
     (["region-cuts", "region-joins", "shard-moves", "operations"].map(count), broken)
 }
 
@@ -116,7 +118,48 @@ fn each_mistake_about_regions_is_found() {
         // Days before these find one of them only.
         let found = (30..=90).find(|seed| !play(*seed, &bug).1.is_empty());
         println!("{mistake}: found with seed {found:?}");
-        assert!(found.is_some(), "{mistake} was not found in 60 days");
+        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 60 days"));
+        crate::bugs::becomes_short_if_asked(mistake, &day(seed, &bug));
+    }
+}
+
+/// A day on which regions keep versions, and clients read snapshots and scan. Clocks are wrong.
+fn day_with_versions(seed: u64, more: &str) -> String {
+    let (ago, verify) = ([0, 300, 900][(seed % 7 % 3) as usize], more.is_empty() && seed % 11 < 5);
+    let options = format!(
+        ", versions 1s, reads snapshot {ago}ms ago{}{}, moves",
+        if verify { ", verify" } else { "" },
+        if seed % 13 < 6 { ", forward" } else { "" }
+    );
+    let text = day(seed, more).replace(", moves", &options).replace("45% get", "30% get 15% scan");
+    text.replace("linearizable", "true-past").replace("500B", "3kB")
+        + "skew n1 -400ms\nskew c1 300ms\n"
+}
+
+#[test]
+fn whatever_the_seed_a_snapshot_has_what_was_there() {
+    let number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse().ok());
+    let seeds = number("SEED").map_or(1..=number("DAYS").unwrap_or(DAYS), |seed| seed..=seed);
+    let mut counts = [0; 4];
+    for seed in seeds {
+        let text = day_with_versions(seed, "");
+        let (day, broken) = played(seed, &text);
+        assert!(broken.is_empty(), "{text}\n{broken:?}");
+        counts = std::array::from_fn(|at| counts[at] + day[at]);
+    }
+    println!("{counts:?} cuts, joins, moves and operations");
+    assert!(number("SEED").is_some() || counts.iter().all(|count| *count > 5));
+}
+
+#[test]
+fn each_mistake_about_versions_is_found() {
+    for mistake in ["lose-versions", "forget-reads"] {
+        let text = |seed| day_with_versions(seed, &format!("bug {mistake}\n"));
+        let found = (1..=60)
+            .find(|seed| played(*seed, &text(*seed)).1.iter().any(|it| it.contains("true-past")));
+        println!("{mistake}: found with seed {found:?}");
+        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 60 days"));
+        crate::bugs::becomes_short_if_asked(mistake, &text(seed));
     }
 }
 
@@ -192,7 +235,9 @@ fn whatever_the_seed_leaders_and_replicas_move_and_nothing_is_lost() {
             day.replace("at 14s", "at 24s").replace("40s", "50s"),
             WAYS[seed as usize % WAYS.len()],
         );
-        let text = format!("seed {seed}\n{store}, balance apart, moves {way}\n{day}");
+        let drain =
+            ["", "at 5s drain n1\n", "at 3s drain n2\nat 9s undrain n2\n", ""][seed as usize % 4];
+        let text = format!("seed {seed}\n{store}, balance apart, moves {way}\n{day}{drain}");
         let mut session = Session::open(&text);
         assert!(session.diagnostics().iter().all(|problem| problem.mild), "{text}");
         while !session.compute(1_000_000) {}

@@ -3,6 +3,7 @@
 //! found by such days.
 //!
 //! `DAYS=5000 cargo test -p lab --test suites sweep_shards -- --nocapture` tries more of them, `SEED=7` only that one.
+//! With `MIX=0` all of them have every kind of fault.
 
 use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -103,7 +104,8 @@ fn second_thoughts(rng: &mut Rng, at: u64, shard: u64) -> String {
 /// The text of a day.
 fn day(seed: u64, more: &str) -> String {
     let (store, groups, shards) = STORES[(seed % STORES.len() as u64) as usize];
-    let mix = MIXES[(seed / STORES.len() as u64 % MIXES.len() as u64) as usize];
+    let mix = std::env::var("MIX").ok().and_then(|mix| mix.parse().ok());
+    let mix = MIXES[(mix.unwrap_or(seed / STORES.len() as u64) % MIXES.len() as u64) as usize];
     // Each store has each way, whatever befalls it.
     let way = WAYS[((seed + seed / 5 + seed / 25) % WAYS.len() as u64) as usize];
     let day = DAY.replace("MIX", mix);
@@ -113,8 +115,9 @@ fn day(seed: u64, more: &str) -> String {
     } else {
         ""
     };
+    let forward = if more.is_empty() && seed.is_multiple_of(3) { ", forward" } else { "" };
     format!(
-        "seed {seed}\n{store}, moves {way}{verify}\n{more}{day}{}",
+        "seed {seed}\n{store}, moves {way}{verify}{forward}\n{more}{day}{}",
         orders(seed, groups, shards)
     )
 }
@@ -196,7 +199,8 @@ fn each_mistake_is_found() {
         let bug = format!("bug {mistake}\n");
         let found = (1..=120).find(|seed| !play(*seed, &bug).1.is_empty());
         println!("{mistake}: found with seed {found:?}");
-        assert!(found.is_some(), "{mistake} was not found in 120 days");
+        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 120 days"));
+        crate::bugs::becomes_short_if_asked(mistake, &day(seed, &bug));
     }
 }
 

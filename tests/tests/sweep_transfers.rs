@@ -2,6 +2,7 @@
 //! late. Whatever the seed, the laws hold under every protocol; and each known mistake is found by such days.
 //!
 //! `DAYS=5000 cargo test -p lab --test suites sweep_transfers -- --nocapture` tries more of them, `SEED=7` only that one.
+//! With `MIX=0` all of them have every kind of fault, and with `ONLY=calvin` all of them that protocol.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -102,7 +103,8 @@ fn falls(seed: u64, bank: &str) -> String {
 
 /// The text of a day.
 fn day(seed: u64, bank: &str, more: &str) -> String {
-    let mix = MIXES[(seed / 9 % 4) as usize];
+    let mix = std::env::var("MIX").ok().and_then(|mix| mix.parse().ok());
+    let mix = MIXES[(mix.unwrap_or(seed / 9) % 4) as usize];
     let weather = WEATHERS[(seed / 36 % 3) as usize];
     let (falls, day) = (falls(seed, bank), DAY.replace("MIX", mix).replace("WEATHER", weather));
     format!("seed {seed}\n{bank}\n{more}{day}{falls}")
@@ -188,15 +190,17 @@ fn sweep(days: u64, of: fn(u64) -> String) {
         return;
     }
     let days = number("DAYS").unwrap_or(days);
-    let next = AtomicU64::new(1);
+    let only = std::env::var("ONLY").unwrap_or_default();
+    let seeds = (1..=days * AUDITED.len() as u64).filter(|seed| of(*seed).contains(&only));
+    let seeds: Vec<u64> = seeds.take(days as usize).collect();
+    let (days, next) = (seeds.len() as u64, AtomicU64::new(0));
     let work = || {
         let (mut done, mut broken) = (0, Vec::new());
         loop {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed > days {
+            let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed) as usize) else {
                 return (done, broken);
-            }
-            let day = play(&of(seed));
+            };
+            let day = play(&of(*seed));
             done += day.0;
             broken.extend(day.1);
         }
@@ -234,7 +238,8 @@ fn each_mistake_is_found() {
         let wrong = |seed: &u64| !play(&day(*seed, BANKS[bank], &bug)).1.is_empty();
         let found = (1..=60).find(wrong);
         println!("{mistake}: found with seed {found:?}");
-        assert!(found.is_some(), "{mistake} was not found in 60 days");
+        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 60 days"));
+        crate::bugs::becomes_short_if_asked(mistake, &day(seed, BANKS[bank], &bug));
     }
 }
 
@@ -255,6 +260,12 @@ fn each_wrong_audit_is_found_and_mistakes_in_groups() {
         let broken = |seed| play(&audited_day(seed, how, &format!("{more}\n"))).1;
         let found = (1..=60).find(|seed| broken(*seed).iter().any(|it| it.contains(law)));
         println!("{how}, {more}: found with seed {found:?}");
-        assert!(found.is_some(), "{how}, {more}: {law} held for 60 days");
+        let seed = found.unwrap_or_else(|| panic!("{how}, {more}: {law} held for 60 days"));
+        if more.starts_with("bug") {
+            crate::bugs::becomes_short_if_asked(
+                more,
+                &audited_day(seed, how, &format!("{more}\n")),
+            );
+        }
     }
 }

@@ -75,6 +75,33 @@ fn two_phase_commit_costs_what_the_papers_say() {
     }
 }
 
+#[test]
+fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() {
+    use shardlab::tenant::commit::Process;
+    use shardlab::tenant::commit::price::Price;
+    let ways = [
+        "two-phase",
+        "two-phase, at-first",
+        "two-phase, at-client",
+        "two-phase, commit-wait 2ms",
+        "parallel",
+        "parallel, at-first",
+    ];
+    for (how, shards) in ways.into_iter().flat_map(|how| [(how, 2), (how, 5)]) {
+        let session = run(&one(how, shards, "end 1s\n"));
+        let price = session.final_views::<Process>().find_map(Price::of).expect("one is committed");
+        let wanted = price.formulas.expect("it has some").map(|it| i64::from(it.1) * 1_000_000);
+        let found = ["transfer-messages", "transfer-writes"].map(|name| number(&session, name));
+        assert_eq!((price.shards, found), (shards, wanted), "{how}");
+    }
+    for (how, most) in [("two-phase", 0), ("saga", 60)] {
+        let session = run(&one(how, 2, "end 1s\n"));
+        let view = session.final_views::<Process>().next().expect("there is a bank");
+        let off = view.counts().expect("it is measured").off(view.site.now()).most;
+        assert_eq!((off[0], off.iter().max(), off.last()), (0, Some(&most), Some(&0)), "{how}");
+    }
+}
+
 /// Every moment at which something happens at a node, and the one after it.
 fn moments(session: &Session, node: &str) -> Vec<u64> {
     let own = events(session).into_iter().filter(|it| it.place == node && it.at.0 >= 10_000);

@@ -13,6 +13,8 @@
 //! **Invariant:** the result depends on the sets of groups and owners, not on the order in which groups are
 //! given, so every replica of a controller finds the same one.
 
+pub mod costs;
+
 use crate::base::order::sort_by_key;
 use crate::base::vec_map::VecMap;
 use alloc::vec::Vec;

@@ -96,10 +96,12 @@ pub(super) fn stores(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
             _ => true,
         };
         if fits {
-            if let Command::Own(it) = &statement.what {
-                let lacks = scenario.clusters.iter().find_map(|one| one.kind.lacks(&it.own));
-                lacks.into_iter().for_each(|why| say(problems, about(statement, why, false)));
-            }
+            let lacks = scenario.clusters.iter().find_map(|one| match &statement.what {
+                Command::Own(it) => one.kind.lacks(&it.own),
+                Command::Operate(_, _, Some(way)) => one.kind.lacks_way(*way),
+                _ => None,
+            });
+            lacks.into_iter().for_each(|why| say(problems, about(statement, why, false)));
             continue;
         }
         let message = match &statement.what {

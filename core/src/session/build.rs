@@ -153,6 +153,10 @@ impl Builder for Site<'_> {
         source::site(&self.script.scenario, short, name)
     }
 
+    fn short_name(&self, node: NodeId) -> String {
+        self.run.nodes.get(node).map_or_else(String::new, |it| String::from(&*it.short))
+    }
+
     fn full_name(&self, short: &str) -> String {
         full_name(&self.script.scenario, self.party, short)
     }

@@ -256,6 +256,15 @@ impl Session {
         })
     }
 
+    /// The same at the furthest moment that is known.
+    pub fn final_views<P: Part>(&self) -> impl Iterator<Item = View<'_, P>> {
+        let Run { world, nodes, measures, .. } = self.timeline.front();
+        self.of::<P>().into_iter().filter_map(move |at| {
+            let (spec, measures) = (self.script.scenario.party(at)?, measures.clusters().get(at)?);
+            Some(View { site: Site::new(world, nodes, at), spec, measures })
+        })
+    }
+
     /// The parties whose nodes are such machines, at the moment.
     pub fn sites<P: Part>(&self) -> impl Iterator<Item = Site<'_, P>> {
         let (world, nodes) = (&self.view.world, &self.view.nodes);

@@ -444,6 +444,9 @@ impl Run {
                 if let Some(load) = self.world.load(node) {
                     self.measures.lines.see(node, now, load.queue + 1);
                 }
+                if let Some(work) = self.world.last_work(node) {
+                    self.measures.worked(cluster, work, now);
+                }
             }
             self.measures.read(cluster, event);
             if let Some(laws) = self.laws.get_mut(cluster).and_then(Option::as_mut) {

@@ -179,6 +179,13 @@ impl Measures {
         }
     }
 
+    /// Such a node has spent so long on it.
+    pub fn worked(&mut self, cluster: usize, (message, took): (&super::Message, Span), at: Time) {
+        if let Some(measures) = self.clusters.get_mut(cluster) {
+            measures.tenants.worked(message, took, at);
+        }
+    }
+
     /// Reads one event of a node in a cluster.
     pub fn read(&mut self, cluster: usize, event: &Event<Process>) {
         let Some(measures) = self.clusters.get_mut(cluster) else { return };

@@ -159,6 +159,8 @@ pub trait Builder {
     fn of_role(&self, role: Role) -> Vec<NodeId>;
     /// Where a node stands, by its name in the cluster and in the text.
     fn site(&self, short: &str, name: &str) -> Place;
+    /// A node's name in its cluster.
+    fn short_name(&self, node: NodeId) -> String;
     /// A node's name in the run.
     fn full_name(&self, short: &str) -> String;
     /// The weight that the text gives a node from the start.
@@ -286,6 +288,11 @@ pub trait Setup: Sized {
 
     /// Why an order of its own can never be carried out here, if it cannot.
     fn lacks(&self, _: &Self::Own) -> Option<String> {
+        None
+    }
+
+    /// Why no operation can be done in that way here, if none can.
+    fn lacks_way(&self, _: Self::Way) -> Option<String> {
         None
     }
 
@@ -423,6 +430,15 @@ pub trait Setup: Sized {
         _: &Site<'_, Self::Process>,
         _: NodeId,
         _: Fault,
+    ) {
+    }
+
+    /// A node whose work takes time has spent so long on a message.
+    fn worked(
+        _: &mut <Self::Process as Part>::Counts,
+        _: &<Self::Process as Machine>::Message,
+        _: Span,
+        _: crate::base::Time,
     ) {
     }
 

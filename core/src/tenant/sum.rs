@@ -372,6 +372,16 @@ macro_rules! tenants {
                 match self { $(Self::$Name(own) => own.ended(ended, at),)* }
             }
 
+            /// A node has spent so long on a message.
+            pub fn worked(&mut self, message: &Message, took: crate::base::Span, at: Time) {
+                match (self, message) {
+                    $((Self::$Name(own), Message::$Name(message)) => {
+                        <$folder::Spec as Setup>::worked(own, message, took, at);
+                    })*
+                    _ => {}
+                }
+            }
+
             /// What an operator was told up to a moment.
             #[must_use]
             pub fn alerts(&self, now: Time) -> alloc::vec::Vec<crate::tenant::Alert> {

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use shardlab::base::{Rng, Time};
+use shardlab::session::Session;
 use shardlab::session::measure::{MILLION, computed};
 
 use crate::measure::say;
@@ -16,8 +17,16 @@ pub(crate) fn seek() -> bool {
     let before = resident_mb();
     let mut session = computed(MILLION, EVENTS);
     let memory = resident_mb() - before;
-    let front = session.front();
     println!("seek: {} events of a ring of 8 nodes with 3 copies", session.event_count());
+    let quick = steps(&mut session);
+    let words = format!("{MEMORY_MB_MAX} MB at most");
+    quick
+        & say("  memory for all of it", &format!("{memory:.0} MB"), &words, memory <= MEMORY_MB_MAX)
+}
+
+/// Goes to moments drawn by lot; true if none takes long.
+pub(crate) fn steps(session: &mut Session) -> bool {
+    let front = session.front();
     let mut rng = Rng::derive(7, 7);
     let mut spans: Vec<f64> = Vec::new();
     for _ in 0..SEEKS {
@@ -29,15 +38,12 @@ pub(crate) fn seek() -> bool {
     spans.sort_by(f64::total_cmp);
     let (middle, most) = (spans[spans.len() / 2], spans[spans.len() - 1]);
     let words = format!("{SEEK_MS_MAX} ms at most; the median is {middle:.2} ms");
-    let quick = say(
+    say(
         "  the slowest of 200 steps to any moment",
         &format!("{most:.2} ms"),
         &words,
         most <= SEEK_MS_MAX,
-    );
-    let words = format!("{MEMORY_MB_MAX} MB at most");
-    quick
-        & say("  memory for all of it", &format!("{memory:.0} MB"), &words, memory <= MEMORY_MB_MAX)
+    )
 }
 
 /// Memory of this process in megabytes, where the system tells; else nothing.

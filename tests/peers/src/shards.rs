@@ -3,21 +3,27 @@
 use shardlab::session::measure::computed;
 
 use crate::measure::{rate, say};
+use crate::seek::steps;
 
+/// As many operations as leave a minute within the events that a run can have.
 const STORE: &str = "\
 seed 1
 network latency 1ms..3ms
 shards 3 machines, 100 groups, 1000 shards
 load 2000 keys
-at 1s traffic c: 2000/s, 60% get 40% put, 50 clients
+at 1s traffic c: 400/s, 60% get 40% put, 50 clients
 at 2s move s3 to g7
 end 60s
 ";
-const EVENTS: u32 = 300_000;
 
 pub(crate) fn shards() -> bool {
-    println!("shards: 100 groups and 1,000 shards on three machines, 50 clients");
-    let rate = rate(|| u64::from(computed(STORE, EVENTS).event_count()));
+    let mut session = computed(STORE, u32::MAX);
+    assert_eq!(session.front(), session.end(), "the run is not cut");
+    let events = session.event_count();
+    println!("shards: a minute of 100 groups and 1,000 shards on three machines, 50 clients, {events} events");
+    let is_quick = steps(&mut session);
+    drop(session);
+    let rate = rate(|| u64::from(computed(STORE, u32::MAX).event_count()));
     let figure = format!("{:.2} M events/s", rate / 1e6);
-    say("  a session", &figure, "1.5 M/s at least", rate >= 1.5e6)
+    is_quick & say("  a session", &figure, "1.5 M/s at least", rate >= 1.5e6)
 }

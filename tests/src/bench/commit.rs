@@ -1,12 +1,9 @@
 //! What a commit across Raft groups costs. All of it is simulated time, so the figures are the same on every machine.
 
 use shardlab::session::Session;
+use shardlab::tenant::commit::price::SPANNER;
 
 use super::line;
-
-/// Corbett and others, Spanner (OSDI 2012), table 4: participants, mean and 99th percentile in milliseconds.
-const SPANNER: [(u32, f64, f64); 5] =
-    [(1, 17.0, 75.0), (2, 24.5, 87.6), (5, 31.5, 104.5), (10, 30.0, 95.6), (25, 35.5, 100.4)];
 
 /// For five participants: message delays until the client knows, messages between groups, and rounds of consensus in all.
 const FORMULAS: [(&str, [f64; 3]); 4] = [
@@ -51,7 +48,8 @@ pub(super) fn commit() -> Result<bool, String> {
     }
     // The paper does not describe its network, so only the shapes can be compared.
     println!("\nparticipants      mean       p99     Spanner's mean       p99");
-    for (shards, their_mean, their_p99) in SPANNER {
+    for (shards, theirs) in SPANNER {
+        let [their_mean, their_p99] = theirs.map(|it| it as f64 / 1e3);
         let world = "network latency longtail 1ms p99 10ms";
         let how = "two-phase, at-first, commit-wait 2500us";
         let [mean, p99] = measure(world, how, shards, ["latency", "p99"])?.map(|it| it * 1e3);

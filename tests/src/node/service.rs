@@ -15,6 +15,7 @@ use shardlab::tenant::shards::bugs::Bugs;
 use shardlab::tenant::shards::build::Built;
 use shardlab::tenant::shards::configuration::ShardId;
 use shardlab::tenant::shards::controller::Order;
+use shardlab::tenant::shards::estate::Zones;
 use shardlab::tenant::shards::{Happened, Spec};
 use shardlab::tenant::{replicated, shards};
 
@@ -102,7 +103,15 @@ impl Sharded {
         let mut spec = self.0;
         spec.replicas = spec.replicas.min(count);
         let controllers = (0..spec.controllers.min(count)).map(|place| NodeId(PLACES + place));
-        (spec, spec.built((0..count).map(NodeId).collect(), controllers.collect(), &[]))
+        (
+            spec,
+            spec.built(
+                (0..count).map(NodeId).collect(),
+                controllers.collect(),
+                &[],
+                Zones::default(),
+            ),
+        )
     }
 }
 
@@ -121,7 +130,7 @@ impl Service for Sharded {
     fn client(&self, count: u32) -> shards::Config {
         use shards::reach::{ClientConfig, Start};
         let Built { first, controllers, .. } = self.built(count).1;
-        let start = Start { controllers, first, breaker: None };
+        let start = Start { controllers, first, breaker: None, reads: None };
         shards::Config::Client(Arc::new(ClientConfig::new(PATIENCE, start)))
     }
 

@@ -90,6 +90,7 @@ pub const VISITS: &[(&str, Make)] = &[
     ("an answer of a million rows scrolls to its end, and a pasted schema is read", sql::scrolls),
     ("a long statement shows its progress, and is cancelled", sql::waits),
     ("Shards without a coordinator are in doubt, and clean under axe-core", transfers::waits),
+    ("Shards are moved and machines drained by keys", transfers::moves),
     ("A node is killed at a message", transfers::kills),
     ("A scatter raises an alert, and the gauges are clean under axe-core", transfers::alerts),
     ("many seeds are mapped, and what fails is made short", sweep::maps_and_shrinks),

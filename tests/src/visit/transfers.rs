@@ -21,8 +21,33 @@ pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
     })?;
     let lanes = lab.0.window.all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
-    let lab::Lab(visit) = lab;
-    reach::clean_in_both(visit)
+    reach::clean_in_both(lab.0)?;
+    lab.key_on("[data-role=resolve]", "Enter")?;
+    lab.until_text_has("resolve n1 commit")
+}
+
+/// A shard is moved, the move is paused or reversed, and a machine is drained: all by keys.
+pub(super) fn moves(visit: &mut Visit<'_>) -> Result<(), String> {
+    let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance apart\n\
+                load 400 keys, values 2kB\nat 1s move s0 to g2\nend 1200ms\n";
+    let lab = lab::open(visit, text)?;
+    lab.0.window.press(".lanes")?;
+    lab.0.window.key("End")?;
+    lab.shows("[data-role=shard]", "copying")?;
+    lab.key_on("[aria-label='Pause the move of s0']", "Enter")?;
+    lab.until_text_has("pause-move s0")?;
+    lab.key_on("[aria-label='Drain n3']", "Enter")?;
+    lab.until_text_has("drain n3")?;
+    let lab =
+        lab::open(lab.0, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
+    lab.0.window.press(".lanes")?;
+    lab.0.window.key("End")?;
+    lab.key_on("[aria-label='Reverse the move of s0']", "Enter")?;
+    lab.until_text_has("move s0 to g1")?;
+    lab.pause()?;
+    lab.key_on("[data-shard=s3]", "Enter")?;
+    lab.key_on("[data-role=move-shard]", "Enter")?;
+    lab.until_text_has("move s3 to g1")
 }
 
 /// A shard is killed once it was asked for its vote, so that the next messages to it are lost.

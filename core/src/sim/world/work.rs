@@ -62,6 +62,10 @@ pub(super) struct Desk<M: Machine> {
     number: u32,
     worked: Span,
     most: u32,
+    /// The last message that it was done with, and how long that took.
+    last: Option<(M::Message, Span)>,
+    /// It had worked for so long when it took up the first in line.
+    before: Span,
 }
 
 impl<M: Machine> Desk<M> {
@@ -75,6 +79,8 @@ impl<M: Machine> Desk<M> {
             number: 0,
             worked: Span::ZERO,
             most: 0,
+            last: None,
+            before: Span::ZERO,
         }
     }
 
@@ -107,6 +113,13 @@ impl<M: Machine> World<M> {
             worked: desk.worked + under_way,
             message: desk.message,
         })
+    }
+
+    /// The message that a node was done with last, and how long it worked on it; nothing if its work costs no time.
+    #[must_use]
+    pub fn last_work(&self, node: NodeId) -> Option<(&M::Message, Span)> {
+        let (message, took) = self.nodes.get(node.index())?.desk.as_deref()?.last.as_ref()?;
+        Some((message, *took))
     }
 
     /// How much longer than usual a node's work and its disk take, in hundredths.
@@ -154,6 +167,9 @@ impl<M: Machine> World<M> {
         let Some(first) = desk.line.front() else { return };
         let until = self.now + rest.unwrap_or_else(|| desk.cost(&first.message).scaled(slot.slow));
         desk.hand = Some((self.now, until));
+        if rest.is_none() {
+            desk.before = desk.worked;
+        }
         let number = desk.number;
         self.queue.put(until, Pending::Worked { node, number });
     }
@@ -167,6 +183,7 @@ impl<M: Machine> World<M> {
         }
         desk.stop(now);
         let Some(Letter { from, sent, message }) = desk.line.pop_front() else { return };
+        desk.last = Some((message.clone(), Span(desk.worked.0 - desk.before.0)));
         let cause = self.trace.write(out, now, node, sent, Kind::Delivered { from });
         self.turn(node, cause, Input::Message { from, message }, out);
         if self.power(node) == Power::Up {

@@ -86,7 +86,7 @@ impl Setup for Spec {
     const METRICS: &[Entry] = words::METRICS;
     const CLAIM: &str = words::CLAIM;
     const ORDERS: &[Entry] = words::ORDERS;
-    const MANY: (&str, usize) = ("banks", 8);
+    const MANY: (&str, usize) = ("banks", 12);
     const HOLDS_KEYS: bool = false;
     const HAS_CLIENTS: bool = false;
     const GROWS: bool = false;

@@ -141,7 +141,7 @@ impl Clients {
         }
     }
 
-    /// Draws accounts on different shards: all but the last give the same, which the last one gets.
+    /// Draws accounts on different shards, or two on one: all but the last give the same, which the last one gets.
     fn draw(&self, turn: Out<'_, '_>) -> Arc<[Leg]> {
         let Config { accounts, across, setting, .. } = &*self.config;
         let shards = setting.shards.len() as u32;
@@ -152,9 +152,12 @@ impl Clients {
             return [Leg { account: STOCK, by: -amount }, Leg { account, by: amount }].into();
         }
         let mut chosen: Vec<u32> = Vec::new();
-        while chosen.len() < across as usize {
+        while chosen.len() < across.max(2) as usize {
             let account = turn.rng.below(u64::from(*accounts)) as u32;
-            if chosen.iter().all(|other| other % shards != account % shards) {
+            let fits = |other: &u32| {
+                *other != account && (other % shards == account % shards) == (across == 1)
+            };
+            if chosen.iter().all(fits) {
                 chosen.push(account);
             }
         }

@@ -57,13 +57,54 @@ struct Wrong {
     count: u32,
     since: Time,
     total: Span,
+    /// What they add up to.
+    net: i64,
+    off: Off,
+}
+
+/// By how much the total was off for a reader: the most in each stretch of the run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Off {
+    /// A stretch is a millisecond, doubled so often.
+    doubled: u32,
+    /// The amounts.
+    pub most: Vec<u64>,
+}
+
+impl Off {
+    const STRETCHES: u64 = 128;
+
+    /// How long a stretch is.
+    #[must_use]
+    pub fn stretch(&self) -> Span {
+        Span(1_000 << self.doubled)
+    }
+
+    /// It has been off by so much since the last change, until a moment.
+    fn until(&mut self, at: Time, by: u64) {
+        while at.0 / self.stretch().0 >= Self::STRETCHES {
+            self.doubled += 1;
+            self.most =
+                self.most.chunks(2).map(|two| two.iter().fold(0, |a, b| a.max(*b))).collect();
+        }
+        if let Some(last) = self.most.last_mut() {
+            *last = by.max(*last);
+        }
+        let count = (at.0 / self.stretch().0) as usize + 1;
+        self.most.resize(count.max(self.most.len()), by);
+    }
 }
 
 impl Wrong {
     fn change(&mut self, txn: Txn, at: Time, change: impl FnOnce(&mut Half)) {
         let half = self.halves.at(txn, Half::default);
-        let before = half.is_wrong();
+        let seen = |half: &Half| if half.is_wrong() { half.net } else { 0 };
+        let (before, was) = (half.is_wrong(), seen(half));
         change(half);
+        if seen(half) != was {
+            self.off.until(at, self.net.unsigned_abs());
+            self.net += seen(half) - was;
+        }
         let (after, is_over) = (half.is_wrong(), half.net == 0 && half.locks == 0);
         if is_over {
             self.halves.remove(&txn);
@@ -95,13 +136,13 @@ pub struct Measures {
     /// The last transfers, the newest last.
     pub stories: VecDeque<Story>,
     /// From when a client wanted a transfer to the answer that it is committed.
-    latency: Histogram,
+    pub(super) latency: Histogram,
     conflicts: u64,
     late: u64,
     short: u64,
     silent: u64,
-    sent: u64,
-    forced: u64,
+    pub(super) sent: u64,
+    pub(super) forced: u64,
     locks: VecMap<(Txn, NodeId), Lock>,
     held: Histogram,
     held_most: Span,
@@ -125,6 +166,14 @@ impl Measures {
     #[must_use]
     pub fn committed(&self) -> u64 {
         self.latency.total()
+    }
+
+    /// By how much the total was off for a reader, up to a moment.
+    #[must_use]
+    pub fn off(&self, now: Time) -> Off {
+        let mut off = self.wrong.off.clone();
+        off.until(now, self.wrong.net.unsigned_abs());
+        off
     }
 
     /// How many tries of clients were aborted.

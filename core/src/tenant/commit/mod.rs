@@ -47,6 +47,7 @@ pub mod open;
 pub mod order;
 mod parallel;
 mod percolator;
+pub mod price;
 mod routes;
 mod saga;
 pub mod sequencer;

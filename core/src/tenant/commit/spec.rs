@@ -115,7 +115,7 @@ pub struct Spec {
     pub balance: i64,
     /// How many clients move money by themselves.
     pub clients: u32,
-    /// How many accounts a transfer of theirs is about, each on another shard.
+    /// How many accounts a transfer of theirs is about, each on another shard; 1 for two on the same one.
     pub across: u32,
     /// There is no node that only coordinates: the shard that gives money first does.
     pub at_first: bool,
@@ -190,6 +190,9 @@ impl Spec {
             _ if self.at_client && (self.at_first || self.protocol.has_shares()) => {
                 "Here a shard coordinates already."
             }
+            _ if self.across == 1 && self.accounts < 2 * self.shards => {
+                "A transfer within one shard needs two accounts on each."
+            }
             _ if is_calvin && !self.has_coordinator() => "Calvin has one sequencer for all shards.",
             _ => return None,
         })
@@ -240,7 +243,7 @@ impl Spec {
             return Ok(());
         }
         if reader.accept("across") {
-            self.across = reader.count("how many shards a transfer is about", 2, 16)? as u32;
+            self.across = reader.count("how many shards a transfer is about", 1, 16)? as u32;
             return Ok(());
         }
         if head.timeout(reader)? {

@@ -34,7 +34,7 @@ pub const OPTIONS: &[Entry] = &[
     ("commit-wait", "snapshot reads by clocks whose error each commit waits out: commit-wait 5ms"),
     ("lock-wait", "a transfer waits for a lock, and a timeout ends a deadlock: lock-wait"),
     ("lock-order", "a transfer waits for locks, one shard after the other: lock-order"),
-    ("across", "how many shards a transfer is about: across 3"),
+    ("across", "how many shards a transfer is about; with 1 its accounts are co-located: across 3"),
     ("at-first", "the first shard of a transfer coordinates it, and no other node: at-first"),
     ("at-client", "the machine of the clients coordinates their transfers: at-client"),
     ("until", "when clients begin with nothing more: until 5s"),

@@ -4,8 +4,8 @@
 use super::configuration::{Configuration, ShardId};
 use super::controller::{Controller, Order, Refusal};
 use super::copy::{Installation, Piece};
-use super::data::{Call, Done};
-use super::store::{Adoption, Founding, Parcel, Store, Taken};
+use super::data::{Call, Done, Stamp};
+use super::store::{Adoption, Founding, Parcel, Snapshot, Store, Taken};
 use crate::base::carry::carried;
 use crate::base::hash::{Fold, tagged};
 use crate::client::Outcome;
@@ -33,6 +33,8 @@ pub enum Command {
     Forgo(ShardId, u32),
     /// To an old owner: the new one will never take that shard, so keep it.
     Keep(ShardId, u32),
+    /// To a group: let go of the versions that no read from this moment on finds.
+    Collect(Stamp),
 }
 
 carried!(hashed Command {
@@ -45,6 +47,7 @@ carried!(hashed Command {
     6 Release(a, b),
     7 Forgo(a, b),
     8 Keep(a, b),
+    9 Collect(a),
 });
 
 /// What a command came to.
@@ -84,6 +87,10 @@ pub enum Happened {
     Kept(ShardId, u32, bool),
     /// With this last piece a copy is not what the old owner has: it begins again.
     Differs(Arc<Piece>),
+    /// A client has read a moment.
+    Read(Arc<Snapshot>),
+    /// So many versions were let go, which no read from that moment on finds.
+    Collected(Stamp, u64),
 }
 
 tagged!(Happened {
@@ -100,6 +107,8 @@ tagged!(Happened {
     10 Forgone(a, b),
     11 Kept(a, b, c),
     12 Differs(a),
+    13 Read(a),
+    14 Collected(a, b),
 });
 
 /// The state of a replica: that of the controller, or of a group that holds shards.
@@ -127,9 +136,11 @@ impl Payload for Shards {
             Command::Order(..) => 64,
             // What was there before the start costs nothing.
             Command::Found(it) => it.first.bytes(),
-            Command::Call(call) => 12 + call.what.bytes(),
+            Command::Call(call) => 12 + call.bytes(),
             Command::Install(piece) => 16 + piece.bytes(),
-            Command::Release(..) | Command::Forgo(..) | Command::Keep(..) => 8,
+            Command::Release(..) | Command::Forgo(..) | Command::Keep(..) | Command::Collect(_) => {
+                8
+            }
         }
     }
 
@@ -169,7 +180,14 @@ impl App for Shards {
                 true => Happened::Founded(founding.clone()),
                 false => Happened::Nothing,
             },
-            Command::Call(call) => called(store.call(call)),
+            Command::Call(call) => match call.at.filter(|_| call.what.verb.reads()) {
+                Some(at) => {
+                    let read = store.read(call, at).map(Arc::new);
+                    read.map_or_else(Happened::NotServed, Happened::Read)
+                }
+                None => called(store.call(call)),
+            },
+            Command::Collect(horizon) => Happened::Collected(*horizon, store.collect(*horizon)),
             Command::Adopt(next) => match store.adopt(next) {
                 Some(adoption) => Happened::Adopted(Arc::new(adoption)),
                 None => Happened::Nothing,

@@ -24,6 +24,10 @@ pub enum Bug {
     SplitForgets = 7,
     /// A group does what is asked of a region that it owns, though the key lies there no more.
     StaleRoute = 8,
+    /// A region moves with the newest version of each key only.
+    LoseVersions = 9,
+    /// A region moves without the memory of which moments were read.
+    ForgetReads = 10,
 }
 
 /// All of them, with the word that the language has for each and what it does.
@@ -56,6 +60,12 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         Bug::StaleRoute,
         "stale-route",
         "a group does what is asked of a region that it owns, though the key lies there no more",
+    ),
+    (Bug::LoseVersions, "lose-versions", "a region moves with the newest version of each key only"),
+    (
+        Bug::ForgetReads,
+        "forget-reads",
+        "a region moves without the memory of which moments were read",
     ),
 ];
 

@@ -8,6 +8,7 @@ use super::bugs::{Bug, Bugs};
 use super::configuration::{CONTROLLER, Configuration, Group, Reason};
 use super::controller::{Order as Wanted, Which};
 use super::data::Data;
+use super::estate::{Estate, Zones};
 use super::measure::Measures;
 use super::orders::{self, Deed, shard_meant, shard_named};
 use super::reach::{ClientConfig, Start};
@@ -15,9 +16,9 @@ use super::region::plan::Cause;
 use super::region::table::Table;
 use super::server::ServerConfig;
 use super::store::Founding;
-use super::{Config, Process, Request, Spec, words};
+use super::{Config, Message, Process, Request, Spec, words};
 use crate::base::hash::Fold;
-use crate::base::{NodeId, Role, Span};
+use crate::base::{NodeId, Role, Span, Time};
 use crate::client::Op;
 use crate::placement::Strategy;
 use crate::placement::rebalance::rebalance;
@@ -25,7 +26,7 @@ use crate::raft::Membership;
 use crate::raft::host::{self, GroupId};
 use crate::sim::{Fault, Power};
 use crate::store::{Item, Key};
-use crate::tenant::setup::{Builder, Change, Head, Newcomer, NoWay, Operation, Setup};
+use crate::tenant::setup::{Builder, Change, Deeds, Head, Newcomer, Operation, Setup};
 use crate::tenant::{Config as AnyConfig, Found, Order, Request as AnyRequest, Site};
 use crate::text::Entry;
 use crate::text::reader::{Read, Reader};
@@ -63,7 +64,7 @@ fn group_named(name: &str) -> Option<GroupId> {
 impl Setup for Spec {
     type Built = Built;
     type Process = Process;
-    type Way = NoWay;
+    type Way = Span;
     type Own = Deed;
 
     const STATEMENTS: &[Entry] = words::STATEMENTS;
@@ -73,7 +74,8 @@ impl Setup for Spec {
     const CLAIM: &str = words::CLAIM;
     const HOLDS_KEYS: bool = true;
     const HAS_CLIENTS: bool = true;
-    const READS_WALL: bool = false;
+    const WAYS: &[Entry] = words::WAYS;
+    const READS: &[Entry] = words::WAYS;
     const ORDERS: &[Entry] = words::ORDERS;
 
     fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
@@ -83,6 +85,14 @@ impl Setup for Spec {
         // The ledger counts groups: each shard lies in one.
         (head.nodes, head.replicas) = (spec.machines + spec.controllers, 1);
         Ok((spec, head))
+    }
+
+    fn way(reader: &mut Reader<'_, '_>) -> Read<Span> {
+        super::spec::snapshot(reader)
+    }
+
+    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
+        self.versions.is_some()
     }
 
     fn word(&self, _: &Head) -> &'static str {
@@ -114,7 +124,7 @@ impl Setup for Spec {
             .map(|number| builder.enroll(&format!("n{number}"), Role::Controller))
             .collect();
         let items = builder.items(LOADED_MAX);
-        let built = self.built(machines, controllers, &items);
+        let built = self.built(machines, controllers, &items, zones(builder));
         for node in built.machines.iter().chain(built.controllers.iter()) {
             let config = self.server(&built, *node, &items, bugs(builder));
             builder.install(*node, Config::Server(Arc::new(config)).into());
@@ -164,7 +174,7 @@ impl Setup for Spec {
 
     fn client(&self, _: &str, built: &Built, builder: &impl Builder) -> Option<AnyConfig> {
         let (controllers, first) = (built.controllers.clone(), built.first.clone());
-        let start = Start { controllers, first, breaker: self.breaker };
+        let start = Start { controllers, first, breaker: self.breaker, reads: self.reads };
         let config = ClientConfig::new(builder.cluster().head.timeout, start);
         Some(Config::Client(Arc::new(config)).into())
     }
@@ -206,9 +216,34 @@ impl Setup for Spec {
     /// Every controller hears of it, as nobody outside knows who leads.
     fn obey(deed: &Deed, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
         let Config::Server(config) = site.config(node)? else { return None };
-        let order = deed.order(&config.first);
+        let machine = |name: &str| {
+            let stores =
+                |it: &NodeId| site.table().get(*it).is_some_and(|it| it.role == Role::Storage);
+            site.table().meant(name).into_iter().find(|it| site.has(*it) && stores(it))
+        };
+        let order = deed.order(&config.first, &machine)?;
         let number = site.now().0 << 16 | Fold::of(&order) & 0xffff;
         config.controllers.contains(&node).then(|| Request::Order(number, Arc::new(order)))
+    }
+
+    fn names(deed: &Deed) -> (Vec<&str>, bool) {
+        match deed {
+            Deed::Drain(name, _) => (Vec::from([&**name]), true),
+            _ => (Vec::new(), false),
+        }
+    }
+
+    fn lacks(&self, deed: &Deed) -> Option<String> {
+        (matches!(deed, Deed::Drain(..)) && !self.manner().is_apart)
+            .then(|| String::from("Replicas go to other machines only with: balance apart"))
+    }
+
+    fn lacks_way(&self, _: Span) -> Option<String> {
+        self.versions.is_none().then(|| String::from(super::spec::NO_VERSIONS))
+    }
+
+    fn worked(counts: &mut Measures, message: &Message, took: Span, at: Time) {
+        counts.worked(message, took, at);
     }
 
     fn restores(deed: &Deed, _: &Head, _: &dyn Fn(&str) -> Vec<String>) -> Option<bool> {
@@ -232,7 +267,12 @@ impl Setup for Spec {
                 [op] => op.clone(),
                 _ => return None,
             },
-            Operation::Call(_, Some(_)) => return None,
+            Operation::Call(ops, Some(way)) => match &**ops {
+                [op] if op.verb.reads() => {
+                    return Some(Request::Past(op.clone(), way.shards()?).into());
+                }
+                _ => return None,
+            },
         };
         Some(Request::Do(op).into())
     }
@@ -243,28 +283,49 @@ fn bugs(builder: &impl Builder) -> Bugs {
     Bugs::of(&builder.bugs().iter().filter_map(|bug| bug.shards()).collect::<Vec<Bug>>())
 }
 
+/// Where the text lets its machines stand.
+fn zones(builder: &impl Builder) -> Zones {
+    let zone = |node: NodeId| {
+        let short = builder.short_name(node);
+        let site = builder.site(&short, &builder.full_name(&short));
+        Some((node, (site.region, site.rack))).filter(|it| it.1 != (0, 0))
+    };
+    Zones(Arc::new(builder.of_role(Role::Storage).into_iter().filter_map(zone).collect()))
+}
+
 impl Spec {
     /// The store on these nodes, with these keys.
     #[must_use]
-    pub fn built(&self, machines: Vec<NodeId>, controllers: Vec<NodeId>, items: &[Item]) -> Built {
-        let first = Arc::new(self.first(&machines, items));
+    pub fn built(
+        &self,
+        machines: Vec<NodeId>,
+        controllers: Vec<NodeId>,
+        items: &[Item],
+        zones: Zones,
+    ) -> Built {
+        let first = Arc::new(self.first(&machines, items, zones));
         Built { first, controllers: controllers.into(), machines: machines.into() }
     }
 
-    /// The first configuration: groups lie on machines in turn.
-    fn first(&self, machines: &[NodeId], items: &[Item]) -> Configuration {
-        let group = |number: u32| {
+    /// The first configuration: groups lie on machines in turn, or as far apart as zones allow.
+    fn first(&self, machines: &[NodeId], items: &[Item], zones: Zones) -> Configuration {
+        let mut groups: Vec<Group> = Vec::new();
+        for number in 1..=self.groups {
             let places = (number - 1) * self.replicas..number * self.replicas;
-            let machines = places.map(|at| machines[at as usize % machines.len()]).collect();
-            Group { id: GroupId(number), capacity: 100, machines, home: None }
-        };
-        let groups: Arc<[Group]> = (1..=self.groups).map(group).collect();
+            let load = |machine| groups.iter().filter(|it| it.machines.contains(&machine)).count();
+            let machines = match zones.0.is_empty() {
+                true => places.map(|at| machines[at as usize % machines.len()]).collect(),
+                false => zones.choose(places.len(), machines, None, &load).into(),
+            };
+            groups.push(Group { id: GroupId(number), capacity: 100, machines, home: None });
+        }
         let keys = || items.iter().map(|item| item.key.text()).collect();
         let regions = self.by_range.then(|| Arc::new(Table::even(keys(), self.shards as usize)));
         let shards = regions.as_ref().map_or(self.shards as usize, |it| it.len());
         let nobody = alloc::vec![None; shards];
         let owners = rebalance(&nobody, &Configuration::members(&groups)).into();
-        Configuration { number: 1, reason: Reason::Founded, owners, groups, regions }
+        let (groups, estate) = (groups.into(), Estate { zones, ..Estate::default() });
+        Configuration { number: 1, reason: Reason::Founded, owners, groups, regions, estate }
     }
 
     /// What a node is told at first.
@@ -282,7 +343,7 @@ impl Spec {
             groups.push((group.id, Arc::new(members)));
         }
         // One of them tells what is there at the start.
-        let teller = Self::desk(built);
+        let (teller, manner) = (Self::desk(built), self.manner());
         let shards: Vec<_> = items.iter().map(|item| first.shard(&item.key)).collect();
         let founding = |group: &Group| {
             let owned = first.shards().filter(|shard| first.owner(*shard) == Some(group.id));
@@ -292,7 +353,14 @@ impl Spec {
                 (shard, Arc::new(Data::loaded(own)))
             };
             let shards = owned.map(data).collect();
-            Arc::new(Founding { group: group.id, first: first.clone(), shards, teller, bugs })
+            Arc::new(Founding {
+                group: group.id,
+                first: first.clone(),
+                shards,
+                teller,
+                bugs,
+                manner,
+            })
         };
         ServerConfig {
             host: Arc::new(host::Config {
@@ -309,6 +377,7 @@ impl Spec {
             way: self.way,
             verifies: self.verifies,
             policy: self.policy(),
+            manner,
             bugs,
         }
     }
@@ -333,7 +402,7 @@ impl Spec {
         };
         let (capacity, replicas) = (newcomer.weight, self.replicas);
         let machines = builder.of_role(Role::Storage).into();
-        Some(Wanted::Join { which, capacity, replicas, machines })
+        Some(Wanted::Join { which, capacity, replicas, machines, zones: zones(builder) })
     }
 
     /// The machine of that name, which is turned on; a new one if there is none.

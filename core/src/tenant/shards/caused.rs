@@ -15,6 +15,7 @@ impl Reads<Note> for Process {
             | Message::NotLeader { op, .. }
             | Message::NotServed { op, .. } => Errand::Answer(*op),
             Message::Groups(_)
+            | Message::Forward(_)
             | Message::Ask { .. }
             | Message::Configurations(_)
             | Message::Piece(_)

@@ -1,5 +1,7 @@
 //! A numbered configuration: which group owns which shard, and on which machines the groups are.
 
+use super::estate::Estate;
+use super::region::apart::Ground;
 use super::region::balance::Spread;
 use super::region::plan::Cause;
 use super::region::table::Table;
@@ -90,9 +92,10 @@ pub enum Reason {
     Level(ShardId, GroupId, [u64; 2]),
     /// A region goes to the group of its neighbour, to be joined with it.
     Gather(ShardId, GroupId),
-    /// A replica of a group goes from a machine that bears more than others to another one; if nothing is borne, from one
-    /// that is away.
-    Replace(GroupId, [NodeId; 2], Spread),
+    /// A replica of a group goes from one machine to another.
+    Replace(GroupId, [NodeId; 2], Ground),
+    /// A machine is to have no replicas, or may have some again.
+    Drain(NodeId, bool),
 }
 
 carried!(hashed Reason {
@@ -112,6 +115,7 @@ carried!(hashed Reason {
     13 Gather(a, b),
     14 Level(a, b, c),
     15 Replace(a, b, c),
+    16 Drain(a, b),
 });
 
 /// A configuration.
@@ -127,9 +131,11 @@ pub struct Configuration {
     pub groups: Arc<[Group]>,
     /// Where regions begin, if shards are stretches of keys. Otherwise the hash of a key says where it lies.
     pub regions: Option<Arc<Table>>,
+    /// Where replicas may lie.
+    pub estate: Estate,
 }
 
-carried!(struct Configuration { number, reason, owners, groups, regions });
+carried!(struct Configuration { number, reason, owners, groups, regions, estate });
 
 /// What is not stated counts nothing, so that a trace without regions is what it was before there were any.
 impl Hash for Configuration {
@@ -138,6 +144,7 @@ impl Hash for Configuration {
         if let Some(regions) = &self.regions {
             regions.hash(state);
         }
+        self.estate.hash(state);
     }
 }
 
@@ -215,6 +222,6 @@ impl Configuration {
     pub fn bytes(&self) -> u64 {
         let groups: u64 = self.groups.iter().map(|it| 8 + 4 * it.machines.len() as u64).sum();
         let regions = self.regions.as_ref().map_or(0, |it| it.bytes());
-        8 + 4 * self.owners.len() as u64 + groups + regions
+        8 + 4 * self.owners.len() as u64 + groups + regions + self.estate.bytes()
     }
 }

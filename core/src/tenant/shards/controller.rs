@@ -5,9 +5,13 @@
 //! shards would wait in the dark for a group that does not exist yet.
 
 mod regions;
+#[cfg(test)]
+mod tests;
 
 use super::configuration::{Configuration, Group, Reason, ShardId};
+use super::estate::Zones;
 use super::pace::last_move;
+use super::region::apart::Ground;
 use super::region::balance::Spread;
 use super::region::plan::Cause;
 use crate::base::NodeId;
@@ -36,7 +40,7 @@ carried!(hashed Which { 0 Group(a), 1 Home(a) });
 /// What the controller is told.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// A group joins: it gets replicas on the machines that have the fewest.
+    /// A group joins: it gets replicas in as many zones as can be, on the machines that have the fewest.
     Join {
         /// Which.
         which: Which,
@@ -46,6 +50,8 @@ pub enum Order {
         replicas: u32,
         /// The machines that there are.
         machines: Arc<[NodeId]>,
+        /// Where they stand.
+        zones: Zones,
     },
     /// A group that joined has a leader.
     Ready(GroupId),
@@ -74,7 +80,9 @@ pub enum Order {
     /// A region goes to the group of its neighbour.
     Gather(ShardId, GroupId),
     /// A replica of a group goes from one machine to another.
-    Replace(GroupId, [NodeId; 2], Spread),
+    Replace(GroupId, [NodeId; 2], Ground),
+    /// A machine is to have no replicas, or may have some again.
+    Drain(NodeId, bool),
     /// The region that a key lies in by then is laid on a group.
     Lay(Arc<str>, GroupId),
     /// This is done only if that is still the last configuration: whoever decided it has seen no other.
@@ -84,7 +92,7 @@ pub enum Order {
 }
 
 carried!(hashed Order {
-    0 Join { which, capacity, replicas, machines },
+    0 Join { which, capacity, replicas, machines, zones },
     1 Leave(a),
     2 Move(a, b),
     3 Ready(a),
@@ -102,6 +110,7 @@ carried!(hashed Order {
     15 Of(a, b),
     16 Level(a, b, c),
     17 Replace(a, b, c),
+    18 Drain(a, b),
 });
 
 /// What orders can be about, so that a later one counts.
@@ -111,9 +120,10 @@ enum About {
     Shard(ShardId),
     Pace(Option<ShardId>),
     Key(Arc<str>),
+    Machine(NodeId),
 }
 
-carried!(enum About { 0 Group(a), 1 Shard(a), 2 Pace(a), 3 Key(a) });
+carried!(enum About { 0 Group(a), 1 Shard(a), 2 Pace(a), 3 Key(a), 4 Machine(a) });
 
 /// Why an order changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -145,6 +155,8 @@ pub enum Refusal {
     Changed = 11,
     /// A shard has not moved since it was founded, cut, joined or kept.
     Unmoved = 12,
+    /// A machine is drained already, or was not.
+    Same = 13,
 }
 
 impl Refusal {
@@ -164,6 +176,7 @@ impl Refusal {
             Self::Hashed => "only regions are cut and joined, and here keys go by their hashes",
             Self::Changed => "it was decided by another configuration",
             Self::Unmoved => "there is no move of that shard to cancel",
+            Self::Same => "that is so already",
             Self::Late => "a later order about the same was carried out before",
         }
     }
@@ -221,6 +234,7 @@ impl Controller {
             Order::Move(shard, _) | Order::Cancel(shard) => Some(About::Shard(*shard)),
             Order::Pause(shard) | Order::Resume(shard) => Some(About::Pace(Some(*shard))),
             Order::Throttle(_) => Some(About::Pace(None)),
+            Order::Drain(machine, _) => Some(About::Machine(*machine)),
             Order::Split(key, _) | Order::Merge(key) => Some(About::Key(key.clone())),
             Order::Ready(_)
             | Order::NewDisk(..)
@@ -265,10 +279,11 @@ impl Controller {
             }
             self.latest.insert(about, number);
         }
-        let mut regions = last.regions.clone();
+        let (mut regions, mut estate) = (last.regions.clone(), last.estate.clone());
         let (reason, groups, owners) = match order {
-            Order::Join { which, capacity, replicas, machines } => {
-                let group = self.joins(&last, *which, *capacity, (*replicas, machines))?;
+            Order::Join { which, capacity, replicas, machines, zones } => {
+                let group = self.joins(&last, *which, *capacity, (*replicas, machines, zones))?;
+                estate.zones = zones.clone();
                 let id = group.id;
                 let mut groups = last.groups.to_vec();
                 groups.push(Group { capacity: 0, ..group });
@@ -324,6 +339,14 @@ impl Controller {
             Order::NewDisk(node, name) => {
                 (Reason::NewDisk(*node, *name), last.groups.clone(), last.owners.clone())
             }
+            Order::Drain(machine, drains) => {
+                if estate.is_drained(*machine) == *drains {
+                    return Err(Refusal::Same);
+                }
+                let others = estate.drained.iter().copied().filter(|it| it != machine);
+                estate.drained = others.chain(drains.then_some(*machine)).collect();
+                (Reason::Drain(*machine, *drains), last.groups.clone(), last.owners.clone())
+            }
             Order::Replace(id, way, seen) => (
                 Reason::Replace(*id, *way, *seen),
                 self.replaced(&last, *id, *way)?,
@@ -343,7 +366,7 @@ impl Controller {
             }
         };
         let number = last.number + 1;
-        let next = Arc::new(Configuration { number, reason, owners, groups, regions });
+        let next = Arc::new(Configuration { number, reason, owners, groups, regions, estate });
         self.configurations.push(next.clone());
         Ok(next)
     }
@@ -415,6 +438,7 @@ impl Controller {
             | Order::Level(..)
             | Order::Gather(..)
             | Order::Replace(..)
+            | Order::Drain(..)
             | Order::Of(..)
             | Order::If(..) => false,
         }
@@ -435,7 +459,7 @@ impl Controller {
         last: &Configuration,
         which: Which,
         capacity: u32,
-        (replicas, machines): (u32, &[NodeId]),
+        (replicas, machines, zones): (u32, &[NodeId], &Zones),
     ) -> Result<Group, Refusal> {
         let known = self.find(which).and_then(|id| self.groups.get(&id)).cloned();
         if let Some(known) = known {
@@ -458,116 +482,15 @@ impl Controller {
                 (GroupId(highest + 1), Some(home))
             }
         };
-        let machines = self.lightest(replicas as usize, machines, home).into();
+        let load =
+            |machine| self.groups.values().filter(|it| it.machines.contains(&machine)).count();
+        let count = replicas.max(1) as usize;
+        let free: Vec<NodeId> =
+            machines.iter().copied().filter(|it| !last.estate.is_drained(*it)).collect();
+        let machines = if free.len() < count { machines } else { &free };
+        let machines = zones.choose(count, machines, home, &load).into();
         let group = Group { id, capacity, machines, home };
         self.groups.insert(id, group.clone());
         Ok(group)
-    }
-
-    /// The machines with the fewest replicas; the one with which the group comes is the first.
-    fn lightest(&self, count: usize, machines: &[NodeId], home: Option<NodeId>) -> Vec<NodeId> {
-        let load = |machine: &NodeId| {
-            self.groups.values().filter(|group| group.machines.contains(machine)).count()
-        };
-        let mut order: Vec<NodeId> = machines.to_vec();
-        crate::base::order::sort_by_key(&mut order, |it| (home != Some(*it), load(it), *it));
-        order.truncate(count.max(1));
-        order
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::placement::rebalance::rebalance;
-    use alloc::vec;
-
-    fn founded(groups: u32, shards: usize) -> Controller {
-        let group = |id| Group {
-            id: GroupId(id),
-            capacity: 100,
-            machines: Arc::new([NodeId(id), NodeId(id + 1)]),
-            home: None,
-        };
-        let groups: Arc<[Group]> = (1..=groups).map(group).collect();
-        let owners = rebalance(&vec![None; shards], &Configuration::members(&groups)).into();
-        let mut controller = Controller::default();
-        let (number, reason, regions) = (1, Reason::Founded, None);
-        let first = Configuration { number, reason, owners, groups, regions };
-        controller.found(&Arc::new(first)).expect("it is the first");
-        controller
-    }
-
-    fn join(which: Which) -> Order {
-        let machines = (0..6).map(NodeId).collect();
-        Order::Join { which, capacity: 100, replicas: 3, machines }
-    }
-
-    #[test]
-    fn numbers_have_no_gaps_and_an_order_counts_once() {
-        let mut controller = founded(2, 10);
-        let joins = join(Which::Group(GroupId(3)));
-        let next = controller.order(7, &joins).expect("it joins");
-        assert_eq!((next.number, next.reason), (2, Reason::Join(GroupId(3))));
-        assert_eq!(controller.after(1)[0].moves(&next).len(), 0);
-        assert_eq!(controller.order(7, &joins), Err(Refusal::Again));
-        assert_eq!(controller.order(8, &joins), Err(Refusal::Member));
-        let ready = controller.order(10, &Order::Ready(GroupId(3))).expect("it takes its share");
-        assert_eq!((ready.number, next.moves(&ready).len()), (3, 3));
-        let again = controller.order(11, &Order::Ready(GroupId(3)));
-        assert_eq!(again, Err(Refusal::Member));
-        let shard = ready.shards().find(|it| ready.owner(*it) == Some(GroupId(1)));
-        let shard = shard.expect("g1 has some");
-        let moved = controller.order(9, &Order::Move(shard, GroupId(3))).expect("it moves");
-        assert_eq!((moved.number, moved.owner(shard)), (4, Some(GroupId(3))));
-        assert_eq!(controller.after(0).len(), 4);
-    }
-
-    #[test]
-    fn a_new_group_lies_on_the_machines_with_the_fewest_replicas() {
-        let mut controller = founded(2, 10);
-        let next = controller.order(1, &join(Which::Home(NodeId(2)))).expect("it joins");
-        let group = next.group(GroupId(3)).expect("it is there");
-        assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
-        // It leaves and comes back as the same.
-        controller.order(2, &Order::Leave(Which::Home(NodeId(2)))).expect("it leaves");
-        let back = controller.order(3, &join(Which::Home(NodeId(2)))).expect("it comes back");
-        assert_eq!(back.group(GroupId(3)), Some(group));
-    }
-
-    #[test]
-    fn an_order_that_was_held_up_does_not_undo_a_later_one() {
-        let mut controller = founded(3, 6);
-        let last = controller.last().cloned().expect("it is founded");
-        let shard = last.shards().find(|it| last.owner(*it) == Some(GroupId(1)));
-        let shard = shard.expect("g1 has some");
-        controller.order(20, &Order::Move(shard, GroupId(3))).expect("it moves");
-        let late = controller.order(10, &Order::Move(shard, GroupId(2)));
-        assert_eq!(late, Err(Refusal::Late));
-        controller.order(30, &Order::Leave(Which::Group(GroupId(2)))).expect("it leaves");
-        assert_eq!(controller.order(25, &join(Which::Group(GroupId(2)))), Err(Refusal::Late));
-        assert!(controller.order(35, &join(Which::Group(GroupId(2)))).is_ok());
-    }
-
-    #[test]
-    fn a_move_is_cancelled_once() {
-        let mut controller = founded(2, 4);
-        let last = controller.last().cloned().expect("it is founded");
-        let (shard, from) = (ShardId(0), last.owner(ShardId(0)).expect("it has an owner"));
-        assert_eq!(controller.order(1, &Order::Cancel(shard)), Err(Refusal::Unmoved));
-        let to = GroupId(3 - from.0);
-        controller.order(2, &Order::Move(shard, to)).expect("it moves");
-        controller.order(3, &Order::Pause(shard)).expect("it stands still");
-        let back = controller.order(4, &Order::Cancel(shard)).expect("it stays");
-        assert_eq!((back.owner(shard), back.reason), (Some(from), Reason::Cancel(shard, from)));
-        assert_eq!(controller.order(5, &Order::Cancel(shard)), Err(Refusal::Unmoved));
-        assert_eq!(controller.order(6, &Order::Pause(ShardId(9))), Err(Refusal::Nothing));
-    }
-
-    #[test]
-    fn the_last_group_stays() {
-        let mut controller = founded(1, 4);
-        let leave = Order::Leave(Which::Group(GroupId(1)));
-        assert_eq!(controller.order(1, &leave), Err(Refusal::Last));
     }
 }

@@ -74,7 +74,7 @@ pub struct Piece {
     pub after: Mark,
     /// How far it is then.
     pub upto: Mark,
-    /// Keys with their values.
+    /// Keys with their values; where versions are kept, several of a key side by side.
     pub items: Arc<[Item]>,
     /// With this the new owner can serve.
     pub ending: Option<Arc<Ending>>,
@@ -102,6 +102,12 @@ impl Piece {
         16 + items
             + self.sum.map_or(0, |_| 8)
             + self.ending.as_ref().map_or(0, |ending| ending.bytes())
+    }
+
+    /// Of how many keys it has versions.
+    #[must_use]
+    pub fn keys_in_it(&self) -> u64 {
+        self.items.chunk_by(|one, other| one.key == other.key).count() as u64
     }
 
     /// True if it only asks how far the copy is.

@@ -14,6 +14,10 @@ pub struct Course {
     pub keys: u64,
     /// How many keys the shard has.
     pub of: u64,
+    /// Every key has come once.
+    pub is_through: bool,
+    /// All has come.
+    pub is_whole: bool,
     /// The pieces of late: when, and how many keys and bytes.
     late: VecDeque<(Time, u64, u64)>,
     since: Option<Time>,
@@ -25,8 +29,10 @@ impl Course {
         self.of = piece.keys;
         // What comes later, or out of turn, are new values of keys that are there.
         let is_first = piece.after.from == 0 && !piece.doubled && piece.wanted.is_none();
-        let keys = if is_first { piece.items.len() as u64 } else { 0 };
+        let keys = if is_first { piece.keys_in_it() } else { 0 };
         self.keys = (self.keys + keys).min(self.of);
+        self.is_through |= is_first && piece.upto.from > 0;
+        self.is_whole |= piece.whole;
         self.since = self.since.or(Some(at));
         self.late.push_back((at, keys, piece.bytes()));
         while self.late.front().is_some_and(|(then, ..)| at.since(*then) > WINDOW) {

@@ -4,11 +4,15 @@
 //! nothing happens twice.
 
 mod parts;
+mod past;
+
+pub use past::{Stamp, Window, is_next};
 
 use super::configuration::ShardId;
 use super::copy::Mark;
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
+use crate::base::layered::Layered;
 use crate::base::vec_map::VecMap;
 use crate::client::{Op, Outcome, scan};
 use crate::store::{CowMap, Item, Key, Value, Version};
@@ -30,9 +34,19 @@ pub struct Call {
     pub what: Op,
     /// In which region the key lies, as far as the client knows. Where keys go by their hashes only a scan names a shard.
     pub region: Option<ShardId>,
+    /// Where versions are kept: the moment that a read is about, or what the leader's clock showed for a write.
+    pub at: Option<Stamp>,
 }
 
-carried!(struct Call { client, op, what, region });
+carried!(struct Call { client, op, what, region, at });
+
+impl Call {
+    /// How many bytes it takes beside who asks.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.what.bytes() + self.at.map_or(0, |_| 8)
+    }
+}
 
 impl Hash for Call {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -40,36 +54,43 @@ impl Hash for Call {
         if let Some(region) = self.region {
             region.hash(state);
         }
+        if let Some(at) = self.at {
+            at.hash(state);
+        }
     }
 }
 
 /// The content of a shard.
 #[derive(Clone, Debug, Default)]
 pub struct Data {
-    items: CowMap<Item>,
-    told: VecMap<ClientId, (u32, Outcome)>,
+    items: Arc<CowMap<Item>>,
+    past: Option<Arc<past::Past>>,
+    window: Window,
+    told: Layered<ClientId, (u32, Outcome), 4>,
     /// Writes so far: the version of the last one. It goes on at the next owner.
     version: u64,
     bytes: u64,
     digest: u64,
 }
 
-carried!(struct Data { items, told, version, bytes, digest });
+carried!(struct Data { items, past, window, told, version, bytes, digest });
 
 /// What a shard has beside its keys: a new owner that has it can serve.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Ending {
     told: VecMap<ClientId, (u32, Outcome)>,
     version: u64,
+    /// Between which moments it can be read.
+    pub window: Window,
 }
 
-carried!(struct Ending { told, version });
+carried!(struct Ending { told, version, window });
 
 impl Ending {
     /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        20 * self.told.len() as u64
+        20 * self.told.len() as u64 + if self.window == Window::default() { 0 } else { 16 }
     }
 }
 
@@ -115,7 +136,7 @@ impl Data {
     /// How many bytes it takes on a disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        16 + self.bytes + 20 * self.told.len() as u64
+        16 + self.bytes + self.kept().1 + 20 * self.told.len() as u64
     }
 
     /// A number that tells two contents apart.
@@ -127,7 +148,7 @@ impl Data {
     /// The same without a memory of clients.
     #[must_use]
     pub fn without_clients(&self) -> Self {
-        Self { told: VecMap::new(), ..self.clone() }
+        Self { told: Layered::default(), ..self.clone() }
     }
 
     /// Writes so far.
@@ -145,7 +166,7 @@ impl Data {
     /// What it has beside its keys.
     #[must_use]
     pub fn ending(&self) -> Ending {
-        Ending { told: self.told.clone(), version: self.version }
+        Ending { told: self.told.flat(), version: self.version, window: self.window }
     }
 
     /// What a copy lacks next that has come so far, of about so many bytes, and how far it is then. Nothing if
@@ -159,35 +180,47 @@ impl Data {
         let passed = |item: &Item| copy.cursor.as_ref().is_some_and(|cursor| item.key <= *cursor);
         let (mut items, mut bytes): (Vec<Item>, u64) = (Vec::new(), 0);
         for item in self.items.iter().filter(|it| it.version.0 >= copy.from && !passed(it)) {
-            if !items.is_empty() && bytes + item.bytes() > room {
+            // The versions of a key go together.
+            let versions = self.versions(item).filter(|it| it.version.0 >= copy.from);
+            let size: u64 = versions.clone().map(Item::bytes).sum();
+            if !items.is_empty() && bytes + size > room {
                 let cursor = items.last().map(|last| last.key.clone());
                 return Some((items, Mark { upto, cursor, ..copy.clone() }));
             }
-            bytes += item.bytes();
-            items.push(item.clone());
+            bytes += size;
+            items.extend(versions.cloned());
         }
         Some((items, Mark { round: copy.round + 1, from: upto + 1, upto, cursor: None }))
     }
 
-    /// Takes what has come from an old owner. What was written here since is newer.
-    pub fn merge(&mut self, items: &[Item]) {
+    /// Takes what has come from an old owner. What was written here since is newer; what is older stays, too, if it `keeps` versions.
+    pub fn merge(&mut self, items: &[Item], keeps: bool) {
         for item in items {
-            if self.item(&item.key).is_none_or(|held| held.version < item.version) {
-                self.digest = Fold::of(&(self.digest, &item.key, item.version.0));
-                self.put(item.clone());
+            let older = match self.item(&item.key).map(|held| held.version) {
+                Some(held) if held == item.version => None,
+                Some(held) if held > item.version => Some(item.clone()),
+                _ => {
+                    self.digest = Fold::of(&(self.digest, &item.key, item.version.0));
+                    self.put(item.clone())
+                }
+            };
+            if let Some(older) = older.filter(|_| keeps) {
+                self.keep(older);
+                self.trim(&item.key);
             }
         }
     }
 
     /// Takes what the old owner had beside its keys.
     pub fn end(&mut self, ending: &Ending) {
-        self.told = ending.told.clone();
+        self.told = ending.told.clone().into();
+        self.collect(ending.window);
         self.version = ending.version;
     }
 
     /// Its first so many keys from one on.
     pub fn scan(&mut self, from: &Key, count: u16) -> Vec<Item> {
-        scan::read(&mut self.items, (from, count), None, &|_| true)
+        scan::read(Arc::make_mut(&mut self.items), (from, count), None, &|_| true)
     }
 
     /// Does what a client wants, once.
@@ -200,13 +233,13 @@ impl Data {
                 return Done::Stale;
             }
         }
-        let outcome = self.act(&call.what);
+        let outcome = self.act(&call.what, call.at);
         self.told.insert(call.client, (call.op, outcome.clone()));
         self.digest = Fold::of(&(self.digest, call));
         Done::Now(outcome)
     }
 
-    fn act(&mut self, op: &Op) -> Outcome {
+    fn act(&mut self, op: &Op, at: Option<Stamp>) -> Outcome {
         let item = self.items.get(&op.key);
         let item = item.filter(|item| item.value != Value::Gone);
         let now = item.map(|item| &item.value);
@@ -216,17 +249,20 @@ impl Data {
         let Some(value) = op.written(now) else {
             return item.map_or(Outcome::Absent, |item| Outcome::Found(Arc::new(item.clone())));
         };
-        self.version += 1;
+        self.version = at.map_or(self.version + 1, |now| self.next_version(now));
         let item = Item { key: op.key.clone(), version: Version(self.version), value };
-        self.put(item.clone());
+        if let Some(older) = self.put(item.clone()).filter(|_| at.is_some()) {
+            self.keep(older);
+        }
         Outcome::Written(Arc::new(item))
     }
 
-    fn put(&mut self, item: Item) {
+    /// Makes an item the newest of its key, and gives the one that was.
+    fn put(&mut self, item: Item) -> Option<Item> {
         self.bytes += item.bytes();
-        if let Some(old) = self.items.put(item) {
-            self.bytes -= old.bytes();
-        }
+        let old = Arc::make_mut(&mut self.items).put(item)?;
+        self.bytes -= old.bytes();
+        Some(old)
     }
 }
 
@@ -239,7 +275,7 @@ mod tests {
         let text = |value: &str| Value::Text(value.into());
         let what =
             Op { verb, key: Key::new("x"), value: value.map(text), expected: expected.map(text) };
-        Call { client: 1, op, what, region: None }
+        Call { client: 1, op, what, region: None, at: None }
     }
 
     #[test]

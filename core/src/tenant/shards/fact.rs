@@ -1,6 +1,7 @@
 //! What a screen may know of a sharded store.
 
 use super::configuration::{CONTROLLER, Configuration, ShardId};
+use super::course::Course;
 use super::measure::{Measures, Move};
 use super::tell::{group, opinion, reason};
 use super::way::Way;
@@ -78,6 +79,45 @@ pub struct Tile {
     pub other: Option<String>,
     /// What it is like, if it is a region.
     pub region: Option<RegionFact>,
+    /// What its move is at, and how many of its keys have come, in hundredths.
+    pub phase: Option<(Phase, u64)>,
+}
+
+/// What a move is at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// Nothing has come, and the old owner serves.
+    Waiting,
+    /// Keys come for the first time.
+    Copying,
+    /// What was written meanwhile comes.
+    CatchingUp,
+    /// The old owner has stopped, and the new one lacks the last piece.
+    Switching,
+    /// The new owner serves, and keys still come.
+    Fetching,
+    /// The old owner has not deleted it.
+    CleaningUp,
+}
+
+impl Phase {
+    /// Of a move that is not over.
+    fn of(one: &Move) -> Option<Self> {
+        let Course { is_through, is_whole, .. } = one.course;
+        one.deleted.is_none().then_some(match (one.stopped, one.started) {
+            (_, Some(_)) if is_whole => Self::CleaningUp,
+            (_, Some(_)) => Self::Fetching,
+            (Some(_), None) if is_through || one.bytes == 0 => Self::Switching,
+            _ if one.bytes == 0 => Self::Waiting,
+            _ if is_through => Self::CatchingUp,
+            _ => Self::Copying,
+        })
+    }
+}
+
+/// How many keys of a move have come, in hundredths.
+fn part(one: &Move) -> u64 {
+    (one.course.keys * 100).checked_div(one.course.of).unwrap_or(0)
 }
 
 /// A region at a moment.
@@ -89,6 +129,8 @@ pub struct RegionFact {
     pub bytes: u64,
     /// Operations a second, of late.
     pub load: u64,
+    /// How many old versions it keeps.
+    pub versions: u64,
 }
 
 /// A group at a moment.
@@ -124,6 +166,8 @@ pub struct MachineFact {
     pub is_up: bool,
     /// It keeps configurations, and no shards.
     pub controls: bool,
+    /// Whether it is to have no replicas; nothing if they cannot leave it.
+    pub is_drained: Option<bool>,
     /// Its replicas.
     pub replicas: Vec<ReplicaFact>,
 }
@@ -157,6 +201,10 @@ pub struct MoveFact {
     pub rate: u64,
     /// After so long all keys will have come.
     pub left: Option<Span>,
+    /// What it is at, unless it is over.
+    pub phase: Option<Phase>,
+    /// It is over, and the shard can go back to where it came from.
+    pub can_return: bool,
 }
 
 /// Whether a move is under way.
@@ -259,7 +307,8 @@ fn regions(view: &View<'_, Process>, counts: &Measures, now: Time) -> VecMap<Sha
             let keys =
                 (String::from(&**first), next.map_or_else(String::new, |it| String::from(&**it)));
             let load = late.get(&shard).map_or(0, |count| count / 2);
-            all.insert(shard, RegionFact { keys, bytes: held.data.live_bytes(), load });
+            let (bytes, versions) = (held.data.live_bytes(), held.data.kept().0);
+            all.insert(shard, RegionFact { keys, bytes, load, versions });
         }
     }
     all
@@ -286,6 +335,10 @@ fn machine(view: &View<'_, Process>, node: NodeId) -> Option<MachineFact> {
         name: String::from(&*entry.name),
         is_up: server.is_some(),
         controls: entry.role == NodeRole::Controller,
+        is_drained: view
+            .counts()
+            .filter(|it| it.manner.is_apart && entry.role == NodeRole::Storage)
+            .and_then(|it| Some(it.last()?.estate.is_drained(node))),
         replicas: replicas
             .map(|(id, it)| ReplicaFact {
                 group: group(id),
@@ -324,9 +377,13 @@ fn group_fact(
         takes_part: counts.last().is_some_and(|last| last.group(id).is_some()),
         tiles: tiles
             .into_iter()
-            .map(|(id, stand, other)| {
-                let region = regions.get(&id).cloned();
-                Tile { shard: shard(id), stand, other, region }
+            .map(|(own, stand, other)| {
+                let region = regions.get(&own).cloned();
+                let mut open =
+                    counts.moves.iter().filter(|it| it.shard == own && it.deleted.is_none());
+                let one = open.find(|it| it.from == id || it.to == id);
+                let phase = one.and_then(|one| Some((Phase::of(one)?, part(one))));
+                Tile { shard: shard(own), stand, other, region, phase }
             })
             .collect(),
         name,
@@ -344,6 +401,16 @@ fn moving(one: &Move, counts: &Measures) -> Moving {
     }
 }
 
+fn can_return(one: &Move, counts: &Measures) -> bool {
+    let latest = counts.moves.iter().rev().find(|it| it.shard == one.shard);
+    let is_there = |last: &Configuration| {
+        last.owner(one.shard) == Some(one.to) && last.group(one.from).is_some()
+    };
+    one.started.is_some()
+        && latest.is_some_and(|it| it.number == one.number)
+        && counts.last().is_some_and(is_there)
+}
+
 fn configuration(
     at: Time,
     it: &Configuration,
@@ -358,7 +425,9 @@ fn configuration(
         moves: moves
             .map(|one| MoveFact {
                 state: moving(one, counts),
-                part: (one.course.keys * 100).checked_div(one.course.of).unwrap_or(0),
+                part: part(one),
+                phase: Phase::of(one),
+                can_return: can_return(one, counts),
                 rate: one.course.rate(now).1,
                 left: one.course.left(now),
                 shard: shard(one.shard),

@@ -37,6 +37,8 @@ pub struct Count {
     pub took: Span,
     /// How long operations waited within the stretch, all together: over its length, the mean queue.
     pub waited: Span,
+    /// How long machines worked on calls, on their entries at all replicas, and on copies.
+    pub worked: Span,
 }
 
 impl Count {
@@ -51,6 +53,7 @@ impl Count {
             failed: self.failed + other.failed,
             took: self.took + other.took,
             waited: self.waited + other.waited,
+            worked: self.worked + other.worked,
         }
     }
 }
@@ -71,6 +74,11 @@ impl<K: Ord + Clone> Heat<K> {
         let count = self.at(at, of);
         *if writes { &mut count.writes } else { &mut count.reads } += 1;
         count.bytes += bytes;
+    }
+
+    /// A machine has worked on it for so long.
+    pub fn worked(&mut self, at: Time, of: K, took: Span) {
+        self.at(at, of).worked.0 += took.0;
     }
 
     /// A client had an answer, so long after its operation was due.
@@ -157,6 +165,8 @@ pub struct Map {
     pub rows: Vec<Row>,
     /// Where regions begin.
     pub edges: Vec<Edge>,
+    /// How long machines have worked so far on what is about no key, such as heartbeats and acknowledgements.
+    pub overhead: Span,
 }
 
 impl Map {
@@ -186,7 +196,13 @@ impl Map {
         let some = area.map_or(0..all, |it| place(it.from)..place(it.upto).min(all));
         let wide = some.len().div_ceil(most.max(1)).max(1);
         let (from, stretch) = (Time(some.start as u64 * STRETCH.0), Span(STRETCH.0 * wide as u64));
-        let mut map = Self { from, stretch, rows: Vec::new(), edges: Vec::new() };
+        let mut map = Self {
+            from,
+            stretch,
+            rows: Vec::new(),
+            edges: Vec::new(),
+            overhead: measures.overhead,
+        };
         let part = area.map(|it| &it.part);
         match measures.by_range() {
             true => map.fill_keys(measures, (&keys, &some), rows, part),
@@ -280,7 +296,7 @@ mod tests {
             answered: 1,
             failed: 0,
             took: Span(700),
-            waited: Span::ZERO,
+            ..Count::default()
         };
         let second = Count { writes: 1, bytes: 5, ..Count::default() };
         assert_eq!(all, [(0, &ShardId(3), first), (2, &ShardId(1), second)]);

@@ -1,12 +1,16 @@
-//! The laws of a sharded store: who serves a shard, and what is left behind.
+//! The laws of a sharded store: who serves a shard, what is left behind, and what reads of the past find.
 
+mod snapshots;
+
+use self::snapshots::Snapshots;
 use super::app::Happened;
-use super::configuration::ShardId;
+use super::configuration::{Group, ShardId};
 use super::measure::{Applied, Measures, in_ledger};
 use super::{Note, Process};
 use crate::base::number::many;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, NodeTable};
+use crate::client::Outcome;
 use crate::metric::Common;
 use crate::raft::host::GroupId;
 use crate::sim::Fault;
@@ -32,6 +36,8 @@ pub struct Laws {
     twice: Option<Twice>,
     /// The groups' machines.
     machines: VecMap<GroupId, Vec<NodeId>>,
+    /// Nothing unless versions are kept.
+    snapshots: Option<Snapshots>,
 }
 
 impl Laws {
@@ -48,9 +54,10 @@ impl Laws {
                 if !self.applied.is_news(*group, *index) {
                     return Watched::default();
                 }
-                let before = self.twice.is_some();
+                let broken = |it: &Self| (it.twice.is_some(), it.misread().is_some());
+                let before = broken(self);
                 self.applied(*group, what, moment.seq);
-                Watched { broken: !before && self.twice.is_some(), counted: false }
+                Watched { broken: before != broken(self), counted: false }
             }
             Seen::Fault(
                 Fault::Started | Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Resumed,
@@ -64,6 +71,16 @@ impl Laws {
             }
             Seen::Own(_) | Seen::Client(_) | Seen::Landed | Seen::Fault(_) => Watched::default(),
         }
+    }
+
+    /// The first read of a moment that was wrong: why, and its events.
+    fn misread(&self) -> Option<&(alloc::sync::Arc<str>, [u32; 2])> {
+        self.snapshots.as_ref()?.wrong.as_ref()
+    }
+
+    /// How many reads of a moment were answered.
+    fn reads(&self) -> usize {
+        self.snapshots.as_ref().map_or(0, |it| it.reads.len())
     }
 
     /// A group runs while a majority of its machines does.
@@ -97,7 +114,17 @@ impl Laws {
                 for (shard, _) in &founding.shards {
                     self.starts(*shard, group, seq);
                 }
+                if founding.manner.versions.is_some() {
+                    let snapshots = self.snapshots.get_or_insert_default();
+                    for item in founding.shards.iter().flat_map(|(_, data)| data.items()) {
+                        snapshots.written(item, seq);
+                    }
+                }
             }
+            Happened::Done { again: false, outcome: Outcome::Written(item), .. } => {
+                self.snapshots.iter_mut().for_each(|it| it.written(item, seq));
+            }
+            Happened::Read(read) => self.snapshots.iter_mut().for_each(|it| it.read(read, seq)),
             Happened::Adopted(adoption) => {
                 for shard in &adoption.stopped {
                     self.stops(*shard, group);
@@ -135,6 +162,8 @@ pub enum Law {
     OneOwner,
     /// At the end every group has the last configuration, and no shard is left behind.
     Settled,
+    /// A read of a moment finds what was there then, and no write comes beneath it later.
+    TruePast,
 }
 
 type Of<'p> = Known<'p, Laws, Measures>;
@@ -157,6 +186,11 @@ fn unsettled(measures: &Measures) -> Option<String> {
     if let Some(shard) = wrong {
         return Some(format!("the owner of s{} does not have it", shard.0));
     }
+    let is_drained = |group: &&Group| group.machines.iter().any(|it| last.estate.is_drained(*it));
+    let stays = last.groups.iter().find(is_drained).map(|it| it.id);
+    if let Some(group) = stays.or(measures.leaving.first().map(|it| it.0)) {
+        return Some(format!("g{} still has a replica on a machine that is drained", group.0));
+    }
     let left = measures.moves.iter().find(|it| it.deleted.is_none())?;
     Some(format!("g{} still keeps s{}, which it gave away", left.from.0, left.shard.0))
 }
@@ -168,6 +202,7 @@ impl Law {
         Some(match word {
             "one-owner" => Self::OneOwner,
             "settled" => Self::Settled,
+            "true-past" => Self::TruePast,
             _ => return None,
         })
     }
@@ -184,14 +219,19 @@ impl Law {
         match self {
             Self::OneOwner => of.laws.twice.is_none(),
             Self::Settled => unsettled(of.measures).is_none(),
+            Self::TruePast => of.laws.misread().is_none(),
         }
     }
 
     /// Why it says nothing of a run: what it is about never happened.
     #[must_use]
     pub fn idle(self, of: Of<'_>) -> Option<&'static str> {
-        // Groups go to the next configuration for a cut, too.
-        let is_cut = self == Self::Settled && of.measures.reshaped() != (0, 0);
+        if self == Self::TruePast {
+            return (of.laws.reads() == 0).then_some("no read of a snapshot was answered");
+        }
+        // Groups go to the next configuration for a cut, too, and for a replica that moves.
+        let is_changed = of.measures.reshaped() != (0, 0) || of.measures.replica_moves() > 0;
+        let is_cut = self == Self::Settled && is_changed;
         let is_idle = of.measures.moves.is_empty() && !is_cut;
         (self.holds(of) && is_idle).then_some("no shard was to move")
     }
@@ -211,6 +251,13 @@ impl Law {
                 Some(why) => why,
                 None => format!("{} moved, nothing left behind", many(moves, "shard")),
             },
+            Self::TruePast => match each.iter().find_map(|of| of.laws.misread()) {
+                Some((why, _)) => String::from(&**why),
+                None => {
+                    let reads: usize = each.iter().map(|of| of.laws.reads()).sum();
+                    format!("{} found what was there then", many(reads, "snapshot read"))
+                }
+            },
         }
     }
 
@@ -220,6 +267,12 @@ impl Law {
         match self {
             Self::OneOwner => each.iter().filter_map(|of| of.laws.twice.map(|it| it.seq)).collect(),
             Self::Settled => Vec::new(),
+            Self::TruePast => {
+                let wrong = each.iter().filter_map(|of| of.laws.misread());
+                let mut events: Vec<u32> = wrong.flat_map(|(_, events)| *events).collect();
+                events.dedup();
+                events
+            }
         }
     }
 }

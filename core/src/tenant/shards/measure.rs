@@ -5,6 +5,7 @@
 
 mod leaders;
 mod regions;
+mod work;
 
 use super::app::Happened;
 use super::configuration::{CONTROLLER, Configuration, Reason, ShardId};
@@ -15,8 +16,9 @@ use super::message::Note;
 use super::monitor::{self, GAUGES, Monitor, Reading};
 use super::outage::Outages;
 use super::pace::Pace;
+use super::region::apart::Ground;
 use super::region::plan::Opinion;
-use super::store::{Adoption, Founding, Parcel};
+use super::store::{Adoption, Founding, Manner, Parcel};
 use crate::base::number::{Number, part};
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
@@ -134,8 +136,17 @@ pub struct Measures {
     pub opinions: Arc<[Opinion]>,
     /// It does.
     is_planned: bool,
-    /// It spreads leaders and replicas.
-    is_apart: bool,
+    /// How its groups work.
+    pub manner: Manner,
+    /// Replicas that are to leave a drained machine, and that it has not deleted.
+    pub leaving: Vec<(GroupId, NodeId)>,
+    /// Calls that an old owner has passed on.
+    forwarded: u64,
+    /// Old versions that were let go, and reads that were refused for that.
+    collected: u64,
+    too_old: u64,
+    /// How long machines have worked on what is about no key.
+    pub overhead: Span,
     /// The event by which a shard was dark for longest.
     darkest: Option<(Span, u32)>,
 }
@@ -224,13 +235,19 @@ impl Measures {
                 });
             }
         }
-        self.is_apart |= matches!(next.reason, Reason::Replace(..));
+        if let Reason::Replace(group, [from, _], Ground::Drained) = next.reason {
+            self.leaving.push((group, from));
+        }
+        self.leaving.retain(|(group, from)| {
+            next.group(*group).is_some_and(|it| !it.machines.contains(from))
+        });
         self.opinions = Arc::default();
         self.configurations.push((at, next.clone()));
         common.changed_at = Some(seq);
     }
 
     fn founded(&mut self, founding: &Founding, at: Time, common: &mut Common) {
+        self.manner = founding.manner;
         let group = in_ledger(founding.group);
         common.ledger.power(group, true, at);
         let standing = self.groups.of(founding.group);
@@ -388,22 +405,25 @@ impl Measure for Measures {
                 self.turned_away += 1;
                 return self.waits(*shard, key, false, at);
             }
+            Note::Forwarded { shard, key, to } => {
+                self.forwarded += u64::from(to.is_some());
+                return self.waits(*shard, key, false, at);
+            }
             Note::Paused { shard, key, .. } => return self.pauses(*shard, key, at),
             Note::Held { shard, key, .. } => return self.waits(*shard, key, true, at),
             Note::Became { group, role, term } => {
                 return self.became(node, (*group, *role, *term), at);
             }
             Note::Left(opinions) => {
-                self.is_apart |= opinions.iter().any(|it| matches!(it, Opinion::Machines(_)));
                 (self.is_planned, self.opinions) = (true, opinions.clone());
                 return;
             }
             Note::Hands(it) => {
-                self.is_apart = true;
                 self.handed.insert(it.0.region, it.0.to);
                 return;
             }
-            Note::Sent(_) | Note::Retired(_) => return,
+            Note::Retired(group) => return self.leaving.retain(|it| *it != (*group, node)),
+            Note::Sent(_) | Note::Ahead(_) => return,
         };
         self.read_gauges(at);
         self.monitor.applied((group, node), index);
@@ -414,33 +434,14 @@ impl Measure for Measures {
             Happened::Configured(next) => self.configured(next, at, seq, common),
             Happened::Founded(founding) => self.founded(founding, at, common),
             Happened::Done { again: false, shard, outcome } => {
-                let written = if let Outcome::Written(item) = outcome { Some(item) } else { None };
-                let bytes = match outcome {
-                    Outcome::Written(item) | Outcome::Found(item) => item.bytes(),
-                    Outcome::Rows(rows) => rows.bytes(),
-                    _ => 0,
-                };
-                match outcome {
-                    // Its bytes are dealt out to the shards that it read.
-                    Outcome::Rows(rows) => {
-                        for part in &rows.parts {
-                            self.heat.count(
-                                at,
-                                ShardId(*part as u16),
-                                false,
-                                bytes / rows.parts.len() as u64,
-                            );
-                        }
-                    }
-                    _ => self.heat.count(at, *shard, written.is_some(), bytes),
-                }
-                self.asked(*shard, outcome, at);
-                if let Some(item) = written {
-                    self.written(&item.key, at);
-                    common.ledger.hold(in_ledger(group), item, at);
-                }
+                self.did((group, *shard), outcome, at, common);
             }
-            Happened::NotServed(_) => self.turned_away += 1,
+            Happened::Read(read) => {
+                self.too_old += u64::from(read.outcome == Outcome::Refused);
+                self.did((group, read.shard), &read.outcome, at, common);
+            }
+            Happened::Collected(_, count) => self.collected += count,
+            Happened::NotServed(_) => self.turned_away += u64::from(!self.manner.forwards),
             Happened::Adopted(adoption) => self.adopted(group, adoption, at),
             Happened::Installed(it) => self.installed(it, at, seq, common),
             Happened::Copied(piece) => self.copied(piece, at, common),
@@ -458,7 +459,7 @@ impl Measure for Measures {
             let bytes = common.ledger.holding(in_ledger(group)).bytes;
             self.monitor.committed(
                 (group, index),
-                matches!(what, Happened::Done { .. }),
+                matches!(what, Happened::Done { .. } | Happened::Read(_)),
                 bytes,
                 at,
             );
@@ -518,7 +519,13 @@ impl Measure for Measures {
                 return None;
             }
             "group-count" | "leader-moves" | "replica-moves"
-                if !each.clone().any(|m| m.is_apart) =>
+                if !each.clone().any(|m| m.manner.is_apart) =>
+            {
+                return None;
+            }
+            "forwarded" if !each.clone().any(|m| m.manner.forwards) => return None,
+            "collected-versions" | "too-old"
+                if each.clone().all(|m| m.manner.versions.is_none()) =>
             {
                 return None;
             }
@@ -548,6 +555,9 @@ impl Measure for Measures {
                 Number::time(waits.max().unwrap_or(0))
             }
             "turned-away" => Number::count(sum(&|m| m.turned_away)),
+            "forwarded" => Number::count(sum(&|m| m.forwarded)),
+            "collected-versions" => Number::count(sum(&|m| m.collected)),
+            "too-old" => Number::count(sum(&|m| m.too_old)),
             "write-outage" => {
                 let longest = each.clone().map(|m| m.outages.longest(now).0);
                 Number::time(longest.max().unwrap_or(0))
@@ -571,12 +581,7 @@ impl Measure for Measures {
                 Number::count(sum(&|m| m.last().map_or(0, |it| it.groups.len()) as u64))
             }
             "leader-moves" => Number::count(sum(&|m| m.leader_moves)),
-            "replica-moves" => Number::count(sum(&|m| {
-                m.configurations
-                    .iter()
-                    .filter(|(_, it)| matches!(it.reason, Reason::Replace(..)))
-                    .count() as u64
-            })),
+            "replica-moves" => Number::count(sum(&Self::replica_moves)),
             "region-cuts" => Number::count(sum(&|m| m.reshaped().0)),
             "region-joins" => Number::count(sum(&|m| m.reshaped().1)),
             "group-load" => {

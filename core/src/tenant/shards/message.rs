@@ -5,11 +5,12 @@ use super::configuration::{Configuration, ShardId};
 use super::controller::Order;
 use super::copy::{Mark, Piece};
 use super::data::Call;
-use super::region::balance::{Spread, Step};
+use super::region::apart::Ground;
+use super::region::balance::Step;
 use super::region::plan::{Opinion, Report};
 use crate::base::carry::carried;
 use crate::base::hash::tagged;
-use crate::base::{Form, NodeId};
+use crate::base::{Form, NodeId, Span};
 use crate::client::workload::Workload;
 use crate::client::{Op, Outcome};
 use crate::raft::host::{self, Envelope, GroupId, Item};
@@ -17,6 +18,23 @@ use crate::raft::{self, Index, Role, Term};
 use crate::store::Key;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
+
+/// A client's call that a machine passes on.
+#[derive(Clone, Debug, Hash)]
+pub struct Forward {
+    /// Whose it is.
+    pub client: NodeId,
+    /// The group that is to do it.
+    pub group: GroupId,
+    /// The call.
+    pub call: Arc<Call>,
+    /// The configuration by which that group owns its shard.
+    pub number: u32,
+    /// A machine that does not lead the group may pass it on to the leader.
+    pub is_first: bool,
+}
+
+carried!(struct Forward { client, group, call, number, is_first });
 
 /// What travels between nodes.
 #[derive(Clone, Debug)]
@@ -145,6 +163,8 @@ pub enum Message {
     Spare(GroupId),
     /// The answer of its leader: it is no member by what is committed up to there.
     Retire(GroupId, Index),
+    /// Old owner to new owner: a client wants this.
+    Forward(Box<Forward>),
 }
 
 carried!(hashed Message {
@@ -170,6 +190,7 @@ carried!(hashed Message {
     19 Lead(a, b),
     20 Spare(a),
     21 Retire(a, b),
+    22 Forward(a),
 });
 
 /// What a message takes beside what it carries.
@@ -181,7 +202,8 @@ impl Message {
     pub fn bytes(&self) -> u64 {
         match self {
             Self::Groups(envelope) => envelope.bytes(),
-            Self::Call(_, call) => HEADER + 16 + call.what.bytes(),
+            Self::Call(_, call) => HEADER + 16 + call.bytes(),
+            Self::Forward(it) => HEADER + 24 + it.call.bytes(),
             Self::Answer { outcome, .. } => HEADER + outcome.bytes(),
             Self::Configurations(list) => HEADER + list.iter().map(|it| it.bytes()).sum::<u64>(),
             Self::Piece(piece) => HEADER + 16 + piece.bytes(),
@@ -209,6 +231,7 @@ impl Message {
         match self {
             Self::Groups(envelope) => envelope.entries(),
             Self::Call(_, call) => call.what.verb.keys(),
+            Self::Forward(it) => it.call.what.verb.keys(),
             Self::Piece(piece) => piece.items.len() as u64,
             _ => 0,
         }
@@ -229,6 +252,7 @@ impl Message {
             Self::Groups(envelope) => Self::first(envelope).map_or("alive", raft::Message::kind),
             Self::Call(_, call) if call.what.verb.reads() => "read",
             Self::Call(..) => "write",
+            Self::Forward(_) => "forwarded",
             Self::Answer { .. } => "answer",
             Self::NotLeader { .. } | Self::Elsewhere { .. } => "elsewhere",
             Self::NotServed { .. } => "not served",
@@ -258,7 +282,7 @@ impl Message {
             Self::Groups(envelope) => {
                 Self::first(envelope).map_or(Form::Pulse, raft::Message::form)
             }
-            Self::Call(..) | Self::Fetch { .. } => Form::Ask,
+            Self::Call(..) | Self::Forward(_) | Self::Fetch { .. } => Form::Ask,
             Self::Answer { .. } => Form::Tell,
             Self::NotLeader { .. } | Self::NotServed { .. } | Self::Elsewhere { .. } => Form::No,
             Self::Ask { .. }
@@ -318,12 +342,15 @@ pub enum Request {
     Work(Option<Arc<Workload>>),
     /// To a controller: an order, with a number that no other has.
     Order(u64, Arc<Order>),
+    /// To a client: read this as it was so long ago.
+    Past(Op, Span),
 }
 
 tagged!(Request {
     0 Do(a),
     1 Work(a),
     2 Order(a, b),
+    3 Past(a, b),
 });
 
 /// Trace annotations of machines.
@@ -379,9 +406,20 @@ pub enum Note {
     /// The controller leaves things as they are, for these reasons.
     Left(Arc<[Opinion]>),
     /// The controller wants a group to be led on another machine.
-    Hands(Box<(Step<GroupId, NodeId>, Spread)>),
+    Hands(Box<(Step<GroupId, NodeId>, Ground)>),
     /// A machine deletes a replica that has moved away.
     Retired(GroupId),
+    /// A leader refuses to read a moment that is so far ahead of its clock.
+    Ahead(Span),
+    /// A call for a shard that moves is not refused.
+    Forwarded {
+        /// Which shard.
+        shard: ShardId,
+        /// Which key.
+        key: Key,
+        /// The group that it is passed on to; nothing if it waits here.
+        to: Option<GroupId>,
+    },
 }
 
 tagged!(Note {
@@ -394,4 +432,6 @@ tagged!(Note {
     6 Left(a),
     7 Hands(a),
     8 Retired(a),
+    9 Forwarded { shard, key, to },
+    10 Ahead(a),
 });

@@ -18,7 +18,7 @@
 //! again at the new owner is not done twice (`data`). It goes in pieces (`copy`), by one of five ways (`way`). The
 //! time in which nobody serves it is the *dark time*; other shards do not feel it.
 //!
-//! What is left out: reads without the log, operations on several keys, and replicas that change machines.
+//! What is left out: reads without the log, and writes of several keys.
 //!
 //! **Invariant:** a machine here sees inputs only; a shard's old owner deletes it only after the new one has
 //! it on a majority of its disks.
@@ -33,6 +33,7 @@ pub mod controller;
 pub mod copy;
 pub mod course;
 pub mod data;
+pub mod estate;
 pub mod fact;
 pub mod heat;
 pub mod law;

@@ -1,8 +1,9 @@
 //! What a text can have done with shards that move: `pause-move s3`, `resume-move s3`, `cancel-move s3`, and
-//! `throttle-moves 200kB/s`.
+//! `throttle-moves 200kB/s`; and with machines: `drain n2`, `undrain n2`.
 
 use super::configuration::{Configuration, ShardId};
 use super::controller::Order;
+use crate::base::NodeId;
 use crate::store::Key;
 use crate::text::reader::{Read, Reader};
 use alloc::sync::Arc;
@@ -18,6 +19,8 @@ pub enum Deed {
     Cancel(Arc<str>),
     /// Copies take at most so many bytes a second; nothing if they take what they get.
     Throttle(Option<u64>),
+    /// A machine is to have no replicas, or may have some again.
+    Drain(Arc<str>, bool),
 }
 
 /// The shard of that name: `s3`.
@@ -42,6 +45,9 @@ pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Deed> {
         let rate = reader.byte_rate("how many bytes a second copies may take, or off")?;
         return Ok(Deed::Throttle(Some(rate)));
     }
+    if let "drain" | "undrain" = word {
+        return Ok(Deed::Drain(reader.word("a machine, such as n2")?.into(), word == "drain"));
+    }
     let shard = reader.word("the shard that moves, such as s3")?.into();
     Ok(match word {
         "pause-move" => Deed::Pause(shard),
@@ -52,19 +58,24 @@ pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Deed> {
 }
 
 impl Deed {
-    /// What the controller is told.
+    /// What the controller is told; nothing if it is about a machine that this store does not have.
     #[must_use]
-    pub fn order(&self, first: &Configuration) -> Order {
+    pub fn order(
+        &self,
+        first: &Configuration,
+        machine: &dyn Fn(&str) -> Option<NodeId>,
+    ) -> Option<Order> {
         let (what, order): (_, fn(ShardId) -> Order) = match self {
             Self::Pause(what) => (what, Order::Pause),
             Self::Resume(what) => (what, Order::Resume),
             Self::Cancel(what) => (what, Order::Cancel),
-            Self::Throttle(rate) => return Order::Throttle(*rate),
+            Self::Throttle(rate) => return Some(Order::Throttle(*rate)),
+            Self::Drain(name, drains) => return Some(Order::Drain(machine(name)?, *drains)),
         };
-        match first.regions.is_some() && shard_named(what).is_none() {
+        Some(match first.regions.is_some() && shard_named(what).is_none() {
             true => Order::Of(what.clone(), Arc::new(order(ShardId(0)))),
             false => order(shard_meant(what, first)),
-        }
+        })
     }
 
     /// Whether it brings back what was there at the start.
@@ -74,6 +85,7 @@ impl Deed {
             Self::Pause(_) => Some(false),
             Self::Resume(_) => Some(true),
             Self::Throttle(rate) => Some(rate.is_none()),
+            Self::Drain(_, drains) => Some(!drains),
             Self::Cancel(_) => None,
         }
     }

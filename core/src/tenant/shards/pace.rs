@@ -67,7 +67,14 @@ mod tests {
         let mut pace = Pace::default();
         let next = |reason| {
             let (owners, groups) = (Arc::new([Some(GroupId(1)), None]), Arc::default());
-            Configuration { number: 2, reason, owners, groups, regions: None }
+            Configuration {
+                number: 2,
+                reason,
+                owners,
+                groups,
+                regions: None,
+                estate: crate::tenant::shards::estate::Estate::default(),
+            }
         };
         let (left, gone) = (ShardId(0), ShardId(1));
         for shard in [left, gone] {

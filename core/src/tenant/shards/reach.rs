@@ -6,7 +6,7 @@
 
 use super::breaker::Breaker;
 use super::configuration::{Configuration, ShardId};
-use super::data::{Call, ClientId};
+use super::data::{Call, ClientId, Stamp};
 use super::machine::{Process, ProcessTurn};
 use super::message::{Message, Note, Request, Timer};
 use crate::base::vec_map::VecMap;
@@ -30,6 +30,8 @@ pub struct Start {
     pub first: Arc<Configuration>,
     /// After so many timeouts in a row it does not wait for a group any more.
     pub breaker: Option<u32>,
+    /// It reads what was there so long ago.
+    pub reads: Option<Span>,
 }
 
 /// The way to a sharded store.
@@ -140,7 +142,7 @@ impl Reach for ByConfiguration {
     type Config = Start;
     type Ops = [Op; 1];
     type Answer = [Outcome; 1];
-    type Way = ();
+    type Way = Span;
     type Call = Sent;
 
     const OPEN_MAX: usize = 1;
@@ -172,6 +174,7 @@ impl Reach for ByConfiguration {
     fn wish(request: Request) -> Wish<Self> {
         match request {
             Request::Do(op) => Wish::Do([op], None),
+            Request::Past(op, ago) => Wish::Do([op], Some(ago)),
             Request::Work(work) => Wish::Work(work),
             Request::Order(..) => Wish::Other,
         }
@@ -187,12 +190,21 @@ impl Reach for ByConfiguration {
         self.belief.compose((verb, key), work, made, rng)
     }
 
-    fn begin(&mut self, op: u32, ops: &[Op; 1], _: Option<()>, turn: &mut ProcessTurn<'_>) -> Sent {
+    fn begin(
+        &mut self,
+        op: u32,
+        ops: &[Op; 1],
+        ago: Option<Span>,
+        turn: &mut ProcessTurn<'_>,
+    ) -> Sent {
         let [what] = ops.clone();
         let region = self.region(&what.key);
+        // Every try and every round of a scan is about the same moment.
+        let ago = ago.or(self.store.reads).filter(|_| what.verb.reads());
+        let at = ago.map(|ago| Stamp::before(turn.wall, ago));
         let (scan, silent) = (Scan::of(&what), VecMap::new());
         Sent {
-            call: Arc::new(Call { client: self.client, op, what, region }),
+            call: Arc::new(Call { client: self.client, op, what, region, at }),
             hops: 0,
             since: turn.now,
             scan,
@@ -201,13 +213,14 @@ impl Reach for ByConfiguration {
     }
 
     fn send(&mut self, op: u32, operation: &mut Operation<Self>, turn: &mut ProcessTurn<'_>) {
+        let at = operation.call.call.at;
         if let Sent { scan: Some(scan), silent, .. } = &mut operation.call {
             for (group, shard) in self.wanted(scan).iter() {
                 if silent.insert(*group, ()).is_none() {
                     let (what, region) = (Op::scan(scan.from.clone(), scan.count), Some(*shard));
                     self.call(
                         *group,
-                        Arc::new(Call { client: self.client, op, what, region }),
+                        Arc::new(Call { client: self.client, op, what, region, at }),
                         turn,
                     );
                 }
@@ -290,6 +303,7 @@ impl Reach for ByConfiguration {
             }
             Message::Groups(_)
             | Message::Call(..)
+            | Message::Forward(_)
             | Message::Ask { .. }
             | Message::Piece(_)
             | Message::Copied { .. }

@@ -9,6 +9,7 @@
 mod attend;
 mod cancel;
 mod double;
+mod forward;
 mod give;
 mod order;
 mod replica;
@@ -20,19 +21,18 @@ use super::bugs::Bugs;
 use super::configuration::{CONFIGURATIONS, CONTROLLER, Configuration, ShardId};
 use super::controller::Order;
 use super::copy::Piece;
-use super::data::Call;
+use super::data::{Call, Stamp};
 use super::machine::ProcessTurn;
 use super::message::{Message, Note, Request, Timer};
 use super::pace::Pace;
 use super::region::plan::Policy;
 use super::region::tally::Tally;
-use super::store::Founding;
+use super::store::{Founding, Manner};
 use super::stream::Stream;
 use super::way::Way;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
-use crate::client::Reply;
-use crate::client::Verb;
+use crate::client::{Outcome, Reply, Verb};
 use crate::machine::{Effect, Input, Machine, RequestId, Turn};
 use crate::raft::host::{self, Durable, GroupId, Host, Member};
 use crate::raft::machine::{Reply as RaftReply, Request as RaftRequest};
@@ -66,17 +66,19 @@ pub struct ServerConfig {
     pub verifies: bool,
     /// What a controller decides by itself; nothing if it only does what it is told.
     pub policy: Option<Policy>,
+    /// How its groups work.
+    pub manner: Manner,
     /// Mistakes that it makes.
     pub bugs: Bugs,
 }
 
 /// A client's call that stands in a log.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Open {
     group: GroupId,
     mark: EntryId,
     client: NodeId,
-    op: u32,
+    call: Arc<Call>,
 }
 
 /// Something that a leader wants to have done.
@@ -146,10 +148,14 @@ pub struct Server {
     tallies: VecMap<(GroupId, ShardId), Tally>,
     /// What groups have said to the controller, if that is led here.
     planner: weigh::Planner,
+    /// Room for what the host says, kept from turn to turn.
+    room: Vec<Effect<Host<Shards>>>,
 }
 
 /// So many calls wait at a machine; more are refused.
 const OPEN_MAX: usize = 10_000;
+/// A read may be of a moment so far ahead of a leader's clock, as in CockroachDB. All later writes come behind that moment.
+const AHEAD_MAX: Span = Span::millis(500);
 /// What is not confirmed for so long is done again.
 const AGAIN: Span = Span::millis(250);
 
@@ -198,6 +204,7 @@ impl Server {
             still: Vec::new(),
             tallies: VecMap::new(),
             planner: weigh::Planner::new(turn.now),
+            room: Vec::new(),
         };
         server.settle(effects, None, turn);
         if durable.emptied && durable.name.is_none() {
@@ -225,6 +232,9 @@ impl Server {
             }
             Input::Message { from, message: Message::Call(group, call) } => {
                 return self.call(from, group, &call, turn);
+            }
+            Input::Message { message: Message::Forward(it), .. } => {
+                return self.forwarded(&it, turn);
             }
             Input::Timer(Timer::Groups(timer)) => {
                 return self.drive(Input::Timer(timer), None, turn);
@@ -263,10 +273,10 @@ impl Server {
     fn drive(
         &mut self,
         input: Input<Host<Shards>>,
-        client: Option<(GroupId, NodeId, u32)>,
+        client: Option<(GroupId, NodeId, &Arc<Call>)>,
         turn: &mut ProcessTurn<'_>,
     ) {
-        let mut effects = Vec::new();
+        let mut effects = core::mem::take(&mut self.room);
         {
             let mut inner = Turn::new(turn.id, turn.now, turn.rng, &mut effects);
             (inner.wall, inner.landed) = (turn.wall, turn.landed);
@@ -279,20 +289,20 @@ impl Server {
     /// no write of this turn.
     fn settle(
         &mut self,
-        effects: Vec<Effect<Host<Shards>>>,
-        client: Option<(GroupId, NodeId, u32)>,
+        mut effects: Vec<Effect<Host<Shards>>>,
+        client: Option<(GroupId, NodeId, &Arc<Call>)>,
         turn: &mut ProcessTurn<'_>,
     ) {
         let mut led = Vec::new();
         for effect in &effects {
             match effect {
                 Effect::Reply { reply: host::Reply::Group(reply), .. } => {
-                    let Some((group, client, op)) = client else { continue };
+                    let Some((group, client, call)) = client else { continue };
                     match reply {
                         RaftReply::Proposed(mark) => {
-                            self.open.push(Open { group, mark: *mark, client, op });
+                            self.open.push(Open { group, mark: *mark, client, call: call.clone() });
                         }
-                        _ => self.turn_away(group, client, op, turn),
+                        _ => self.turn_away(group, client, call.op, turn),
                     }
                 }
                 Effect::Note(host::Note::Raft(group, raft::Note::Became { role, term, .. })) => {
@@ -318,9 +328,10 @@ impl Server {
             self.attend(group, turn);
         }
         self.go_on(turn);
-        for effect in effects {
+        for effect in effects.drain(..) {
             say(effect, turn);
         }
+        self.room = effects;
     }
 
     /// Does the next thing in line, with all others that are for the same group.
@@ -367,6 +378,11 @@ impl Server {
         let Some(member) = self.led(group).filter(|_| self.open.len() < OPEN_MAX) else {
             return self.turn_away(group, client, call.op, turn);
         };
+        let ahead = call.at.map_or(Span::ZERO, |at| Time(at.span().0).since(turn.wall));
+        if ahead > AHEAD_MAX {
+            turn.note(Note::Ahead(ahead));
+            return turn.send(client, Message::Answer { op: call.op, outcome: Outcome::Refused });
+        }
         let store = &member.state().store;
         let shard = store.configuration().map(|_| store.meant(call));
         match shard {
@@ -379,6 +395,9 @@ impl Server {
                     return;
                 }
             }
+            Some(shard) if self.forwards(call) => {
+                return self.pass_on(client, (group, shard), call, 0, turn);
+            }
             _ => {
                 let (op, number) = (call.op, store.number());
                 turn.send(client, Message::NotServed { op, number });
@@ -390,9 +409,13 @@ impl Server {
         if let Some(shard) = shard {
             self.tally((group, shard), &call.what.key, turn);
         }
-        let propose = RaftRequest::Propose(Vec::from([Command::Call(call.clone())]));
+        let mut entry = call.clone();
+        if self.config.manner.versions.is_some() && !call.what.verb.reads() {
+            Arc::make_mut(&mut entry).at = Some(Stamp::before(turn.wall, Span::ZERO));
+        }
+        let propose = RaftRequest::Propose(Vec::from([Command::Call(entry)]));
         let request = host::Request::Group(group, propose);
-        let client = Some((group, client, call.op));
+        let client = Some((group, client, call));
         self.drive(Input::Request { id: RequestId(0), request }, client, turn);
     }
 
@@ -418,14 +441,22 @@ impl Server {
     ) {
         let is_it = |open: &Open| open.group == group && open.mark == mark;
         let at = self.open.iter().position(is_it);
-        let asked = at.map(|at| self.open.swap_remove(at)).map(|it| (it.client, it.op));
-        if self.follow_write(group, asked, what, turn) {
+        let open = at.map(|at| self.open.swap_remove(at));
+        if self.follow_write(group, open.as_ref().map(|it| (it.client, it.call.op)), what, turn) {
             return;
         }
-        let Some((client, op)) = asked else { return };
+        let Some(Open { client, call, .. }) = open else { return };
+        let op = call.op;
         match what {
             Happened::Done { outcome, .. } => {
                 turn.send(client, Message::Answer { op, outcome: outcome.clone() });
+            }
+            Happened::Read(read) => {
+                turn.send(client, Message::Answer { op, outcome: read.outcome.clone() });
+            }
+            // It stood in the log behind the entry with which the shard went.
+            Happened::NotServed(_) if self.forwards(&call) => {
+                self.work.push_back(Work::Call(client, group, call));
             }
             Happened::NotServed(_) => {
                 let number = self.host.member(group).map_or(0, |it| it.state().store.number());
@@ -445,10 +476,11 @@ impl Server {
         if !self.open.iter().any(is_gone) {
             return;
         }
-        let (gone, kept): (Vec<Open>, Vec<Open>) = self.open.iter().partition(|it| is_gone(it));
+        let (gone, kept): (Vec<Open>, Vec<Open>) =
+            core::mem::take(&mut self.open).into_iter().partition(is_gone);
         self.open = kept;
         for open in gone {
-            self.turn_away(open.group, open.client, open.op, turn);
+            self.turn_away(open.group, open.client, open.call.op, turn);
         }
     }
 
@@ -486,6 +518,7 @@ impl Server {
             Message::Retire(group, index) => self.retire(group, index, turn),
             Message::Groups(_)
             | Message::Call(..)
+            | Message::Forward(_)
             | Message::Answer { .. }
             | Message::NotLeader { .. }
             | Message::NotServed { .. } => {}

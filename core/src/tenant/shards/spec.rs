@@ -3,6 +3,7 @@
 use super::configuration::SHARDS_MAX;
 use super::region::merge::Limits;
 use super::region::plan::{EVENS, Even, Policy};
+use super::store::Manner;
 use super::way::{WAYS, Way};
 use crate::base::Span;
 use crate::text::quantity::Unit;
@@ -21,6 +22,10 @@ const REPLICAS_MAX: u64 = 9;
 const REGIONS_MAX: u64 = 500;
 /// Nobody asks more often.
 const SHORTEST: Span = Span::millis(5);
+
+/// Why a store cannot be read as it was.
+pub(super) const NO_VERSIONS: &str =
+    "A snapshot needs old versions. Such as: shards 3 regions, versions 5s";
 
 /// What the text says of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +58,25 @@ pub struct Spec {
     pub log_bytes: u64,
     /// After so many timeouts in a row a client does not wait for a group any more.
     pub breaker: Option<u32>,
+    /// Old versions of keys are kept for so long.
+    pub versions: Option<Span>,
+    /// Clients read what was there so long ago.
+    pub reads: Option<Span>,
+    /// A call for a shard that moves waits, or is passed on.
+    pub forwards: bool,
+}
+
+/// Reads `snapshot`, or `snapshot 2s ago`.
+pub(super) fn snapshot(reader: &mut Reader<'_, '_>) -> Read<Span> {
+    if !reader.accept("snapshot") {
+        return reader.refuse(String::from("Such as: reads snapshot, or: reads snapshot 2s ago"));
+    }
+    if reader.peek().is_none_or(|token| token.raw == ",") {
+        return Ok(Span::ZERO);
+    }
+    let ago = reader.time("how long ago, such as 2s ago")?;
+    reader.accept("ago");
+    Ok(ago)
 }
 
 /// When regions are cut and joined, if the text does not say it.
@@ -76,6 +100,9 @@ impl Default for Spec {
             verifies: false,
             log_bytes: 64 << 10,
             breaker: None,
+            versions: None,
+            reads: None,
+            forwards: false,
         }
     }
 }
@@ -114,6 +141,19 @@ impl Spec {
                 if self.log_bytes < 100 {
                     return reader.refuse(String::from("A log of less than 100B holds nothing."));
                 }
+            }
+            "forward" => {
+                reader.take();
+                self.forwards = true;
+            }
+            "versions" => {
+                reader.take();
+                self.versions = Some(reader.time("how long old versions are kept, such as 5s")?);
+            }
+            "reads" => {
+                reader.take();
+                reader.accept("by");
+                self.reads = Some(snapshot(reader)?);
             }
             "breaker" => {
                 reader.take();
@@ -171,7 +211,7 @@ impl Spec {
             other => {
                 return reader.refuse(format!(
                     "\"{other}\" is nothing that a sharded store has. It has: machines, groups, shards, regions, \
-                     replicas, controllers, poll 100ms, moves catch-up, verify, snapshot every 64kB, breaker 3, timeout, deadline."
+                     replicas, controllers, poll 100ms, moves catch-up, verify, forward, versions 5s, reads snapshot, snapshot every 64kB, breaker 3, timeout, deadline."
                 ));
             }
         };
@@ -190,8 +230,23 @@ impl Spec {
         decides.then_some(Policy { limits: self.limits, even })
     }
 
+    /// How its groups work.
+    #[must_use]
+    pub fn manner(&self) -> Manner {
+        let is_apart = self.even == Some(Even::Apart);
+        Manner { versions: self.versions, forwards: self.forwards, is_apart }
+    }
+
     /// Refuses what does not fit together, once everything was said.
     pub fn check(&self, reader: &mut Reader<'_, '_>) -> Read<()> {
+        if self.versions.is_some() && !self.by_range {
+            return reader.refuse(String::from(
+                "Only regions keep versions. Such as: 3 regions, versions 5s",
+            ));
+        }
+        if self.reads.is_some() && self.versions.is_none() {
+            return reader.refuse(String::from(NO_VERSIONS));
+        }
         if self.replicas > self.machines {
             return reader.refuse(format!(
                 "{} replicas of a group need as many machines, and there are {}.",
@@ -248,6 +303,8 @@ mod tests {
         assert!(refused("2 machines").contains("need as many machines"));
         assert!(refused("0 shards").contains("1 to 1000"));
         assert!(refused("5 vnodes").contains("nothing that a sharded store has"));
+        assert!(refused("versions 1s").contains("Only regions"));
+        assert!(refused("1 region, reads snapshot 1s ago").contains("needs old versions"));
         assert!(refused("poll 1ms").contains("No more often"));
         assert!(refused("10 shards, 2 regions").contains("Say one of both"));
     }

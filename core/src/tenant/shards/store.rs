@@ -16,20 +16,22 @@
 
 mod cancel;
 mod incoming;
+mod past;
 mod regions;
 mod scan;
 #[cfg(test)]
 mod tests;
 
 use self::incoming::Copy;
+pub use self::past::Snapshot;
 use super::bugs::{Bug, Bugs};
 use super::configuration::{Configuration, ShardId};
 use super::copy::{Installation, Mark, Piece, checksum};
 use super::data::{Call, Data, Done};
-use crate::base::NodeId;
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::vec_map::VecMap;
+use crate::base::{NodeId, Span};
 use crate::client::Verb;
 use crate::raft::host::GroupId;
 use crate::store::Key;
@@ -79,9 +81,24 @@ pub struct Founding {
     pub teller: NodeId,
     /// Mistakes that it makes.
     pub bugs: Bugs,
+    /// How its store works.
+    pub manner: Manner,
 }
 
-carried!(struct Founding { group, first, shards, teller, bugs });
+carried!(struct Founding { group, first, shards, teller, bugs, manner });
+
+/// What all groups of a store do that others do not.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Manner {
+    /// They keep old versions of keys for so long.
+    pub versions: Option<Span>,
+    /// They refuse no call for a shard that moves: it waits, or is passed on.
+    pub forwards: bool,
+    /// Each has one shard, and its leader and replicas move.
+    pub is_apart: bool,
+}
+
+carried!(struct Manner { versions, forwards, is_apart });
 
 impl Hash for Founding {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -167,6 +184,8 @@ pub struct Adoption {
 pub struct Store {
     id: GroupId,
     bugs: Bugs,
+    /// It keeps old versions.
+    keeps: bool,
     configuration: Option<Arc<Configuration>>,
     shards: VecMap<ShardId, Shard>,
     parcels: VecMap<(ShardId, u32), Arc<Parcel>>,
@@ -178,7 +197,7 @@ pub struct Store {
     kept: VecMap<(ShardId, u32), ()>,
 }
 
-carried!(struct Store { id, bugs, configuration, shards, parcels, copies, forgone, kept });
+carried!(struct Store { id, bugs, keeps, configuration, shards, parcels, copies, forgone, kept });
 
 impl Store {
     /// Begins, if it has not begun.
@@ -188,6 +207,7 @@ impl Store {
         }
         self.id = founding.group;
         self.bugs = founding.bugs;
+        self.keeps = founding.manner.versions.is_some();
         self.configuration = Some(founding.first.clone());
         for (shard, data) in &founding.shards {
             self.shards.insert(*shard, Shard { phase: Phase::Serving, data: data.clone() });
@@ -321,9 +341,11 @@ impl Store {
     /// Lays a shard apart for its new owner.
     fn give(&mut self, shard: ShardId, number: u32, to: GroupId) {
         let Some(held) = self.shards.remove(&shard) else { return };
-        let data = match self.bugs.has(Bug::LoseDedup) {
-            true => Arc::new(held.data.without_clients()),
-            false => held.data.clone(),
+        let data = match self.bugs {
+            bugs if bugs.has(Bug::LoseDedup) => Arc::new(held.data.without_clients()),
+            bugs if bugs.has(Bug::LoseVersions) => Arc::new(held.data.without_past()),
+            bugs if bugs.has(Bug::ForgetReads) => Arc::new(held.data.unsealed()),
+            _ => held.data.clone(),
         };
         let parcel = Parcel { shard, number, from: self.id, to, data };
         self.parcels.insert((shard, number), Arc::new(parcel));
@@ -350,7 +372,7 @@ impl Store {
             if fetches {
                 return None;
             }
-            copy.double(piece);
+            copy.double(piece, self.keeps);
             return Some(Taken::Copied);
         }
         // What ends a copy counts only once the shard is awaited.
@@ -368,8 +390,12 @@ impl Store {
             self.fill(piece);
             return Some(Taken::Copied);
         }
-        copy.data.merge(&piece.items);
-        if piece.sum.is_some_and(|sum| sum != checksum(copy.data.items())) {
+        copy.data.merge(&piece.items, self.keeps);
+        if let Some(ending) = &piece.ending {
+            // The old owner may have collected versions that had come before.
+            copy.data.collect(ending.window);
+        }
+        if piece.sum.is_some_and(|sum| sum != checksum(copy.data.all())) {
             *copy = Copy::default();
             return Some(Taken::Differs);
         }
@@ -392,7 +418,7 @@ impl Store {
     /// Keys come for a shard that is served.
     fn fill(&mut self, piece: &Piece) {
         let Some(held) = self.shards.get_mut(&piece.shard) else { return };
-        Arc::make_mut(&mut held.data).merge(&piece.items);
+        Arc::make_mut(&mut held.data).merge(&piece.items, self.keeps);
         if piece.whole {
             held.phase = Phase::Serving;
             self.copies.remove(&(piece.shard, piece.number));

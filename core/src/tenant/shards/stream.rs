@@ -3,6 +3,7 @@
 //! It is in the memory of the old owner's leader only. Whoever leads next begins another one.
 
 use super::copy::Mark;
+use super::data::is_next;
 use crate::store::Item;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -21,7 +22,8 @@ pub struct Stream {
 impl Stream {
     /// Something was written.
     pub fn push(&mut self, item: &Item) {
-        let follows = self.items.back().is_none_or(|last| item.version.0 == last.version.0 + 1);
+        let follows =
+            self.items.back().is_none_or(|last| is_next(last.version.0 + 1, item.version.0));
         if !follows || self.bytes + item.bytes() > STREAM_MAX {
             *self = Self::default();
         }
@@ -40,13 +42,14 @@ impl Stream {
     /// the copy lacks something that is not here.
     #[must_use]
     pub fn behind(&self, copy: &Mark, bytes: u64) -> Option<(Vec<Item>, Mark)> {
-        let first = self.items.front()?.version.0;
-        if copy.round == 0 || copy.cursor.is_some() || copy.from < first {
+        let first = self.items.partition_point(|item| item.version.0 < copy.from);
+        let follows = is_next(copy.from, self.items.get(first)?.version.0);
+        if copy.round == 0 || copy.cursor.is_some() || !follows {
             return None;
         }
         let mut room = bytes;
         let mut next = Vec::new();
-        for item in self.items.iter().skip((copy.from - first) as usize) {
+        for item in self.items.iter().skip(first) {
             if !next.is_empty() && item.bytes() > room {
                 break;
             }

@@ -4,14 +4,14 @@ use super::app::Happened;
 use super::configuration::{CONTROLLER, Configuration, Reason, ShardId};
 use super::controller::Order;
 use super::message::{Message, Note, Request, Timer};
-use super::region::balance::Spread;
+use super::region::apart::Ground;
 use super::region::plan::{Cause, Opinion, spread_words};
-use super::store::Adoption;
+use super::store::{Adoption, Snapshot};
 use crate::base::number::{Number, many};
 use crate::base::told::{Lane, Mark, Told};
 use crate::base::{NodeId, NodeTable};
 use crate::client::tell::outcome_text;
-use crate::client::{Op, Verb};
+use crate::client::{Op, Outcome, Verb};
 use crate::raft::Role;
 use crate::raft::host::GroupId;
 use alloc::format;
@@ -54,9 +54,11 @@ pub fn reason(of: &Configuration, nodes: &NodeTable) -> String {
                 group(id),
                 nodes.name(from),
                 nodes.name(to),
-                machines_bear(&seen)
+                ground(&seen)
             )
         }
+        Reason::Drain(node, true) => format!("{} is drained of its replicas", nodes.name(node)),
+        Reason::Drain(node, false) => format!("{} may have replicas again", nodes.name(node)),
         Reason::Founded => String::from("the first one"),
         Reason::Join(id) => format!("{} joins", group(id)),
         Reason::Ready(id) => format!("{} is ready for its share", group(id)),
@@ -70,11 +72,15 @@ pub fn reason(of: &Configuration, nodes: &NodeTable) -> String {
     }
 }
 
-fn machines_bear(seen: &Spread) -> String {
-    if seen.most == 0 {
-        return String::from("its machine does not answer");
+fn ground(ground: &Ground) -> String {
+    match ground {
+        Ground::Load(seen) => {
+            format!("the busiest machine bears {}, the mean is {}", seen.most, seen.mean)
+        }
+        Ground::Away => String::from("its machine does not answer"),
+        Ground::Near => String::from("it is too near to another one"),
+        Ground::Drained => String::from("its machine is drained"),
     }
-    format!("the busiest machine bears {}, the mean is {}", seen.most, seen.mean)
 }
 
 fn causes(cause: Cause) -> String {
@@ -99,6 +105,10 @@ pub fn opinion(opinion: &Opinion) -> String {
         Opinion::Machines(false) => String::from(
             "a machine bears more than the others, and no move of a leader or a replica helps",
         ),
+        Opinion::Crowded(id) => format!(
+            "a replica of {} stays on a machine that is drained: no other machine can take it",
+            group(*id)
+        ),
         Opinion::Even => String::from("nothing moves: no group bears much more than the others"),
         Opinion::Useless => String::from(
             "nothing moves: one group bears more than others, and no move would change that",
@@ -119,6 +129,24 @@ fn op(op: &Op) -> String {
     format!("{} {}{value}", op.verb.word(), op.key.text())
 }
 
+/// What a piece of a shard has.
+fn content(piece: &super::copy::Piece) -> String {
+    match (piece.keys_in_it(), piece.items.len() as u64) {
+        (keys, all) if keys == all => many(keys, "key"),
+        (keys, all) => format!("{all} versions of {}", many(keys, "key")),
+    }
+}
+
+/// What a read of a moment came to.
+fn snapshot(read: &Snapshot) -> String {
+    match &read.outcome {
+        Outcome::Refused => {
+            format!("too old, versions before {} were collected", read.horizon.span())
+        }
+        outcome => outcome_text(outcome),
+    }
+}
+
 /// What a message says, in a line.
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
@@ -137,7 +165,13 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 false => format!("{kind}: {}", groups.join(" ")),
             }
         }
-        Message::Call(id, call) => format!("{}: {}", group(*id), op(&call.what)),
+        Message::Call(id, call) => match call.at {
+            Some(at) => format!("{}: {} as of {}", group(*id), op(&call.what), at.span()),
+            None => format!("{}: {}", group(*id), op(&call.what)),
+        },
+        Message::Forward(it) => {
+            format!("{}, for {}: {}", group(it.group), nodes.name(it.client), op(&it.call.what))
+        }
         Message::Answer { outcome, .. } => outcome_text(outcome),
         Message::NotLeader { group: id, leader, .. } | Message::Elsewhere { group: id, leader } => {
             match leader {
@@ -165,13 +199,9 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             )
         }
         Message::Piece(it) if it.only_asks() => format!("how far is your copy of s{}?", it.shard.0),
-        Message::Piece(it) => format!(
-            "s{} for {}: {}, {} B",
-            it.shard.0,
-            group(it.to),
-            many(it.items.len() as u64, "key"),
-            it.bytes()
-        ),
+        Message::Piece(it) => {
+            format!("s{} for {}: {}, {} B", it.shard.0, group(it.to), content(it), it.bytes())
+        }
         Message::Copied { shard, mark, .. } => match &mark.cursor {
             Some(key) => format!("the copy of s{} is at {}", shard.0, key.text()),
             None => format!("the copy of s{} has version {}", shard.0, mark.upto),
@@ -220,6 +250,7 @@ pub fn timer(timer: Timer) -> &'static str {
 pub fn request(request: &Request) -> String {
     match request {
         Request::Do(it) => op(it),
+        Request::Past(it, ago) => format!("{} as it was {ago} ago", op(it)),
         Request::Work(Some(_)) => String::from("work"),
         Request::Work(None) => String::from("stop working"),
         Request::Order(_, order) => ordered(order),
@@ -235,6 +266,8 @@ fn ordered(order: &Order) -> String {
         Order::Pause(shard) => format!("let the copy of s{} stand still", shard.0),
         Order::Resume(shard) => format!("let the copy of s{} go on", shard.0),
         Order::Throttle(limit) => limits(*limit),
+        Order::Drain(_, true) => String::from("drain a machine"),
+        Order::Drain(_, false) => String::from("let a machine have replicas again"),
         Order::NewDisk(..) => String::from("my disk was emptied"),
         Order::Split(key, _) => format!("cut a region at {key}"),
         Order::If(_, order) => ordered(order),
@@ -313,10 +346,22 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
                 group(step.region),
                 name(step.to),
                 name(step.from),
-                machines_bear(seen)
+                ground(seen)
             );
             (Lane::Note, "hands-over", text)
         }
+        Note::Forwarded { shard, key, to } => {
+            let text = match to {
+                Some(to) => format!("passes the call for {} on to {}", key.text(), group(*to)),
+                None => format!("the call for {} waits until s{} is here", key.text(), shard.0),
+            };
+            (Lane::Wire, "forwarded", text)
+        }
+        Note::Ahead(by) => (
+            Lane::Note,
+            "refused",
+            format!("refuses to read a moment that is {by} ahead of its clock"),
+        ),
         Note::Retired(id) => {
             (Lane::Note, "retired", format!("deletes its replica of {}", group(*id)))
         }
@@ -359,6 +404,21 @@ fn applied(id: GroupId, what: &Happened, nodes: &NodeTable) -> (Lane, &'static s
             let text = format!("{}, s{}: {}", group(id), shard.0, outcome_text(outcome));
             (Lane::Wire, "applied", text)
         }
+        Happened::Read(it) => {
+            let (lane, at) = (
+                if it.outcome == Outcome::Refused { Lane::Note } else { Lane::Wire },
+                it.at.span(),
+            );
+            (
+                lane,
+                "applied",
+                format!("{}, s{} as of {at}: {}", group(id), it.shard.0, snapshot(it)),
+            )
+        }
+        Happened::Collected(horizon, count) => {
+            let (versions, horizon) = (many(*count, "old version"), horizon.span());
+            (Lane::Wire, "collected", format!("{} collects {versions} up to {horizon}", group(id)))
+        }
         Happened::NotServed(shard) => {
             (Lane::Wire, "turned-away", format!("{} does not serve s{}", group(id), shard.0))
         }
@@ -371,12 +431,7 @@ fn applied(id: GroupId, what: &Happened, nodes: &NodeTable) -> (Lane, &'static s
             (Lane::Note, "shard-installed", text)
         }
         Happened::Copied(it) => {
-            let text = format!(
-                "{} copies s{}: {}",
-                group(id),
-                it.shard.0,
-                many(it.items.len() as u64, "key")
-            );
+            let text = format!("{} copies s{}: {}", group(id), it.shard.0, content(it));
             (Lane::Wire, "copied", text)
         }
         Happened::Differs(it) => {
@@ -421,6 +476,8 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
         | Note::Left(_)
         | Note::Hands(_)
         | Note::Retired(_)
+        | Note::Ahead(_)
+        | Note::Forwarded { .. }
         | Note::Paused { .. } => return None,
     };
     Some((word, node))

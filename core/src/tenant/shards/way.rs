@@ -17,7 +17,7 @@
 //! may stop, and in what goes first. The new owner does not know the way: the pieces say what to do.
 
 use super::copy::Mark;
-use super::data::{Data, Ending};
+use super::data::{Data, Ending, is_next};
 use super::stream::Stream;
 use crate::store::Item;
 use alloc::sync::Arc;
@@ -167,7 +167,8 @@ impl Migrate for DualWrite {
     }
 
     fn next(&self, from: Source<'_>, copy: &Mark, stopped: bool, bytes: u64) -> Option<Load> {
-        let is_sent = from.doubled.is_some_and(|first| copy.from >= first);
+        let is_sent =
+            from.doubled.is_some_and(|first| copy.from >= first || is_next(copy.from, first));
         if !stopped && copy.round > 0 && copy.cursor.is_none() && is_sent {
             // There is nothing to add: it only asks how far the copy is.
             let (items, upto) = (Vec::new(), copy.clone());

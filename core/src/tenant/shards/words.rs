@@ -36,6 +36,12 @@ pub const OPTIONS: &[Entry] = &[
         "verify",
         "a new owner holds its copy against the old owner's checksum before that deletes the shard, and has it copied again if they differ",
     ),
+    (
+        "forward",
+        "a call for a shard that moves is not refused: it waits at the new owner, and the old one passes it on",
+    ),
+    ("versions", "regions keep old versions of their keys for so long (MVCC): versions 5s"),
+    ("reads", "clients read what was there at one moment of their clocks: reads snapshot 2s ago"),
     ("snapshot", "how large a log may grow: snapshot every 64kB"),
     (
         "breaker",
@@ -45,7 +51,11 @@ pub const OPTIONS: &[Entry] = &[
     ("deadline", "how long a client tries in all: deadline 5s"),
 ];
 
-/// Orders about shards that move.
+/// How a read can be done.
+pub const WAYS: &[Entry] =
+    &[("snapshot", "as of one moment, from the versions that regions keep: snapshot 2s ago")];
+
+/// Orders about shards that move, and about machines.
 pub const ORDERS: &[Entry] = &[
     ("pause-move", "the copy of a shard stands still while its old owner serves it: pause-move s3"),
     ("resume-move", "the copy of a shard goes on: resume-move s3"),
@@ -54,6 +64,8 @@ pub const ORDERS: &[Entry] = &[
         "throttle-moves",
         "how many bytes a second copies may take while shards are served: throttle-moves 200kB/s",
     ),
+    ("drain", "all leaders and replicas leave a machine, under balance apart: drain n2"),
+    ("undrain", "a machine may have replicas again: undrain n2"),
 ];
 
 /// What `when` can wait for.
@@ -83,6 +95,9 @@ pub const METRICS: &[Entry] = &[
         "from the first refusal of a key whose shard moved until its new owner had it, at most",
     ),
     ("turned-away", "calls that a group refused, as it did not serve the shard"),
+    ("forwarded", "calls that a group passed on, as it had given the shard away"),
+    ("collected-versions", "old versions of keys that were let go"),
+    ("too-old", "snapshot reads that were refused, as the versions of their moment were collected"),
     ("write-outage", "how long nobody could write a shard, as its group had no leader, at most"),
     ("keys-hit", "the share of all keys that nobody could write for longer than a second so"),
     (
@@ -142,6 +157,10 @@ pub const OF_OPERATIONS: &[&str] =
 pub const LAWS: &[Entry] = &[
     ("one-owner", "a shard is served by at most one group at a time"),
     ("settled", "every group has the last configuration, and no shard is left behind, at the end"),
+    (
+        "true-past",
+        "a snapshot read finds what was there at its moment, and no write comes beneath it later",
+    ),
 ];
 
 /// What one may expect at first.

@@ -145,6 +145,12 @@ macro_rules! setups {
                 match self { $(Self::$Name(spec) => spec.lacks(order.$folder()?),)* }
             }
 
+            /// Why no operation can be done in a way of its own there, if none can.
+            #[must_use]
+            pub fn lacks_way(&self, way: Way) -> Option<String> {
+                match self { $(Self::$Name(spec) => spec.lacks_way(way.$folder()?),)* }
+            }
+
             /// Whether an order brings back what was there at the start, or changes it; nothing if it does neither.
             /// `stand_for` tells the nodes that a name stands for, by their names in the cluster.
             #[must_use]

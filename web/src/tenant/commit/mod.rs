@@ -1,6 +1,7 @@
 //! Transactions across shards: the accounts with their locks, and the last transfers, each with a lane for every shard.
 
 pub mod lanes;
+mod results;
 
 use shardlab_view::prelude::*;
 
@@ -17,6 +18,7 @@ pub const BENCH: Bench = Bench {
     parties: Session::of::<commit::Process>,
     sheet: Some(sheet),
     legend: &LEGEND,
+    charts: results::charts,
     courses: &["latency", "throughput", "failed"],
     until: &["in-doubt", "prepared", "decided", "applied", "undone", "audited"],
     runs_on: true,
@@ -115,10 +117,20 @@ fn shard(player: Player, fact: &ShardFact, small: bool) -> View {
         let words = format!("{} in line", fact.queued);
         view! { <small>{words}</small> }
     });
+    // An operator can end what a shard is in doubt about, and may be wrong.
+    let is_in_doubt = !small && fact.accounts.iter().any(|it| it.in_doubt);
+    let runs = fact.nodes.iter().find(|it| it.leads || it.is_on && fact.nodes.len() == 1);
+    let ends = runs.filter(|_| is_in_doubt).into_iter().flat_map(|node| {
+        ["commit", "abort"].map(|end| {
+            let order = format!("resolve {} {end}", node.name);
+            let said = format!("Force {end} on {}", node.name);
+            view! { <button type="button" class="button small" data-role="resolve" aria-label=said on:click=move |_| player.act(&order)>{format!("Force {end}")}</button> }
+        })
+    });
     view! {
         <li>
             {fact.nodes.iter().map(|it| node(player, it)).collect_view()}
-            <span class="tiles">{rest}{tiles.map(tile).collect_view()}{queued}</span>
+            <span class="tiles">{rest}{tiles.map(tile).collect_view()}{queued}{ends.collect_view()}</span>
         </li>
     }
 }

@@ -27,16 +27,18 @@ enum What {
     Reads,
     Writes,
     Bytes,
+    Cpu,
     Latency,
     Queue,
     Failed,
 }
 
-const WHATS: [(What, &str); 7] = [
+const WHATS: [(What, &str); 8] = [
     (What::All, "All"),
     (What::Reads, "Reads"),
     (What::Writes, "Writes"),
     (What::Bytes, "Bytes"),
+    (What::Cpu, "CPU"),
     (What::Latency, "Latency"),
     (What::Queue, "Queue"),
     (What::Failed, "Failed"),
@@ -50,6 +52,7 @@ impl What {
             Self::Reads => u64::from(it.reads),
             Self::Writes => u64::from(it.writes),
             Self::Bytes => it.bytes,
+            Self::Cpu => it.worked.0,
             Self::Queue => it.waited.0,
             Self::Failed => u64::from(it.failed),
             Self::Latency => it.took.0.checked_div(u64::from(it.answered)).unwrap_or(0),
@@ -64,7 +67,7 @@ impl What {
             Self::Writes => "writes",
             Self::Bytes => "bytes",
             Self::Failed => "failures",
-            Self::Latency | Self::Queue => "us",
+            Self::Cpu | Self::Latency | Self::Queue => "us",
         }
     }
 }
@@ -242,6 +245,10 @@ fn said(map: &Map, what: What) -> String {
     let most = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.of(*it)).max();
     let (most, column) = (most.unwrap_or(0) as f64, unit::time(map.stretch.0 as f64));
     let Some(busiest) = map.rows.iter().max_by_key(|row| sum(row)) else { return String::new() };
+    if most == 0.0 && what == What::Cpu && map.overhead.0 == 0 {
+        return "Work takes no time here. A line such as \"node message 100us\" gives it a cost."
+            .to_owned();
+    }
     if most == 0.0 {
         return format!("Every cell is empty. A column is {column}.");
     }
@@ -269,8 +276,15 @@ fn said(map: &Map, what: What) -> String {
         _ => "a region begins at each line from left to right",
     };
     let darkest = if what == What::Queue { queue(most) } else { unit::amount(most, what.unit()) };
+    let rest = match what {
+        What::Cpu => format!(
+            " Heartbeats, acknowledgements and all else without a key took {} so far.",
+            unit::time(map.overhead.0 as f64)
+        ),
+        _ => String::new(),
+    };
     format!(
-        "{who} {much}. The darkest cell has {darkest}, each paler shade half as much. A column is {column}; {lines}."
+        "{who} {much}.{rest} The darkest cell has {darkest}, each paler shade half as much. A column is {column}; {lines}."
     )
 }
 

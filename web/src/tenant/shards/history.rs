@@ -60,12 +60,15 @@ fn one(player: Player, of: &str, fact: &ConfigurationFact) -> View {
 /// A move, with what can be done about it while it is under way.
 fn row(player: Player, of: &str, fact: &MoveFact) -> View {
     let class = if word::orders(fact).is_empty() { "" } else { "waiting" };
-    let orders = word::orders(fact).iter().map(|(order, label)| {
-        let of = if of.is_empty() { String::new() } else { format!("{of}: ") };
-        let order = format!("{of}{order} {}", fact.shard);
+    let back =
+        fact.can_return.then(|| (format!("move {} to {}", fact.shard, fact.from), "Reverse"));
+    let orders =
+        word::orders(fact).iter().map(|(order, label)| (format!("{order} {}", fact.shard), *label));
+    let orders = orders.chain(back).map(|(order, label)| {
+        let order = if of.is_empty() { order } else { format!("{of}: {order}") };
         let act = move |_| player.act(&order);
         let said = format!("{label} the move of {}", fact.shard);
-        view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{*label}</button> }
+        view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{label}</button> }
     });
     view! {
         <tr class=class data-role="shard-move">

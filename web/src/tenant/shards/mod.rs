@@ -179,14 +179,21 @@ fn machine(player: Player, fact: &MachineFact) -> View {
         let group = if fact.controls { "controller".to_owned() } else { it.group.clone() };
         view! { <span class="replica" class:leads=it.leads>{group}{it.leads.then(|| view! { <span class="hidden-words">" leads"</span> })}</span> }
     });
+    let drain = fact.is_drained.map(|is_drained| {
+        let (order, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
+        let (order, said) = (format!("{order} {}", fact.name), format!("{label} {}", fact.name));
+        view! { <button type="button" class="button small" data-role="drain" aria-label=said on:click=move |_| player.act(&order)>{label}</button> }
+    });
     view! {
         <li>
             <button type="button" class="machine" class:off=!fact.is_up data-role="machine" data-node=fact.name.clone()
                 title=word::machine(fact) on:click=choose>
                 <b>{fact.name.clone()}</b>
                 {(!fact.is_up).then(|| view! { <small>"off"</small> })}
+                {(fact.is_drained == Some(true)).then(|| view! { <small>"drained"</small> })}
                 {replicas.collect_view()}
             </button>
+            {drain}
         </li>
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::layout::unit;
 use crate::player::fact::tenant::shards::fact::{
-    GroupFact, MachineFact, MoveFact, Moving, RegionFact, Stand, StoreFact, Tile,
+    GroupFact, MachineFact, MoveFact, Moving, Phase, RegionFact, Stand, StoreFact, Tile,
 };
 use crate::player::fact::tenant::shards::way::Way;
 
@@ -73,18 +73,33 @@ pub fn region(fact: &RegionFact) -> (String, String) {
         (first, "") => format!("from {first} on"),
         (first, next) => format!("{first} – {next}"),
     };
-    (keys, format!("{}, {} requests/s", unit::bytes(fact.bytes as f64), fact.load))
+    let old = match fact.versions {
+        0 => String::new(),
+        count => format!(" with {}", unit::amount(count as f64, "old versions")),
+    };
+    (keys, format!("{}{old}, {} requests/s", unit::bytes(fact.bytes as f64), fact.load))
 }
 
-/// Where a shard comes from or goes to, in a few signs.
+/// What a move is at.
+fn phase(phase: Phase, part: u64) -> String {
+    match phase {
+        Phase::Waiting => "to move".to_owned(),
+        Phase::Copying => format!("copying {part} %"),
+        Phase::CatchingUp => "catching up".to_owned(),
+        Phase::Switching => "switching".to_owned(),
+        Phase::Fetching => format!("fetching {part} %"),
+        Phase::CleaningUp => "cleaning up".to_owned(),
+    }
+}
+
+/// Where a shard comes from or goes to, in a few signs, and what its move is at.
 #[must_use]
 pub fn way(fact: &Tile) -> Option<String> {
-    let other = fact.other.as_deref()?;
-    match fact.stand {
-        Stand::Served => None,
-        Stand::Awaited => Some(format!("← {other}")),
-        Stand::Given => Some(format!("→ {other}")),
-    }
+    let arrow = if fact.stand == Stand::Given { '→' } else { '←' };
+    let other = fact.other.as_ref().map(|other| format!("{arrow} {other}"));
+    let all: Vec<String> =
+        other.into_iter().chain(fact.phase.map(|it| phase(it.0, it.1))).collect();
+    (!all.is_empty()).then(|| all.join(", "))
 }
 
 /// A machine with its replicas, as it is read aloud.
@@ -123,7 +138,7 @@ pub fn course(fact: &MoveFact) -> String {
 /// How much of a copy has come, how fast it goes, and when it will be there; nothing once it is over.
 #[must_use]
 pub fn progress(fact: &MoveFact) -> Option<String> {
-    let part = format!("{} %", fact.part);
+    let part = phase(fact.phase?, fact.part);
     match fact.state {
         Moving::Over | Moving::Cancelled => None,
         Moving::Paused => Some(format!("{part}, stands still")),
@@ -220,12 +235,14 @@ mod tests {
         let going = at(1_400);
         let said = progress(&going).expect("it is under way");
         assert!(said.contains(" left") && said.contains("/s"), "{said}");
+        assert!(said.starts_with("copying "), "{said}");
         assert_eq!(orders(&going)[0], ("pause-move", "Pause"));
         let paused = at(1_900);
         assert!(progress(&paused).is_some_and(|said| said.ends_with("stands still")));
         assert_eq!(orders(&paused)[0], ("resume-move", "Resume"));
         let done = at(4_000);
         assert_eq!((progress(&done), orders(&done).len()), (None, 0));
+        assert!(done.can_return && !going.can_return);
     }
 
     #[test]
@@ -257,7 +274,7 @@ mod tests {
         assert!(state(&fact).1.ends_with("Every region is served."));
         let said = |first: &str, next: &str| {
             let keys = (first.to_owned(), next.to_owned());
-            region(&RegionFact { keys, bytes: 2_000, load: 7 }).0
+            region(&RegionFact { keys, bytes: 2_000, load: 7, versions: 0 }).0
         };
         assert_eq!([said("", ""), said("", "m")], ["all keys", "before m"]);
         assert_eq!([said("m", ""), said("c", "m")], ["from m on", "c – m"]);

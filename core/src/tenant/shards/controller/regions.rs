@@ -107,6 +107,7 @@ mod tests {
             owners: Arc::new([Some(GroupId(1))]),
             groups: Arc::new([group(1), group(2)]),
             regions: Some(Arc::new(Table::even(Vec::new(), 1))),
+            estate: crate::tenant::shards::estate::Estate::default(),
         }
     }
 

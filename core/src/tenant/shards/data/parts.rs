@@ -14,9 +14,8 @@ impl Data {
     #[must_use]
     pub fn cut(&self, key: &str) -> (Self, Self) {
         let part = |behind: bool| {
-            let own = self.items().filter(|item| (item.key.text() >= key) == behind);
-            let mut data = Self::loaded(own);
-            data.version = self.version;
+            let mut data = Self { version: self.version, window: self.window, ..Self::default() };
+            data.take(self, |item| (item.key.text() >= key) == behind);
             data.told = self.told.clone();
             data.digest = Fold::of(&(self.digest, key, behind));
             data
@@ -24,12 +23,21 @@ impl Data {
         (part(false), part(true))
     }
 
+    /// Takes some keys of another one, with all their versions.
+    fn take(&mut self, other: &Self, is_own: impl Fn(&&Item) -> bool) {
+        for item in other.items().filter(is_own) {
+            self.put(item.clone());
+            for older in other.older(&item.key) {
+                self.keep(older.clone());
+            }
+        }
+    }
+
     /// Takes what a neighbour holds.
     pub fn join(&mut self, other: &Self) {
-        for item in other.items() {
-            self.put(item.clone());
-        }
-        for (client, (op, outcome)) in other.told.iter() {
+        self.take(other, |_| true);
+        self.collect(other.window);
+        for (client, (op, outcome)) in other.told.flat().iter() {
             if self.told.get(client).is_none_or(|(known, _)| known < op) {
                 self.told.insert(*client, (*op, outcome.clone()));
             }
@@ -43,13 +51,15 @@ impl Data {
     pub fn sizes(&self) -> Vec<(Arc<str>, u64)> {
         let mut all: Vec<&Item> = self.items().collect();
         crate::base::order::sort_by_key(&mut all, |item| item.key.text());
-        all.iter().map(|item| (item.key.text().into(), item.bytes())).collect()
+        let bytes = |item| self.versions(item).map(Item::bytes).sum();
+        all.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
     }
 
-    /// How many bytes its keys have that were not deleted.
+    /// How many bytes its keys have that were not deleted, and the old versions that it keeps.
     #[must_use]
     pub fn live_bytes(&self) -> u64 {
-        self.items().filter(|item| item.value != Value::Gone).map(Item::bytes).sum()
+        let live = self.items().filter(|item| item.value != Value::Gone);
+        live.map(Item::bytes).sum::<u64>() + self.kept().1
     }
 }
 
@@ -63,7 +73,7 @@ mod tests {
     fn call(client: u64, op: u32, key: &str) -> Call {
         let value = Some(Value::Text("a".into()));
         let what = Op { verb: Verb::Append, key: Key::new(key), value, expected: None };
-        Call { client, op, what, region: None }
+        Call { client, op, what, region: None, at: None }
     }
 
     #[test]

@@ -27,6 +27,13 @@ impl Measures {
         )
     }
 
+    /// How many replicas were laid on other machines.
+    #[must_use]
+    pub fn replica_moves(&self) -> u64 {
+        let all = self.configurations.iter();
+        all.filter(|(_, it)| matches!(it.reason, Reason::Replace(..))).count() as u64
+    }
+
     /// Operations on each shard in the last two seconds.
     #[must_use]
     pub fn late(&self, now: Time) -> VecMap<ShardId, u64> {
@@ -130,7 +137,14 @@ mod tests {
         for (number, (reason, owners, table)) in (1..).zip(steps) {
             let (owners, groups) = (Arc::from(owners), Arc::default());
             let regions = Some(Arc::new(table.clone()));
-            let next = Configuration { number, reason, owners, groups, regions };
+            let next = Configuration {
+                number,
+                reason,
+                owners,
+                groups,
+                regions,
+                estate: crate::tenant::shards::estate::Estate::default(),
+            };
             measures.configurations.push((Time(0), Arc::new(next)));
         }
         measures.groups.of(GroupId(1)).number = 4;

@@ -9,13 +9,42 @@
 //! There a new group begins on the replicas of the old one, and no data moves at a cut. Here a group is founded where few
 //! replicas are, and the half is copied: a cut and a move are known to be right apart, under all faults.
 
-use super::balance::{Region, Rules, Spread, Stay, Step, balance};
+use super::balance::{Region, Rules, Spread, Stay, Step, balance_where};
 use super::plan::{Known, Opinion, THRESHOLD};
 use crate::base::NodeId;
+use crate::base::carry::carried;
 use crate::raft::host::GroupId;
 use crate::tenant::shards::configuration::{Configuration, Group};
 use crate::tenant::shards::controller::{Controller, GROUPS_MAX, Order, Which};
 use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+
+/// Why a leader or a replica leaves its machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ground {
+    /// That bears more than others.
+    Load(Spread),
+    /// It does not answer.
+    Away,
+    /// It is to have no replicas.
+    Drained,
+    /// It shares a region or a rack with another replica, and need not.
+    Near,
+}
+
+carried!(enum Ground { 0 Load(a), 1 Away, 2 Drained, 3 Near });
+
+/// In a trace it counts as what machines bear: nothing, of one that is away.
+impl Hash for Ground {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        match self {
+            Self::Load(seen) => seen.hash(state),
+            Self::Away => Spread::default().hash(state),
+            Self::Drained => state.write_u8(0),
+            Self::Near => state.write_u8(1),
+        }
+    }
+}
 
 /// The one thing that is to be done next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +52,7 @@ pub enum Next {
     /// The controller orders this.
     Order(Order),
     /// Another replica is to lead a group.
-    Lead(Step<GroupId, NodeId>, Spread),
+    Lead(Step<GroupId, NodeId>, Ground),
     /// Nothing, for this reason.
     Stay(Opinion),
 }
@@ -33,7 +62,9 @@ pub enum Next {
 pub struct Heard<'h> {
     /// Where a group is led, if that was said lately and by the last configuration.
     pub leader: &'h dyn Fn(GroupId) -> Option<NodeId>,
-    /// Those that answer.
+    /// True for a group that has said last that nothing of it is on its way.
+    pub is_settled: &'h dyn Fn(GroupId) -> bool,
+    /// Those that answer, and are not drained.
     pub live: &'h [NodeId],
     /// True for one that has not answered for long.
     pub is_away: &'h dyn Fn(NodeId) -> bool,
@@ -47,6 +78,10 @@ pub fn apart(controller: &Controller, known: &[Known], heard: &Heard<'_>) -> Opt
     let last = controller.last()?;
     if let Some(order) = last.groups.iter().find_map(|group| repair(last, group, heard)) {
         return Some(Next::Order(order));
+    }
+    let drains = || last.groups.iter().filter_map(|group| drain(last, group, heard));
+    if let Some(next) = drains().find(|next| !matches!(next, Next::Stay(_))) {
+        return Some(next);
     }
     let is_whole =
         known.len() == last.shards().count() && known.iter().all(|it| it.said.load.is_some());
@@ -67,6 +102,12 @@ pub fn apart(controller: &Controller, known: &[Known], heard: &Heard<'_>) -> Opt
     if let Some(order) = order {
         return Some(Next::Order(order));
     }
+    if let Some(order) = last.groups.iter().find_map(|group| part(last, group, heard)) {
+        return Some(Next::Order(order));
+    }
+    if let Some(crowded) = drains().next() {
+        return Some(crowded);
+    }
     spread(last, heard, &|group| own(group).filter_map(|it| it.said.load).map(|it| it.0).sum())
 }
 
@@ -79,15 +120,45 @@ fn repair(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Orde
     }
     // Without a leader nobody could change its members.
     (heard.leader)(group.id)?;
-    let replicas =
-        |machine: &NodeId| last.groups.iter().filter(|it| it.machines.contains(machine)).count();
-    let to = heard
-        .live
-        .iter()
-        .copied()
-        .filter(|it| !group.machines.contains(it))
-        .min_by_key(replicas)?;
-    Some(Order::Replace(group.id, [from, to], Spread::default()))
+    Some(Order::Replace(group.id, [from, heir(last, group, from, heard)?], Ground::Away))
+}
+
+/// The machine that takes a replica: far from the others of its group, and with few replicas.
+fn heir(last: &Configuration, group: &Group, from: NodeId, heard: &Heard<'_>) -> Option<NodeId> {
+    let rank = |to: &NodeId| {
+        let replicas = last.groups.iter().filter(|it| it.machines.contains(to)).count();
+        (last.estate.zones.crowd(&group.machines, from, *to), replicas)
+    };
+    heard.live.iter().copied().filter(|it| !group.machines.contains(it)).min_by_key(rank)
+}
+
+/// A replica leaves a machine that is drained. If it leads, it hands over first, so that nobody waits for an election.
+fn drain(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Next> {
+    let from = group.machines.iter().copied().find(|it| last.estate.is_drained(*it))?;
+    if group.capacity == 0 || !(heard.is_settled)(group.id) {
+        return None;
+    }
+    let can_lead = |it: &NodeId| heard.live.contains(it) && Some(*it) != heard.shunned;
+    if (heard.leader)(group.id)? == from
+        && let Some(to) = group.machines.iter().copied().find(can_lead)
+    {
+        let step = Step { region: group.id, from, to, moves: false };
+        return Some(Next::Lead(step, Ground::Drained));
+    }
+    Some(match heir(last, group, from, heard) {
+        Some(to) => Next::Order(Order::Replace(group.id, [from, to], Ground::Drained)),
+        None => Next::Stay(Opinion::Crowded(group.id)),
+    })
+}
+
+/// Replicas that had to come together part again, once there is a machine for that.
+fn part(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Order> {
+    group.machines.iter().find_map(|&from| {
+        let (to, crowd) = (heir(last, group, from, heard)?, |to| {
+            last.estate.zones.crowd(&group.machines, from, to)
+        });
+        (crowd(to) < crowd(from)).then_some(Order::Replace(group.id, [from, to], Ground::Near))
+    })
 }
 
 /// One more group, which gets its region when it is ready. One that has left comes back first, if its machines answer.
@@ -103,6 +174,7 @@ fn join(controller: &Controller, last: &Configuration, live: &[NodeId]) -> Optio
         capacity: 100,
         replicas: replicas as u32,
         machines: live.into(),
+        zones: last.estate.zones.clone(),
     })
 }
 
@@ -110,6 +182,12 @@ fn join(controller: &Controller, last: &Configuration, live: &[NodeId]) -> Optio
 fn spread(last: &Configuration, heard: &Heard<'_>, load: &dyn Fn(GroupId) -> u64) -> Option<Next> {
     let machines: Vec<NodeId> =
         heard.live.iter().copied().filter(|it| Some(*it) != heard.shunned).collect();
+    let zones = &last.estate.zones;
+    // No load is worth that replicas come closer to each other.
+    let stays_apart = |Step { region, from, to, .. }: Step<GroupId, NodeId>| {
+        let crowd = |group: &Group, to| zones.crowd(&group.machines, from, to);
+        last.group(region).is_some_and(|group| crowd(group, to) <= crowd(group, from))
+    };
     let mut is_even = true;
     for of_leaders in [true, false] {
         let region = |group: &Group| {
@@ -124,11 +202,20 @@ fn spread(last: &Configuration, heard: &Heard<'_>, load: &dyn Fn(GroupId) -> u64
         let mean = all / machines.len().max(1) as u64;
         // What chance alone makes of a load is not worth a move.
         let least = (mean / 4).max(2 * mean.isqrt());
-        match balance(&regions, &machines, &Rules { threshold: THRESHOLD, least }) {
+        match balance_where(
+            &regions,
+            &machines,
+            &Rules { threshold: THRESHOLD, least },
+            &stays_apart,
+        ) {
             Ok((step, seen)) if step.moves => {
-                return Some(Next::Order(Order::Replace(step.region, [step.from, step.to], seen)));
+                return Some(Next::Order(Order::Replace(
+                    step.region,
+                    [step.from, step.to],
+                    Ground::Load(seen),
+                )));
             }
-            Ok((step, seen)) => return Some(Next::Lead(step, seen)),
+            Ok((step, seen)) => return Some(Next::Lead(step, Ground::Load(seen))),
             Err(why) => is_even &= matches!(why, Stay::Even(_)),
         }
     }

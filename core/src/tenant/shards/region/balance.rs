@@ -90,6 +90,16 @@ pub fn balance<R: Copy + Ord, S: Copy + Ord>(
     stores: &[S],
     rules: &Rules,
 ) -> Advice<R, S> {
+    balance_where(regions, stores, rules, &|_| true)
+}
+
+/// The same, where data may only move by some steps.
+pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
+    regions: &[Region<R, S>],
+    stores: &[S],
+    rules: &Rules,
+    may: &dyn Fn(Step<R, S>) -> bool,
+) -> Advice<R, S> {
     let (mut owned, mut held) = (Loads::new(), Loads::new());
     for store in stores {
         owned.insert(*store, 0);
@@ -106,11 +116,11 @@ pub fn balance<R: Copy + Ord, S: Copy + Ord>(
             add(&mut held, store, it.shared);
         }
     }
-    let first = relieve(regions, &owned, rules, true);
+    let first = relieve(regions, &owned, (rules, may), true);
     match first {
         Ok(_) => first,
         // What owners bear is even, or cannot be: so it is about what every replica bears.
-        Err(why) => relieve(regions, &held, rules, false).or(Err(why)),
+        Err(why) => relieve(regions, &held, (rules, may), false).or(Err(why)),
     }
 }
 
@@ -145,7 +155,7 @@ pub fn round<R: Copy + Ord, S: Copy + Ord>(
 fn relieve<R: Copy + Ord, S: Copy + Ord>(
     regions: &[Region<R, S>],
     loads: &Loads<S>,
-    rules: &Rules,
+    (rules, may): (&Rules, &dyn Fn(Step<R, S>) -> bool),
     owners: bool,
 ) -> Advice<R, S> {
     let seen = spread(loads);
@@ -160,7 +170,9 @@ fn relieve<R: Copy + Ord, S: Copy + Ord>(
         };
         for (to, bears) in loads.iter().filter(|_| is_here && load > 0) {
             let is_there = *to == region.owner || region.others.contains(to);
-            if is_there && !owners || bears + load + rules.least >= *most {
+            let step = Step { region: region.id, from: *from, to: *to, moves: true };
+            let can = if is_there { owners } else { may(step) };
+            if !can || bears + load + rules.least >= *most {
                 continue;
             }
             // What is free comes first; then what brings both nearest to each other; then the same answer on every machine.

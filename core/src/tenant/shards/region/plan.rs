@@ -133,9 +133,11 @@ pub enum Opinion {
     Useless,
     /// Each shard has a group of its own, and no machine bears much more than the others; or one does, and no move helps.
     Machines(bool),
+    /// A machine is to be drained, and no other one can take its replica of that group.
+    Crowded(GroupId),
 }
 
-tagged!(Opinion { 0 Uncut(a, b), 1 Apart(a), 2 Even, 3 Useless, 4 Machines(a) });
+tagged!(Opinion { 0 Uncut(a, b), 1 Apart(a), 2 Even, 3 Useless, 4 Machines(a), 5 Crowded(a) });
 
 /// What is to be done, and why other things are not.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -283,6 +285,7 @@ mod tests {
             owners: owners.iter().map(|id| Some(GroupId(*id))).collect(),
             groups: Arc::new([group(1), group(2)]),
             regions: Some(Arc::new(Table::even(keys, owners.len()))),
+            estate: crate::tenant::shards::estate::Estate::default(),
         }
     }
 

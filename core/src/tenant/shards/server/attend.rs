@@ -9,6 +9,7 @@ use crate::tenant::shards::app::Command;
 use crate::tenant::shards::bugs::Bug;
 use crate::tenant::shards::configuration::{CONTROLLER, Configuration};
 use crate::tenant::shards::controller::Order;
+use crate::tenant::shards::data::Stamp;
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Timer};
 use crate::tenant::shards::pace::last_move;
@@ -85,7 +86,8 @@ impl Server {
         known.cloned().unwrap_or_else(|| {
             let (first, bugs) = (self.config.first.clone(), self.config.bugs);
             let teller = NodeId::WORLD;
-            Arc::new(Founding { group, first, shards: Vec::new(), teller, bugs })
+            let manner = self.config.manner;
+            Arc::new(Founding { group, first, shards: Vec::new(), teller, bugs, manner })
         })
     }
 
@@ -157,8 +159,24 @@ impl Server {
         self.give_up_pauses(now);
         self.tell_disk(turn);
         self.tend_replicas(turn);
+        self.collect(turn);
         self.decide(turn);
         self.attend_all(turn);
+    }
+
+    /// Has the versions collected that are older than they are kept, in steps of a quarter of that time.
+    fn collect(&mut self, turn: &ProcessTurn<'_>) {
+        let Some(kept) = self.config.manner.versions else { return };
+        let (oldest, step) = (Stamp::before(turn.wall, kept).0, (kept.0 / 4_000).max(1));
+        let horizon = Stamp(oldest - oldest % step);
+        let has = |group: &GroupId| {
+            self.led(*group).is_some_and(|it| it.state().store.has_garbage(horizon))
+        };
+        let groups: Vec<GroupId> =
+            self.host.members().map(|(group, _)| group).filter(has).collect();
+        for group in groups {
+            self.propose(group, Command::Collect(horizon), turn.now);
+        }
     }
 
     /// The machines of a group, by the last configuration that has it.

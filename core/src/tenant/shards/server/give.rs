@@ -170,7 +170,7 @@ impl Server {
         if let Some(load) = load
             && let Some(to) = self.target(parcel.to, turn.id)
         {
-            let sum = (self.config.verifies && load.whole).then(|| checksum(parcel.data.items()));
+            let sum = (self.config.verifies && load.whole).then(|| checksum(parcel.data.all()));
             let piece = Piece { sum, ..piece(parcel, &copy.mark, load) };
             let (asks, bytes) = (piece.only_asks(), piece.bytes());
             let under_way = self.under_way(turn.now);
@@ -310,7 +310,8 @@ impl Server {
         };
         let is_it = |it: &&Arc<Parcel>| (it.shard, it.number) == (shard, number);
         let Some(parcel) = member.state().store.parcels().find(is_it).cloned() else { return };
-        let items: Vec<_> = parcel.data.item(key).cloned().into_iter().collect();
+        let items: Vec<_> =
+            parcel.data.older(key).iter().chain(parcel.data.item(key)).cloned().collect();
         let mark = Mark::default();
         let load = Load { items, upto: mark.clone(), ending: None, whole: false };
         let piece = Piece { wanted: Some(key.clone()), ..piece(&parcel, &mark, load) };

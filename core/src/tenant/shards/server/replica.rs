@@ -16,7 +16,6 @@ use crate::raft::machine::Request as RaftRequest;
 use crate::tenant::shards::app::Shards;
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Note};
-use crate::tenant::shards::region::plan::Even;
 use alloc::vec::Vec;
 
 /// The machines that a group is to have, unless these are its members.
@@ -31,7 +30,7 @@ pub(super) fn lacking(group: GroupId, member: &Member<Shards>) -> Option<&[NodeI
 impl Server {
     /// True if leaders and replicas move.
     pub(super) fn is_apart(&self) -> bool {
-        self.config.policy.is_some_and(|it| it.even == Even::Apart)
+        self.config.manner.is_apart
     }
 
     /// Asks something of the replica of a group, if that leads.

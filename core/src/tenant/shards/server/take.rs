@@ -30,6 +30,8 @@ pub(super) struct Held {
     call: Arc<Call>,
     since: Time,
     asked: Time,
+    /// It waits for the whole shard, which comes with this configuration.
+    number: Option<u32>,
 }
 
 impl Server {
@@ -77,6 +79,10 @@ impl Server {
 
     /// What was taken is confirmed to who sent it.
     pub(super) fn confirm(&mut self, group: GroupId, what: &Happened, turn: &mut ProcessTurn<'_>) {
+        if self.config.manner.forwards && matches!(what, Happened::Adopted(_) | Happened::Kept(..))
+        {
+            self.go_on_with_held(group);
+        }
         let piece = match what {
             Happened::Installed(it) => &it.piece,
             Happened::Copied(piece) | Happened::Differs(piece) => piece,
@@ -180,9 +186,26 @@ impl Server {
         let key = call.what.key.clone();
         turn.note(Note::Held { group, shard, key });
         let (since, asked) = (turn.now, turn.now);
-        let held = Held { group, shard, client, call: call.clone(), since, asked };
+        let held = Held { group, shard, client, call: call.clone(), since, asked, number: None };
         self.ask_for(&held, turn);
         self.held.push(held);
+    }
+
+    /// A client wants a shard that a group is to have by a configuration: it waits for that.
+    pub(super) fn wait(
+        &mut self,
+        client: NodeId,
+        (group, shard): (GroupId, ShardId),
+        call: &Arc<Call>,
+        number: u32,
+        turn: &mut ProcessTurn<'_>,
+    ) {
+        if self.known.len() < number as usize {
+            self.ask(turn);
+        }
+        self.held.retain(|it| (it.client, it.call.op) != (client, call.op));
+        let (since, asked, number) = (turn.now, turn.now, Some(number));
+        self.held.push(Held { group, shard, client, call: call.clone(), since, asked, number });
     }
 
     fn ask_for(&mut self, held: &Held, turn: &mut ProcessTurn<'_>) {
@@ -203,8 +226,11 @@ impl Server {
         }
         let Some(member) = self.host.member(group) else { return };
         let store = &member.state().store;
-        let waits =
-            |it: &Held| it.group != group || store.lacks(it.shard, &it.call.what.key).is_some();
+        let waits = |it: &Held| match it.number {
+            _ if it.group != group => true,
+            Some(number) => store.number() < number || store.awaits(it.shard),
+            None => store.lacks(it.shard, &it.call.what.key).is_some(),
+        };
         let (held, free): (Vec<Held>, Vec<Held>) =
             core::mem::take(&mut self.held).into_iter().partition(waits);
         self.held = held;

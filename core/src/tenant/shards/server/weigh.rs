@@ -15,7 +15,7 @@ use crate::tenant::shards::configuration::{CONTROLLER, Configuration, Reason, Sh
 use crate::tenant::shards::controller::{Controller, Order};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Note};
-use crate::tenant::shards::region::apart::{Heard, Next, apart};
+use crate::tenant::shards::region::apart::{Ground, Heard, Next, apart};
 use crate::tenant::shards::region::merge::Weight;
 use crate::tenant::shards::region::plan::{Even, Known, Opinion, Plan, Policy, Report, Said, plan};
 use crate::tenant::shards::region::split::by_size;
@@ -134,7 +134,10 @@ impl Planner {
             self.shunned =
                 (self.leaders.get(&group) != Some(&to)).then_some((to, now)).or(self.shunned);
         }
-        let live = self.heard.iter().filter(|(_, at)| now.since(**at) < FRESH);
+        let is_drained =
+            |machine| controller.last().is_some_and(|it| it.estate.is_drained(machine));
+        let live =
+            self.heard.iter().filter(|(it, at)| now.since(**at) < FRESH && !is_drained(**it));
         let live: Vec<NodeId> = live.map(|(machine, _)| *machine).collect();
         let leader = |group| {
             let (at, report) = self.reports.get(&group)?;
@@ -145,6 +148,7 @@ impl Planner {
         };
         let heard = Heard {
             leader: &leader,
+            is_settled: &|group| self.reports.get(&group).is_some_and(|(_, it)| it.is_settled),
             live: &live,
             is_away: &|machine| {
                 self.heard
@@ -155,10 +159,15 @@ impl Planner {
             shunned: self.shunned.filter(|(_, at)| now.since(*at) < SHUNNED).map(|it| it.0),
         };
         match apart(controller, known, &heard) {
-            Some(Next::Order(order)) if is_counted || !matches!(order, Order::Replace(..)) => {
-                plan.orders.push(order);
-            }
-            Some(Next::Lead(step, seen)) if is_counted => {
+            Some(Next::Order(Order::Replace(.., Ground::Load(_) | Ground::Away)))
+                if !is_counted => {}
+            Some(Next::Order(order)) => plan.orders.push(order),
+            // A machine that is drained waits for no count of loads, but for the last leader that was to hand over.
+            Some(Next::Lead(step, seen))
+                if is_counted
+                    || seen == Ground::Drained
+                        && self.handed.is_none_or(|(group, to)| leader(group) == Some(to)) =>
+            {
                 (self.since, self.handed) = (now, Some((step.region, step.to)));
                 turn.note(Note::Hands(Box::new((step, seen))));
                 turn.send(step.from, Message::Lead(step.region, step.to));

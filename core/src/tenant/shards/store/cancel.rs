@@ -54,7 +54,7 @@ mod tests {
     use crate::tenant::shards::bugs::Bugs;
     use crate::tenant::shards::configuration::{Configuration, Reason};
     use crate::tenant::shards::data::Data;
-    use crate::tenant::shards::store::Founding;
+    use crate::tenant::shards::store::{Founding, Manner};
     use alloc::sync::Arc;
     use alloc::vec::Vec;
 
@@ -64,7 +64,14 @@ mod tests {
     fn owned(number: u32, owner: u32) -> Arc<Configuration> {
         let owners = Arc::from([Some(GroupId(owner))]);
         let (reason, groups) = (Reason::Founded, Arc::default());
-        Arc::new(Configuration { number, reason, owners, groups, regions: None })
+        Arc::new(Configuration {
+            number,
+            reason,
+            owners,
+            groups,
+            regions: None,
+            estate: crate::tenant::shards::estate::Estate::default(),
+        })
     }
 
     fn founded(group: u32) -> Store {
@@ -74,7 +81,14 @@ mod tests {
         };
         let (first, teller, bugs) = (owned(1, 1), NodeId(0), Bugs::default());
         let mut store = Store::default();
-        store.found(&Founding { group: GroupId(group), first, shards, teller, bugs });
+        store.found(&Founding {
+            group: GroupId(group),
+            first,
+            shards,
+            teller,
+            bugs,
+            manner: Manner::default(),
+        });
         store
     }
 

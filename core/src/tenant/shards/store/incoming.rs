@@ -4,7 +4,7 @@ use crate::base::carry::carried;
 use crate::base::vec_map::VecMap;
 use crate::store::Key;
 use crate::tenant::shards::copy::{Mark, Piece};
-use crate::tenant::shards::data::Data;
+use crate::tenant::shards::data::{Data, is_next};
 
 /// A copy that a new owner has, as far as it has come.
 #[derive(Clone, Debug, Default)]
@@ -31,8 +31,8 @@ impl Copy {
     }
 
     /// A single write has come. In what order they come does not matter.
-    pub(super) fn double(&mut self, piece: &Piece) {
-        self.data.merge(&piece.items);
+    pub(super) fn double(&mut self, piece: &Piece, keeps: bool) {
+        self.data.merge(&piece.items, keeps);
         self.is_doubled = true;
         for item in piece.items.iter() {
             self.doubled.insert(item.version.0, ());
@@ -45,9 +45,10 @@ impl Copy {
         if self.mark.round == 0 || self.mark.cursor.is_some() || !self.is_doubled {
             return;
         }
-        while self.doubled.remove(&self.mark.from).is_some() {
-            self.mark.upto = self.mark.from;
-            self.mark.from += 1;
+        for version in self.doubled.keys() {
+            if is_next(self.mark.from, *version) {
+                (self.mark.upto, self.mark.from) = (*version, version + 1);
+            }
         }
         let from = self.mark.from;
         self.doubled.retain(|version, ()| *version > from);

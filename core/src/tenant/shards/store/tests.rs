@@ -11,11 +11,25 @@ const SHARD: ShardId = ShardId(0);
 fn awaiting() -> Store {
     let configuration = |number, owner| {
         let (owners, groups) = (Arc::from([Some(GroupId(owner))]), Arc::default());
-        Arc::new(Configuration { number, reason: Reason::Founded, owners, groups, regions: None })
+        Arc::new(Configuration {
+            number,
+            reason: Reason::Founded,
+            owners,
+            groups,
+            regions: None,
+            estate: crate::tenant::shards::estate::Estate::default(),
+        })
     };
     let (first, shards, bugs) = (configuration(1, 1), Vec::new(), Bugs::default());
     let mut store = Store::default();
-    store.found(&Founding { group: GroupId(2), first, shards, teller: NodeId(0), bugs });
+    store.found(&Founding {
+        group: GroupId(2),
+        first,
+        shards,
+        teller: NodeId(0),
+        bugs,
+        manner: Manner::default(),
+    });
     store.adopt(&configuration(2, 2));
     store
 }

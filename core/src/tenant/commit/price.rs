@@ -1,0 +1,67 @@
+//! What a transfer has cost, beside what it should by the papers.
+
+use super::Process;
+use super::spec::{Protocol, Spec};
+use crate::base::Span;
+use crate::base::number::{Number, part};
+use crate::tenant::View;
+use alloc::string::String;
+
+/// Corbett and others, Spanner (OSDI 2012), table 4: participants, and mean and 99th percentile in microseconds.
+pub const SPANNER: [(u32, [u64; 2]); 5] = [
+    (1, [17_000, 75_000]),
+    (2, [24_500, 87_600]),
+    (5, [31_500, 104_500]),
+    (10, [30_000, 95_600]),
+    (25, [35_500, 100_400]),
+];
+
+/// The price in one bank.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Price {
+    /// Its name, or that of its protocol.
+    pub name: String,
+    /// How many shards its last transfer was about.
+    pub shards: u32,
+    /// Messages and forced writes for each transfer that was committed; those of tries that failed count, too.
+    pub counts: [Number; 2],
+    /// How many these are without a conflict or a fault: a formula, and its value.
+    pub formulas: Option<[(&'static str, u32); 2]>,
+    /// The mean and the 99th percentile of its latency.
+    pub times: [Span; 2],
+}
+
+/// Those of protocols that ask nobody for a timestamp.
+fn formulas(spec: &Spec, n: u32) -> Option<[(&'static str, u32); 2]> {
+    let writes = ("2n + 1", 2 * n + 1);
+    Some(match spec.protocol {
+        _ if spec.has_oracle() => return None,
+        Protocol::TwoPhase if spec.at_first => [("4n − 4", 4 * n - 4), writes],
+        Protocol::TwoPhase => [("4n", 4 * n), writes],
+        Protocol::Parallel if spec.at_first => [("3n − 3", 3 * n - 3), ("n", n)],
+        Protocol::Parallel => [("3n", 3 * n), ("n", n)],
+        _ => return None,
+    })
+}
+
+impl Price {
+    /// Nothing before a transfer was committed.
+    #[must_use]
+    pub fn of(view: View<'_, Process>) -> Option<Self> {
+        let (spec, counts) =
+            (view.spec.kind.commit()?, view.counts().filter(|it| it.committed() > 0)?);
+        let legs = &counts.stories.back()?.transfer.legs;
+        let is_asked = |shard: &u32| legs.iter().any(|leg| leg.account % spec.shards == *shard);
+        let shards = (0..spec.shards).filter(is_asked).count() as u32;
+        let name =
+            Some(view.site.name()).filter(|it| !it.is_empty()).unwrap_or(spec.protocol.word());
+        Some(Self {
+            name: name.into(),
+            shards,
+            counts: [counts.sent, counts.forced]
+                .map(|all| Number::ratio(part(all, counts.committed()))),
+            formulas: formulas(spec, shards),
+            times: [counts.latency.mean(), counts.latency.quantile(990)],
+        })
+    }
+}

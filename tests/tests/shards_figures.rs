@@ -1,0 +1,185 @@
+//! What a sharded store promises in numbers, and where it lays its replicas. All times are simulated.
+
+use shardlab::base::{Span, Time};
+use shardlab::session::{EventFact, Session};
+use shardlab::tenant::shards::configuration::Configuration;
+use shardlab::tenant::shards::heat::{Count, Map};
+use shardlab::tenant::shards::{Process, fact};
+
+use crate::transfers::{broken, events, run};
+
+/// Plays a text to its end, where all that it expects holds.
+fn held(text: &str) -> Session {
+    let mut session = run(text);
+    assert_eq!(broken(&session), Vec::<String>::new(), "{text}");
+    session.seek(session.end());
+    while !session.compute(1_000_000) {}
+    session
+}
+
+fn configurations(session: &Session) -> Vec<Configuration> {
+    let counts = session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
+    counts.configurations.iter().map(|(_, it)| (**it).clone()).collect()
+}
+
+fn a_move(seed: u32, way: &str) -> String {
+    format!(
+        "seed {seed}\nnetwork latency 5ms\ndisk sync 2ms\nshards 6 machines, 2 groups, 2 shards, moves {way}\n\
+         load 400 keys, values 200B\nat 500ms traffic t: 400/s, 50% get 50% put, keys uniform of 100, 20 clients\n\
+         at 1s move s0 to g2\nend 2s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
+    )
+}
+
+#[test]
+fn by_catching_up_a_shard_is_dark_for_two_round_trips_and_a_sync_at_most() {
+    for seed in 1..=8 {
+        held(&(a_move(seed, "catch-up") + "expect dark-time <= 22ms\n"));
+    }
+}
+
+#[test]
+fn no_call_is_refused_where_calls_are_forwarded() {
+    for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
+        held(&(a_move(1, way) + "expect turned-away > 0\n"));
+        // No client has waited in vain, either.
+        let more = "expect turned-away = 0\nexpect forwarded > 0\nexpect retries = 0\n";
+        held(&(a_move(1, &format!("{way}, forward")) + more));
+    }
+}
+
+/// Five groups share three machines, their wires and their disks. Fifty clients wait for each answer, and 4 MB are copied all the
+/// time that is counted.
+#[test]
+fn groups_that_do_not_move_lose_less_than_a_twentieth_of_their_throughput() {
+    let done = |more: &str| {
+        let session = held(&format!(
+            "network latency 1ms..3ms, bandwidth 100MB/s\nnode message 20us, entry 2us\n\
+             shards 3 machines, 5 groups, 5 shards, snapshot every 100MB, moves catch-up\nload 5000 keys, values 4kB\n\
+             at 500ms traffic c: closed, 50% get 50% put, keys uniform of 500, values 50B, 50 clients\n{more}end 2s\n"
+        ));
+        let counts =
+            session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
+        let at_rest = counts.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
+        at_rest.map(|(_, count)| count.answered).sum::<u32>()
+    };
+    let (calm, moving) = (done(""), done("at 600ms move s0 to g2\nexpect migration-rate > 2MB\n"));
+    println!("{calm} operations without the move, {moving} with it");
+    assert!(calm > 2_000 && moving * 100 >= calm * 95);
+}
+
+#[test]
+fn the_heat_map_has_all_the_time_that_machines_worked() {
+    for parts in ["4 shards", "4 regions"] {
+        let session = held(&format!(
+            "node message 30us\nshards 3 machines, 2 groups, {parts}\nload 60 keys\n\
+             at 1s traffic c: 200/s, 50% get 50% put, keys zipf 1.2, 8 clients\nat 1500ms move s0 to g2\nend 2s"
+        ));
+        let view = session.views::<Process>().next().expect("there is a store");
+        let map = Map::now(view, (8, 4), None).expect("there is a map");
+        let rows = map
+            .rows
+            .iter()
+            .map(|row| row.counts.iter().copied().fold(Count::default(), Count::and));
+        let rows: Vec<Count> = rows.collect();
+        let most = |of: fn(&Count) -> u64| (0..rows.len()).max_by_key(|at| of(&rows[*at]));
+        assert_eq!(most(|it| it.worked.0), most(|it| u64::from(it.reads + it.writes)), "{parts}");
+        let all = rows.iter().fold(map.overhead, |all, it| all + it.worked);
+        let is_worked_on =
+            |it: &EventFact| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.place);
+        let messages = events(&session).into_iter().filter(is_worked_on).count() as u64;
+        assert_eq!(all, Span(30 * messages), "{parts}");
+        assert!(Span::ZERO < map.overhead && map.overhead < all, "{parts}");
+    }
+}
+
+#[test]
+fn a_scan_of_a_snapshot_finds_one_moment_in_two_groups() {
+    let text = include_str!("../../static/scenarios/region-versions.lab");
+    let session = held(text);
+    let found = events(&session).into_iter().filter(|it| it.text.contains(" as of 1.5"));
+    let groups: Vec<String> = found.map(|it| it.text).collect();
+    assert!(
+        ["g1, s0", "g2, s1"].iter().all(|it| groups.iter().any(|text| text.starts_with(it))),
+        "{groups:?}"
+    );
+    assert!(groups.iter().any(|it| it.contains("too old")), "{groups:?}");
+}
+
+#[test]
+fn old_versions_count_for_the_size_of_a_region() {
+    let text = |more: &str| {
+        format!(
+            "shards 3 machines, 2 groups, 1 region, split-size 8kB, split-load 1000/s{more}\nload 20 keys, values 100B\n\
+             traffic c: 100/s, 100% put, values 100B, 4 clients\nend 3s\nexpect linearizable\n"
+        )
+    };
+    held(&(text("") + "expect region-cuts = 0"));
+    held(&(text(", versions 2s") + "expect region-cuts > 0"));
+}
+
+#[test]
+fn replicas_stay_in_three_racks_while_they_are_spread_repaired_and_drained() {
+    let session = held(
+        "network latency 1ms..3ms\nshards 9 machines, 1 group, 1 region, split-load 40/s, balance apart\n\
+         rack r1: n1 n2 n3\nrack r2: n4 n5 n6\nrack r3: n7 n8 n9\nload 200 keys\ntraffic c: 120/s, 10 clients\n\
+         at 10s drain n1\nat 14s crash n4\nend 26s\nexpect linearizable\nexpect group-count > 2\nexpect replica-moves > 1\n",
+    );
+    let all = configurations(&session);
+    for group in all.iter().flat_map(|it| it.groups.iter()) {
+        let mut racks: Vec<u32> = group.machines.iter().map(|it| it.0 / 3).collect();
+        racks.sort_unstable();
+        assert_eq!(racks, [0, 1, 2], "{group:?}");
+    }
+    let mut last = all[all.len() - 1].groups.iter().flat_map(|it| it.machines.iter());
+    assert!(last.all(|it| ![0, 3].contains(&it.0)));
+}
+
+#[test]
+fn a_machine_that_cannot_be_drained_says_why_until_another_one_comes() {
+    let text = "shards 3 machines, 2 groups, 2 shards, balance apart\nat 1s drain n1\n";
+    let store = |session: &Session| {
+        session.views::<Process>().find_map(fact::store).expect("there is a store")
+    };
+    let stuck = store(&held(&format!("{text}end 8s\nexpect not settled\n")));
+    assert!(
+        stuck.reasons.iter().any(|it| it.contains("no other machine can take it")),
+        "{stuck:?}"
+    );
+    let mended = store(&held(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
+    let takes_part = |name: &str| mended.groups.iter().any(|it| it.name == name && it.takes_part);
+    assert!(!mended.machines[0].replicas.iter().any(|it| takes_part(&it.group)), "{mended:?}");
+    let refused = Session::open("shards 3 machines\nat 1s drain n1\n").diagnostics();
+    assert!(refused.iter().any(|it| it.message.contains("balance apart")), "{refused:?}");
+}
+
+#[test]
+fn a_machine_is_drained_when_its_replicas_are_gone_and_waits_for_no_other_group() {
+    held(
+        "shards 2 machines, 1 group, 1 region, 1 replica, balance apart\nat 2s drain n1\nat 2100ms crash n2\nend 9s\nexpect not settled",
+    );
+    held(
+        "shards 6 machines, 2 groups, 2 shards, balance apart\nat 2s crash n4 n5\nat 3s drain n1\nend 6s\nexpect replica-moves = 1",
+    );
+}
+
+#[test]
+fn replicas_that_had_to_come_together_part_again_and_none_comes_to_a_drained_machine() {
+    let store = "shards 6 machines, 1 group, 1 region, balance apart\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
+                 at 2s drain n1\nat 2s drain n2\n";
+    held(&format!(
+        "{store}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
+    ));
+    let all = configurations(&held(&format!("{store}at 5s join g2\nend 6s")));
+    let mut joined = all.iter().flat_map(|it| &it.groups[1..]).peekable();
+    assert!(joined.peek().is_some() && joined.all(|it| it.machines.iter().all(|node| node.0 > 1)));
+}
+
+#[test]
+fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
+    held(
+        "shards 3 machines, 1 region, balance off, versions 3s\nskew c2 60s\nat 1s c1: put x old\nat 2s c2: get x by snapshot\n\
+         at 3s c1: put x new\nat 4s c1: get x by snapshot\nend 5s\nexpect true-past\nexpect linearizable",
+    );
+    let refused = Session::open("shards 3 machines\nat 1s c1: get x by snapshot\n").diagnostics();
+    assert!(refused.iter().any(|it| it.message.contains("needs old versions")), "{refused:?}");
+}
