@@ -3,7 +3,7 @@
 //! found by such days.
 //!
 //! `DAYS=5000 cargo test -p lab --test suites sweep_shards -- --nocapture` tries more of them, `SEED=7` only that one.
-//! With `MIX=0` all of them have every kind of fault.
+//! With `MIX=0` all of them have every kind of fault; `FROM=5001` goes on behind earlier days.
 
 use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -153,13 +153,14 @@ fn whatever_the_seed_nothing_is_lost_and_nothing_left_behind() {
         return;
     }
     let days = number("DAYS").unwrap_or(DAYS);
-    let next = AtomicU64::new(1);
+    let from = number("FROM").unwrap_or(1);
+    let next = AtomicU64::new(from);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let work = || {
         let (mut counts, mut broken) = ([0; 5], Vec::new());
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed > days {
+            if seed >= from + days {
                 return (counts, broken);
             }
             let day = play(seed, "");

@@ -42,7 +42,7 @@ fn table(title: &'static str, heads: &[&'static str], rows: Vec<Vec<String>>) ->
             <tbody>{rows.into_iter().map(row).collect_view()}</tbody>
         </table>
     };
-    view! { <h3>{title}</h3>{tables(Signal::from(title), all)} }
+    tables(Signal::from(title), all)
 }
 
 fn prices(all: &[Price]) -> View {
@@ -60,18 +60,18 @@ fn prices(all: &[Price]) -> View {
         vec![name.to_owned(), shards.to_string(), unit::time(mean as f64), unit::time(p99 as f64)]
     };
     let own = all.iter().map(|it| timed(&it.name, it.shards, it.times.map(|it| it.0)));
-    let theirs = SPANNER.iter().map(|(shards, times)| timed("Spanner", *shards, *times));
+    let theirs = SPANNER.iter().map(|(shards, times)| timed("Spanner's paper", *shards, *times));
     view! {
         <div data-role="transfer-prices">
             {table("The price of a transfer", &["Protocol", "Shards, n", "Messages", "Forced writes"], all.iter().map(counted).collect())}
             <p class="quiet">
-                "In brackets stands what a transfer costs that meets no other. Gray and Lamport count 3n − 3 messages and n + 1 writes "
+                "In brackets: the cost without conflicts and faults. Gray and Lamport count 3n − 3 messages and n + 1 writes "
                 "for two-phase commit with the coordinator at a shard; to let it forget, each shard confirms and writes once more."
             </p>
         </div>
         <div data-role="transfer-times">
             {table("Latency by participants", &["Protocol", "Shards", "Mean", "p99"], own.chain(theirs).collect())}
-            <p class="quiet">"Spanner's rows are from table 4 of its paper, on its own network: only the growth compares."</p>
+            <p class="quiet">"Spanner's rows are its table 4, measured on another network: only the growth can be compared."</p>
         </div>
     }
 }

@@ -1,6 +1,9 @@
 //! What a sharded store is at, in the words of the page.
 
+use shardlab::session::PagedMap;
+
 use crate::layout::unit;
+
 use crate::player::fact::tenant::shards::fact::{
     GroupFact, MachineFact, MoveFact, Moving, Phase, RegionFact, Stand, StoreFact, Tile,
 };
@@ -18,7 +21,8 @@ pub fn shard(fact: &StoreFact) -> &'static str {
 pub fn title(fact: &StoreFact) -> String {
     let groups = fact.groups.iter().filter(|it| it.takes_part).count();
     let tiles = fact.groups.iter().flat_map(|it| &it.tiles);
-    let shards = tiles.filter(|it| it.stand != Stand::Given).count();
+    // One that moves has a tile at both groups.
+    let shards = tiles.map(|it| (&it.shard, ())).collect::<PagedMap<_, _>>().len();
     let s = if shards == 1 { "" } else { "s" };
     let size = format!("{shards} {}{s} on {groups} groups, moves {}", shard(fact), fact.way.word());
     if fact.name.is_empty() { size } else { format!("{}: {size}", fact.name) }
@@ -119,7 +123,7 @@ pub fn machine(fact: &MachineFact) -> String {
 #[must_use]
 pub fn course(fact: &MoveFact) -> String {
     let (keys, bytes) = fact.size;
-    let size = format!("{keys} keys, {}", unit::bytes(bytes as f64));
+    let size = format!("{}, {}", unit::amount(keys as f64, "keys"), unit::bytes(bytes as f64));
     let size = match fact.verified {
         (false, 0) => size,
         (true, 0) => format!("{size}, verified"),
