@@ -259,7 +259,7 @@ mod tests {
     use crate::scenario::parse;
 
     /// Texts to which a line may be added; it has to be right behind one of them.
-    const BEFORE: [&str; 9] = [
+    const BEFORE: [&str; 10] = [
         "",
         "ring 5 nodes\ntraffic c: 10/s, 100% get\nload 100 keys \"k{n}\"\nat 1s crash n2\n",
         "raft 5 nodes, 1 learner\ntraffic c: 10/s, 100% get\n",
@@ -269,6 +269,7 @@ mod tests {
         "ids a: ulid, 2 nodes, 10/s each, 100 ids\n",
         "directory 3 nodes\nload 10 keys \"{tenant}:{n}\"\n",
         "quorum 5 nodes, 3 replicas\n",
+        "shards 5 machines, 3 regions, balance apart\n",
     ];
 
     #[test]
