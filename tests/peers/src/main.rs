@@ -35,6 +35,10 @@ fn main() {
     }
     let wanted = |name: &str| names.is_empty() || names.iter().any(|it| it == name);
     let mut held = true;
+    // First, as memory that others have given back would not be counted.
+    if wanted("seek") {
+        held &= seek::seek();
+    }
     if wanted("kernel") {
         held &= kernel::kernel();
     }
@@ -53,9 +57,6 @@ fn main() {
     }
     if wanted("shards") {
         held &= shards::shards();
-    }
-    if wanted("seek") {
-        held &= seek::seek();
     }
     if wanted("check") {
         held &= check::check();
