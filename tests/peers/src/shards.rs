@@ -20,7 +20,9 @@ pub(crate) fn shards() -> bool {
     let mut session = computed(STORE, u32::MAX);
     assert_eq!(session.front(), session.end(), "the run is not cut");
     let events = session.event_count();
-    println!("shards: a minute of 100 groups and 1,000 shards on three machines, 50 clients, {events} events");
+    println!(
+        "shards: a minute of 100 groups and 1,000 shards on three machines, 50 clients, {events} events"
+    );
     let is_quick = steps(&mut session);
     drop(session);
     let rate = rate(|| u64::from(computed(STORE, u32::MAX).event_count()));
