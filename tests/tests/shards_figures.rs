@@ -99,7 +99,9 @@ fn a_scan_of_a_snapshot_finds_one_moment_in_two_groups() {
     let found = events(&session).into_iter().filter(|it| it.text.contains(" as of 1.5"));
     let groups: Vec<String> = found.map(|it| it.text).collect();
     assert!(
-        ["g1, s0", "g2, s1"].iter().all(|it| groups.iter().any(|text| text.starts_with(it))),
+        ["g1, s0 as of 1.5s: a = 10", "g2, s1 as of 1.5s: z = 90"]
+            .iter()
+            .all(|it| groups.iter().any(|text| text.starts_with(it))),
         "{groups:?}"
     );
     assert!(groups.iter().any(|it| it.contains("too old")), "{groups:?}");
