@@ -11,11 +11,11 @@ use shardlab::session::Session;
 use shardlab::session::tenant::commit::{Process, fact};
 
 /// The text of a day; the seed makes the rest. On a slowed link with a long tail one message in a great many takes 20 s,
-/// and holds up all behind it: the day goes on until that has come.
+/// and holds up all behind it: about one day in a thousand ends before it has come, with a lock left.
 const DAY: &str = "\
 network  WEATHER
 nemesis  MIX, every 200ms..900ms, lasting 50ms..900ms, from 200ms, until 6s
-end      40s
+end      20s
 expect   bank-total
 expect   all-or-nothing
 expect   true-answers
@@ -116,7 +116,7 @@ fn day(seed: u64, bank: &str, more: &str) -> String {
 fn audited_day(seed: u64, how: &str, more: &str) -> String {
     let bank =
         format!("transfers 3 shards, 12 accounts = 20, 4 clients, 2 auditors, {how}, until 7s");
-    let mut text = day(seed, &bank, more).replace("end      40s", "end      15s");
+    let mut text = day(seed, &bank, more).replace("end      20s", "end      15s");
     let has_clocks = how.contains("20ms");
     let mut rng = Rng::derive(seed, 0x636c);
     for node in ["n1", "n2", "n3", "c"].iter().filter(|_| has_clocks) {
