@@ -90,17 +90,21 @@ impl Placed {
         placed
     }
 
-    /// True if nodes come together at the start: a table is filled once for all of them, and tokens
-    /// lie at even distances.
+    /// True if so many nodes come together at the start: a table is filled once for all of them, tokens
+    /// lie at even distances, and a small ring is sorted once.
     #[must_use]
-    pub fn joins_together(&self) -> bool {
-        matches!(self, Self::Maglev(_) | Self::Preset(_))
+    pub fn joins_together(&self, count: usize) -> bool {
+        match self {
+            Self::Ring(ring) => ring.is_small_with(count),
+            _ => matches!(self, Self::Maglev(_) | Self::Preset(_)),
+        }
     }
 
     /// Lets nodes in. Nothing may be looked up until [`Self::advance`] is through.
     pub fn join_later(&mut self, places: &[Place<'_>]) {
         match self {
             Self::Maglev(maglev) => maglev.join_later(places),
+            Self::Ring(ring) => ring.join_all(places),
             // Its tokens lie at even distances only for those that come first.
             Self::Preset(preset) if preset.ring().points().is_empty() => preset.join_all(places),
             _ => places.iter().for_each(|place| self.join(place)),

@@ -195,7 +195,7 @@ fn enter(placed: &mut Placed, nodes: &[(Arc<str>, u32)], next: &mut usize) -> u6
         let (name, weight) = &nodes[number];
         Place { node: NodeId(number as u32), name, weight: *weight }
     };
-    let (from, to) = match placed.joins_together() {
+    let (from, to) = match placed.joins_together(nodes.len()) {
         true => (0, nodes.len()),
         false => (*next, (*next + 1).min(nodes.len())),
     };

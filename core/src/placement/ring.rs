@@ -101,6 +101,11 @@ impl Ring {
         self.nodes.len()
     }
 
+    /// True if the points of so many usual nodes are laid in less than a frame.
+    pub(super) fn is_small_with(&self, count: usize) -> bool {
+        count as u64 * u64::from(self.vnodes) <= 10_000
+    }
+
     /// An empty ring with so many points for a node of weight 100, on a wide circle.
     #[must_use]
     pub fn new(vnodes: u32) -> Self {

@@ -100,7 +100,7 @@ pub struct Session {
     /// What the clients saw, judged when somebody asks after the run has ended.
     judged: Option<Arc<Vec<Judged>>>,
     /// What is still being judged.
-    judging: Option<Vec<Judged>>,
+    judging: Option<history::Judging>,
     /// True once a screen has asked for it.
     judges: bool,
     /// Whether long work is done in steps, between which a screen can be drawn.
@@ -249,16 +249,16 @@ impl Session {
 
     /// The parties with such machines, at the moment, with what was counted of them.
     pub fn views<P: Part>(&self) -> impl Iterator<Item = View<'_, P>> {
-        self.of::<P>().into_iter().filter_map(|at| {
-            let spec = self.script.scenario.party(at)?;
-            let measures = self.view.measures.clusters().get(at)?;
-            Some(View { site: self.site(at), spec, measures })
-        })
+        self.views_of(&self.view)
     }
 
     /// The same at the furthest moment that is known.
     pub fn final_views<P: Part>(&self) -> impl Iterator<Item = View<'_, P>> {
-        let Run { world, nodes, measures, .. } = self.timeline.front();
+        self.views_of(self.timeline.front())
+    }
+
+    fn views_of<'s, P: Part>(&'s self, run: &'s Run) -> impl Iterator<Item = View<'s, P>> {
+        let Run { world, nodes, measures, .. } = run;
         self.of::<P>().into_iter().filter_map(move |at| {
             let (spec, measures) = (self.script.scenario.party(at)?, measures.clusters().get(at)?);
             Some(View { site: Site::new(world, nodes, at), spec, measures })

@@ -8,6 +8,7 @@ use super::start::Start;
 use super::terms::Terms;
 use crate::base::told::Mark;
 use crate::base::{NodeId, Span, Time};
+use crate::sim::trace::EVENTS_MAX;
 use crate::sim::{Event, Fault, Kind, Trace};
 use crate::tenant::{Alert, Note, Process, ScriptNote};
 use crate::text::direction::isolated;
@@ -50,8 +51,7 @@ struct Marks {
     terms: Terms,
 }
 
-/// Between two new checkpoints lie so many events, or as much work on paper; later more, because some
-/// are given up for new ones.
+/// Between two checkpoints lie at least so many events, or as much work on paper.
 const SPACING: u64 = 8_192;
 const CHECKPOINTS_MAX: usize = 36;
 /// After so much work on paper there are fewer: each may hold a table and the places of a million keys.
@@ -146,12 +146,9 @@ impl Timeline {
     }
 
     fn extend_by_one(&mut self, script: &Script) -> bool {
-        let last = self.checkpoints.last().map_or(0, Run::progress);
         let running = self.front.step(script, &mut self.events);
         self.record();
-        // Those that lie closer would be the first to be given up.
-        let spacing = SPACING.max(last / CHECKPOINTS_MAX as u64);
-        if !self.front.is_working() && self.front.progress() >= last + spacing {
+        if !self.front.is_working() && self.wants_checkpoint(script) {
             self.checkpoints.push(self.front.clone());
             let most = if self.front.work() < HEAVY { CHECKPOINTS_MAX } else { HEAVY_MAX };
             while self.checkpoints.len() > most {
@@ -159,6 +156,22 @@ impl Timeline {
             }
         }
         running
+    }
+
+    /// True if the last checkpoint is far enough behind. They are spread evenly over the run as long as it will be if it goes
+    /// on at this rate: those that lie closer would be given up, and leave gaps of twice the length.
+    fn wants_checkpoint(&self, script: &Script) -> bool {
+        let (front, Some(last)) = (&self.front, self.checkpoints.last()) else { return true };
+        let gap = front.progress().saturating_sub(last.progress());
+        if gap < SPACING {
+            return false;
+        }
+        let events = u64::from(front.world.seq().saturating_sub(last.world.seq()));
+        let (took, left) = (front.now().since(last.now()), script.end.since(front.now()));
+        let to_come = events.saturating_mul(left.0) / took.0.max(1);
+        let all =
+            front.progress() + to_come.min(EVENTS_MAX.saturating_sub(front.world.seq()).into());
+        gap * (CHECKPOINTS_MAX as u64 - 1) >= all
     }
 
     /// Gives up the checkpoint that is missed least: the one with the shortest way from the one before it
@@ -378,5 +391,22 @@ impl Marks {
             lane.retain(|mark| mark.seq.is_some_and(|seq| seq < len));
         }
         self.terms.forget(len);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CHECKPOINTS_MAX, Run};
+    use crate::session::measure::computed;
+    use alloc::vec::Vec;
+
+    #[test]
+    fn checkpoints_lie_evenly_over_a_long_run() {
+        let session = computed("ring 4 nodes\ntraffic c: 2000/s\nend 30s\n", u32::MAX);
+        let all = u64::from(session.event_count());
+        let places = session.timeline.checkpoints.iter().map(Run::progress).chain([all]);
+        let places: Vec<u64> = places.collect();
+        let longest = places.windows(2).map(|two| two[1] - two[0]).max().unwrap_or(all);
+        assert!(all > 400_000 && longest * 10 < all / CHECKPOINTS_MAX as u64 * 12, "{places:?}");
     }
 }

@@ -1,7 +1,7 @@
 //! What became of the expectations, and of what the clients saw.
 
 use super::fact::{Ground, Outcome};
-use super::history::Judged;
+use super::history::{Judged, Judging};
 use super::number::Source;
 use super::run::Run;
 use super::{HistoryFact, Session, Verdict, history};
@@ -140,12 +140,12 @@ impl Session {
         let wanted =
             || self.judges || self.script.scenario.expectations.iter().any(history::is_asked);
         if run.ended.is_some() && self.judged.is_none() && wanted() {
-            let begin = || history::begin(self.timeline.trace(), run, &self.script.scenario);
-            let mut judging = self.judging.take().unwrap_or_else(begin);
+            let scenario = &self.script.scenario;
+            let mut judging = self.judging.take().unwrap_or_else(|| Judging::new(scenario));
             let most = if self.stepwise { LOOKS_AT_ONCE } else { u64::MAX };
-            match history::advance(&mut judging, most) {
-                true => self.judged = Some(Arc::new(judging)),
-                false => self.judging = Some(judging),
+            match judging.advance(self.timeline.trace(), run, scenario, most) {
+                Some(judged) => self.judged = Some(Arc::new(judged)),
+                None => self.judging = Some(judging),
             }
         }
     }

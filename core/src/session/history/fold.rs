@@ -6,7 +6,7 @@ use crate::check::{ABSENT, Access, History, Input, OPEN, Operation, Output, Symb
 use crate::client::{self, Outcome, Rows, Verb};
 use crate::session::fact::Role;
 use crate::session::run::Run;
-use crate::sim::{Kind, Trace};
+use crate::sim::{Event, Kind, Trace};
 use crate::store::{CowMap, Item, Key, Value, Version};
 use crate::tenant::{Note, Process, ScriptNote};
 use alloc::vec::Vec;
@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 pub(super) const LOADER: &str = "loaded";
 
 /// One cluster's history while it is read.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 struct Page {
     history: History,
     /// The operation that a client has open under its number for it, and which access of a batch it is.
@@ -31,21 +31,56 @@ struct Page {
     keys: CowMap<Item>,
 }
 
-/// True if anybody has scanned.
-pub(super) fn has_scans(trace: &Trace<Process>) -> bool {
-    trace.since(0).any(|event| {
-        matches!(&event.kind, Kind::Noted(Note::Client(client::Note::Asked(it))) if matches!(it.verb, Verb::Scan(_)))
-    })
+/// The histories of all clusters, while a trace is read.
+#[derive(Clone, Debug)]
+pub(super) struct Reader {
+    pages: Vec<Page>,
+    /// Whether anybody has scanned. The trace is read once for that, and then again for the histories.
+    scans: Option<bool>,
+    /// The next event.
+    next: u32,
 }
 
-/// The histories of so many clusters.
-pub(super) fn histories(trace: &Trace<Process>, run: &Run, clusters: usize) -> Vec<History> {
-    let mut pages: Vec<Page> = (0..clusters).map(|_| Page::default()).collect();
-    let scans = has_scans(trace);
-    for event in trace.since(0) {
-        let Kind::Noted(note) = &event.kind else { continue };
-        let Some(actor) = run.nodes.get(event.node) else { continue };
-        let Some(page) = pages.get_mut(actor.cluster) else { continue };
+fn is_scan(event: &Event<Process>) -> bool {
+    matches!(&event.kind, Kind::Noted(Note::Client(client::Note::Asked(it))) if matches!(it.verb, Verb::Scan(_)))
+}
+
+impl Reader {
+    pub(super) fn new(clusters: usize) -> Self {
+        Self { pages: alloc::vec![Page::default(); clusters], scans: None, next: 0 }
+    }
+
+    /// Reads so many events more; true once there are none.
+    pub(super) fn read(&mut self, trace: &Trace<Process>, run: &Run, most: u32) -> bool {
+        let mut events = trace.since(self.next).take(most as usize);
+        self.next = self.next.saturating_add(most);
+        let is_through = self.next >= trace.len();
+        let Some(scans) = self.scans else {
+            let found = events.any(is_scan);
+            if found || is_through {
+                (self.scans, self.next) = (Some(found), 0);
+            }
+            return is_through && self.read(trace, run, most);
+        };
+        events.for_each(|event| self.take(event, run, scans));
+        is_through
+    }
+
+    /// True if anybody has scanned.
+    pub(super) fn has_scans(&self) -> bool {
+        self.scans == Some(true)
+    }
+
+    /// Gives up the history of the last cluster that still has one, with its place.
+    pub(super) fn pop(&mut self) -> Option<(usize, History)> {
+        let history = self.pages.pop()?.done();
+        Some((self.pages.len(), history))
+    }
+
+    fn take(&mut self, event: &Event<Process>, run: &Run, scans: bool) {
+        let Kind::Noted(note) = &event.kind else { return };
+        let Some(actor) = run.nodes.get(event.node) else { return };
+        let Some(page) = self.pages.get_mut(actor.cluster) else { return };
         if let Note::Script(ScriptNote::Loaded(batch)) = note {
             for item in &batch.items {
                 let key = page.history.words.take(item.key.text());
@@ -56,7 +91,7 @@ pub(super) fn histories(trace: &Trace<Process>, run: &Run, clusters: usize) -> V
                 }
             }
         }
-        let Note::Client(note) = note else { continue };
+        let Note::Client(note) = note else { return };
         match note {
             client::Note::Asked(asked) if actor.role == Role::Client => {
                 let client::Asked { op, verb, key, value, expected, .. } = &**asked;
@@ -71,7 +106,7 @@ pub(super) fn histories(trace: &Trace<Process>, run: &Run, clusters: usize) -> V
                     Verb::Get => Input::Get,
                     Verb::Scan(count) => {
                         page.scans.insert((event.node, *op), (*count, event.seq));
-                        continue;
+                        return;
                     }
                     Verb::Put => Input::Put(written),
                     Verb::Delete => Input::Delete,
@@ -97,7 +132,6 @@ pub(super) fn histories(trace: &Trace<Process>, run: &Run, clusters: usize) -> V
             | client::Note::NotBegun { .. } => {}
         }
     }
-    pages.into_iter().map(Page::done).collect()
 }
 
 impl Page {

@@ -32,34 +32,63 @@ pub struct Judged {
     /// The cluster's place in the text.
     pub cluster: usize,
     judgement: Judgement,
+    /// Somebody in the run has scanned.
+    scans: bool,
 }
 
-/// Begins to judge what the clients of every cluster saw in a run that has ended.
-#[must_use]
-pub fn begin(trace: &Trace<Process>, run: &Run, scenario: &Scenario) -> Vec<Judged> {
-    let histories = fold::histories(trace, run, scenario.clusters.len());
-    let asked = histories.into_iter().enumerate().zip(&scenario.clusters);
-    let asked = asked.filter(|(_, spec)| spec.kind.has_clients());
-    let judged = asked.filter_map(|((cluster, history), _)| {
-        let judgement = Judgement::new(history.into(), Object::Store, BUDGET).ok()?;
-        Some(Judged { cluster, judgement })
-    });
-    judged.collect()
+/// To read an event takes as long as so many looks at operations, at worst.
+const LOOKS_AN_EVENT: u64 = 20;
+
+/// What the clients of every cluster saw in a run that has ended, while it is read and judged.
+#[derive(Clone, Debug)]
+pub struct Judging {
+    reader: fold::Reader,
+    judged: Vec<Judged>,
 }
 
-/// Goes on judging for about so much work; true once all is judged.
-pub fn advance(judged: &mut [Judged], mut work: u64) -> bool {
-    for one in judged {
-        while !one.judgement.is_done() {
-            let before = one.judgement.spent().0;
-            one.judgement.advance(work.max(1));
-            work = work.saturating_sub(one.judgement.spent().0 - before);
+impl Judging {
+    /// Nothing is read yet.
+    #[must_use]
+    pub fn new(scenario: &Scenario) -> Self {
+        Self { reader: fold::Reader::new(scenario.clusters.len()), judged: Vec::new() }
+    }
+
+    /// Goes on for about so much work; the judgements once all is judged.
+    pub fn advance(
+        &mut self,
+        trace: &Trace<Process>,
+        run: &Run,
+        scenario: &Scenario,
+        mut work: u64,
+    ) -> Option<Vec<Judged>> {
+        let events = u32::try_from(work / LOOKS_AN_EVENT).unwrap_or(u32::MAX);
+        if !self.reader.read(trace, run, events) {
+            return None;
+        }
+        while let Some((cluster, history)) = self.reader.pop() {
+            work = work.saturating_sub(history.operations.len() as u64 * LOOKS_AN_EVENT);
+            if scenario.clusters[cluster].kind.has_clients()
+                && let Ok(judgement) = Judgement::new(history.into(), Object::Store, BUDGET)
+            {
+                self.judged
+                    .insert(0, Judged { cluster, judgement, scans: self.reader.has_scans() });
+            }
             if work == 0 {
-                return false;
+                return None;
             }
         }
+        for one in &mut self.judged {
+            while !one.judgement.is_done() {
+                let before = one.judgement.spent().0;
+                one.judgement.advance(work.max(1));
+                work = work.saturating_sub(one.judgement.spent().0 - before);
+                if work == 0 {
+                    return None;
+                }
+            }
+        }
+        Some(core::mem::take(&mut self.judged))
     }
-    true
 }
 
 impl Judged {
@@ -97,7 +126,7 @@ impl Judged {
     fn reason(&self, trace: &Trace<Process>) -> String {
         match (self.holds(), self.judgement.violation()) {
             (_, Some(violation)) => reason::of(self.history(), violation, trace),
-            (Some(true), None) if fold::has_scans(trace) => format!(
+            (Some(true), None) if self.scans => format!(
                 "{} A scan counts as reads of single keys: it may be no snapshot.",
                 fact::IN_ORDER
             ),
@@ -323,6 +352,21 @@ at 3s c2: get x\nat 4s c3: get y by local\nend 8s\n";
         steps.edit(&[text, "title Another\n"].concat());
         while !steps.compute(10_000) {}
         assert_eq!(steps.verdicts(), whole.verdicts());
+    }
+
+    #[test]
+    fn a_long_trace_is_read_in_steps_and_a_late_scan_is_not_missed() {
+        let text = "raft a: 3 nodes\nraft b: 3 nodes\nload 50 keys\nend 6s\ntraffic c: 1000/s\n\
+                    at 5900ms b.d: scan user:1 3\nexpect linearizable(a)\nexpect linearizable(b)\n";
+        let (whole, mut steps) = (ended(text), Session::open_in_steps(text));
+        let mut waited = 0;
+        while !steps.compute(10_000) {
+            waited += u32::from(steps.is_complete());
+        }
+        assert!(waited >= steps.event_count() / 10_000 && waited > 5, "{waited}");
+        assert_eq!(steps.verdicts(), whole.verdicts());
+        assert_eq!(steps.histories(), [0, 1]);
+        assert!(steps.verdicts()[1].reason.contains("A scan counts"), "{:?}", steps.verdicts());
     }
 
     #[test]

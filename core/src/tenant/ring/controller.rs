@@ -92,6 +92,8 @@ pub struct Controller {
     waiting: PagedSet<NodeId>,
     /// The changes that wait, each with the nodes that it waits for, as far as that was said.
     said_to_wait: Vec<(Task, Vec<NodeId>)>,
+    /// Nobody is behind on the map in force. Else every answer to a heartbeat would have all members looked at.
+    none_behind: bool,
 }
 
 /// More changes than this in the queue are refused.
@@ -111,6 +113,7 @@ impl Controller {
             seen: VecMap::new(),
             waiting: PagedSet::new(),
             said_to_wait: Vec::new(),
+            none_behind: false,
         };
         for member in controller.ledger.plan.map.members().to_vec() {
             controller.sight(member.node, turn.now);
@@ -399,7 +402,7 @@ impl Controller {
         nodes.extend(self.ledger.plan.everyone());
         order::sort(&mut nodes);
         nodes.dedup();
-        self.ledger.plan = Plan::new(plan);
+        (self.ledger.plan, self.none_behind) = (Plan::new(plan), false);
         turn.save(Write::ClusterMap(Arc::new(self.ledger.clone())));
         for node in nodes {
             turn.send(node, Message::ClusterMap(self.ledger.plan.clone()));
@@ -472,7 +475,11 @@ impl Controller {
     }
 
     fn begin(&mut self, plan: &Plan, turn: &mut ProcessTurn<'_>) {
+        if self.none_behind && self.ledger.tasks.is_empty() {
+            return;
+        }
         let returns = ready::returns(&plan.map, &self.lost());
+        self.none_behind = returns.ready.is_empty() && returns.waiting.is_empty();
         if !returns.waiting.is_empty() {
             self.say_that_it_waits(Task::Repair, returns.whom, turn);
         }

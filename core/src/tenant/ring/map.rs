@@ -212,7 +212,10 @@ impl Map {
     /// One member.
     #[must_use]
     pub fn member(&self, node: NodeId) -> Option<&Member> {
-        self.members.iter().find(|member| member.node == node)
+        // Members mostly lie in the order of their numbers, without a gap.
+        let first = self.members.first()?.node.index();
+        let likely = self.members.get(node.index().wrapping_sub(first));
+        likely.into_iter().chain(self.members.iter()).find(|member| member.node == node)
     }
 
     /// True if the node is on the map and serves.
