@@ -38,6 +38,24 @@ fn by_catching_up_a_shard_is_dark_for_two_round_trips_and_a_sync_at_most() {
 }
 
 #[test]
+fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
+    let mut all = 0;
+    for seed in 1..=6 {
+        let session = crate::transfers::run(&format!(
+            "seed {seed}\nnetwork latency 1ms..3ms\ndisk sync 5ms\nshards 3 machines, 2 groups, 1 region, balance off, forward\n\
+             load 20 keys\nat 1s traffic c: 1000/s, 100% scan, 20 clients\nat 1500ms move s0 to g2\nat 2s quiet c\nend 3s\n"
+        ));
+        let events = crate::transfers::events(&session);
+        let refused = events.iter().filter(|it| it.text.contains("that shard is not served here"));
+        let refused =
+            refused.filter(|it| matches!(it.what, shardlab::session::What::Sent(_))).count() as i64;
+        assert_eq!(crate::transfers::number(&session, "turned-away"), refused * 1_000_000);
+        all += refused;
+    }
+    assert!(all > 0);
+}
+
+#[test]
 fn no_call_is_refused_where_calls_are_forwarded() {
     for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
         held(&(a_move(1, way) + "expect turned-away > 0\n"));

@@ -458,9 +458,17 @@ impl Server {
             Happened::NotServed(_) if self.forwards(&call) => {
                 self.work.push_back(Work::Call(client, group, call));
             }
-            Happened::NotServed(_) => {
+            Happened::NotServed(shard) => {
                 let number = self.host.member(group).map_or(0, |it| it.state().store.number());
                 turn.send(client, Message::NotServed { op, number });
+                // Where calls are passed on, the entry alone does not tell that one was refused.
+                if self.config.manner.forwards {
+                    turn.note(Note::TurnedAway {
+                        group,
+                        shard: *shard,
+                        key: call.what.key.clone(),
+                    });
+                }
             }
             // Who has gone on waits for nothing.
             _ => {}

@@ -2,7 +2,6 @@
 
 use super::{Phase, Store};
 use crate::client::{Op, Outcome, Rows, Verb};
-use crate::store::Key;
 use crate::tenant::shards::configuration::ShardId;
 use crate::tenant::shards::data::{Call, Stamp, Window};
 use alloc::sync::Arc;
@@ -34,8 +33,7 @@ impl Store {
     /// needs no memory of the first.
     pub fn read(&mut self, call: &Call, at: Stamp) -> Result<Snapshot, ShardId> {
         let (shard, key) = (self.meant(call), &call.what.key);
-        let regions = self.configuration().and_then(|it| it.regions.as_ref());
-        let next = regions.and_then(|it| it.stretch(shard)?.1).map(|first| Key::new(first));
+        let next = self.key_behind(shard);
         let is_here = self.serves(shard) && self.lacks(shard, key).is_none();
         let held = self.shards.get_mut(&shard).filter(|_| is_here).ok_or(shard)?;
         let data = Arc::make_mut(&mut held.data);

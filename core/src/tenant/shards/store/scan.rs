@@ -9,10 +9,16 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 impl Store {
+    /// Where the next region begins; nothing behind the last, or where keys go by their hashes.
+    pub(super) fn key_behind(&self, shard: ShardId) -> Option<Key> {
+        let regions = self.configuration()?.regions.as_ref()?;
+        regions.stretch(shard)?.1.map(|first| Key::new(first))
+    }
+
     /// The first so many keys from one on; nothing if the shard that is meant is not all here.
     pub(super) fn scan(&mut self, shard: ShardId, from: &Key, count: u16) -> Option<Outcome> {
         let regions = self.configuration()?.regions.as_ref();
-        let next = regions.and_then(|it| it.stretch(shard)?.1).map(|first| Key::new(first));
+        let next = self.key_behind(shard);
         let whole = self
             .shards()
             .filter(|(id, it)| self.serves(*id) && !matches!(it.phase, Phase::Fetching(_)));

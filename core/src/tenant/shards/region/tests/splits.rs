@@ -95,9 +95,19 @@ fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize
 
 #[test]
 fn ten_thousand_a_second_end_in_five_regions_if_even_and_in_nine_if_skewed() {
-    // There, too, the last cuts come after 34 and 97 seconds. Other seeds end in 5 or 6, and in 8 or 9.
+    // There, too, the last cuts come after 34 and 97 seconds.
     assert_eq!(regions(&weights(false), SEED, 120, false), (5, 35));
     assert_eq!(regions(&weights(true), SEED, 120, false), (9, 95));
+}
+
+#[test]
+fn other_seeds_end_there_too_or_one_region_away() {
+    for (is_skewed, theirs) in [(false, 5), (true, 9)] {
+        let sums = weights(is_skewed);
+        let found: Vec<usize> = (1..=20).map(|seed| regions(&sums, seed, 120, false).0).collect();
+        assert!(found.iter().all(|it| it.abs_diff(theirs) <= 1), "{found:?}");
+        assert!(found.iter().filter(|it| **it == theirs).count() >= 5, "{found:?}");
+    }
 }
 
 #[test]
