@@ -58,5 +58,6 @@ mod toy;
 mod transactions;
 mod transfers;
 mod transfers_audited;
+mod transfers_moving;
 mod unique;
 mod vectors;

@@ -2,7 +2,7 @@
 //! lab of DSLabs, and the ends that TiKV's pd-simulator waits for.
 //!
 //! Their limits are kept; runs of 20 or 50 seconds are shorter. A join takes two configurations here. Where DSLabs searches
-//! states, seeds order the messages. Its `ConstantMovement` of transactions is not here: accounts do not move.
+//! states, seeds order the messages.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -545,6 +545,19 @@ mod dslabs {
         for network in [RELIABLE, LOSSY] {
             let story = "expect one-snapshot\nexpect transferred > 0\nexpect audits > 0";
             bank(1, network, "3 shards, 3 replicas, 5 clients, 1 auditor, until 4s", story);
+        }
+    }
+
+    #[test]
+    fn transactions_test07_constant_movement() {
+        use crate::transfers_moving::{accounts, by_the_trace};
+        for network in [RELIABLE, LOSSY] {
+            let story = "expect one-snapshot\nexpect no-lock-left\nexpect relocated > 0\nexpect misrouted > 0";
+            let shape =
+                "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
+            let session = bank(1, network, shape, story);
+            let found: Vec<i64> = accounts(&session).iter().map(|it| it.2).collect();
+            assert_eq!(found, by_the_trace(&session, 12, 100));
         }
     }
 

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use shardlab::base::{Rng, Time};
 use shardlab::session::Session;
+use shardlab::session::measure::computed;
 use shardlab::session::tenant::commit::{Process, fact};
 
-/// The text of a day; the seed makes the rest. On a slowed link with a long tail one message in a great many takes 20 s,
-/// and holds up all behind it: about one day in a thousand ends before it has come, with a lock left.
+/// The text of a day; the seed makes the rest.
 const DAY: &str = "\
 network  WEATHER
 nemesis  MIX, every 200ms..900ms, lasting 50ms..900ms, from 200ms, until 6s
@@ -61,6 +61,17 @@ const AUDITED: [&str; 23] = [
     "3 replicas, saga, across 3",
     "3 replicas, queued, at-first",
     "3 replicas, escrow, stock 2000",
+];
+
+/// Banks whose accounts move all day.
+const MOVING: [&str; 7] = [
+    "two-phase, snapshot-reads, 2 movers",
+    "two-phase, hybrid 20ms, at-first, 1 mover",
+    "two-phase, lock-wait, commit-wait 20ms, 2 movers",
+    "two-phase, lock-order, across 3, 2 movers",
+    "two-phase, at-client, snapshot-reads, 3 movers",
+    "3 replicas, two-phase, snapshot-reads, 2 movers",
+    "3 replicas, two-phase, at-first, 1 mover",
 ];
 
 /// What befalls them.
@@ -142,14 +153,31 @@ fn audited_day(seed: u64, how: &str, more: &str) -> String {
     text + "every 300ms from 12s until 14s audit\n"
 }
 
-/// True if nothing is left half done or in line at the end, and a late audit has found just that.
+/// By then all faults are over, and no transfer begins any more.
+const CALM: Time = Time(7_000_000);
+
+/// On a slowed link with a long tail one message in a great many takes 20 s, and holds up all behind it: that link is as good as
+/// cut until it has come. Such a day has the same time to recover as any other, counted from then on.
+fn prolonged(text: &str) -> Option<String> {
+    let mut session = computed(text, u32::MAX);
+    session.seek(CALM);
+    let last = session.snapshot().flights.iter().map(|it| it.due).max()?;
+    let late = Some(last.since(CALM).0 / 1_000_000).filter(|seconds| *seconds >= 3)?;
+    let end = session.end().0 / 1_000_000;
+    let text = text.replace(&format!("end      {end}s"), &format!("end      {}s", end + late));
+    Some(text.replace("from 12s until 14s", &format!("from {}s until {}s", 12 + late, 14 + late)))
+}
+
+/// True if nothing is left half done or in line at the end, each account is there once, and a late audit has found just that.
 fn has_recovered(session: &mut Session) -> bool {
-    session.seek(Time(15_000_000));
+    session.seek(session.end());
     let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
     let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
     let sums: Vec<i64> = sums.collect();
     let is_idle = bank.shards.iter().all(|it| it.queued == 0);
-    is_idle && sums.iter().sum::<i64>() == bank.total && bank.audit == sums
+    let numbers = crate::transfers_moving::accounts(session).into_iter().map(|it| it.0);
+    let is_whole = bank.stock.is_some() || numbers.eq(1..=12);
+    is_idle && is_whole && sums.iter().sum::<i64>() == bank.total && bank.audit == sums
 }
 
 /// What a day came to: transfers, and the laws that were broken.
@@ -172,6 +200,22 @@ fn play(text: &str) -> (u64, Vec<String>) {
     (done, wrong)
 }
 
+/// The same of a day that ends too early for its slowest message. What was broken for good stays so in a longer one.
+fn play_out(text: &str) -> (u64, Vec<String>) {
+    let day = play(text);
+    let Some(longer) = (!day.1.is_empty()).then(|| prolonged(text)).flatten() else { return day };
+    println!("prolonged for a slow message: {}", day.1[0]);
+    play(&longer)
+}
+
+#[test]
+fn a_day_is_prolonged_only_for_a_message_that_is_still_under_way() {
+    let of = |seed| day(seed, BANKS[7], "").replace(MIXES[2], MIXES[0]);
+    assert!(!play(&of(2_797)).1.is_empty(), "it ends with a lock");
+    assert_eq!(play_out(&of(2_797)).1, [""; 0]);
+    assert_eq!(prolonged(&of(7)), None);
+}
+
 #[test]
 fn whatever_the_seed_no_money_is_made_or_lost_and_no_lock_left() {
     sweep(DAYS, |seed| day(seed, BANKS[(seed % 9) as usize], ""));
@@ -182,10 +226,15 @@ fn whatever_the_seed_audits_are_right_and_groups_recover() {
     sweep(DAYS / 2, |seed| audited_day(seed, AUDITED[seed as usize % AUDITED.len()], ""));
 }
 
+#[test]
+fn whatever_the_seed_accounts_move_and_none_is_lost() {
+    sweep(DAYS / 6, |seed| audited_day(seed, MOVING[seed as usize % MOVING.len()], ""));
+}
+
 fn sweep(days: u64, of: fn(u64) -> String) {
     let number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse().ok());
     if let Some(seed) = number("SEED") {
-        let (_, broken) = play(&of(seed));
+        let (_, broken) = play_out(&of(seed));
         println!("{}", of(seed));
         assert!(broken.is_empty(), "{}", broken.join("\n"));
         return;
@@ -201,7 +250,7 @@ fn sweep(days: u64, of: fn(u64) -> String) {
             let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed) as usize) else {
                 return (done, broken);
             };
-            let day = play(&of(*seed));
+            let day = play_out(&of(*seed));
             done += day.0;
             broken.extend(day.1);
         }
@@ -255,6 +304,7 @@ fn each_wrong_audit_is_found_and_mistakes_in_groups() {
         ("percolator, commit-wait 20ms", "bug no-commit-wait", "fresh-audits"),
         ("two-phase, lock-wait, at-first", "expect lock-cycles = 0", "lock-cycles"),
         ("calvin", "bug forget-all", "bank-total"),
+        ("two-phase, 2 movers", "bug move-locked", "bank-total"),
         ("3 replicas, two-phase", "bug forget-all", "all-or-nothing"),
         ("3 replicas, two-phase", "bug prepare-unlogged", "bank-total"),
     ] {

@@ -92,8 +92,11 @@ fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() 
         let price = session.final_views::<Process>().find_map(Price::of).expect("one is committed");
         let wanted = price.formulas.expect("it has some").map(|it| i64::from(it.1) * 1_000_000);
         let found = ["transfer-messages", "transfer-writes"].map(|name| number(&session, name));
-        assert_eq!((price.shards, found), (shards, wanted), "{how}");
+        assert_eq!((price.shards, found), ((shards, shards), wanted), "{how}");
     }
+    let mixed = run(&one("two-phase", 3, "at 500ms pay 1 from 2 to 3\nend 1s\n"));
+    let price = mixed.final_views::<Process>().find_map(Price::of).expect("two are committed");
+    assert_eq!((price.shards, price.formulas), ((2, 3), None));
     for (how, most) in [("two-phase", 0), ("saga", 60)] {
         let session = run(&one(how, 2, "end 1s\n"));
         let view = session.final_views::<Process>().next().expect("there is a bank");
@@ -103,7 +106,7 @@ fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() 
 }
 
 /// Every moment at which something happens at a node, and the one after it.
-fn moments(session: &Session, node: &str) -> Vec<u64> {
+pub(crate) fn moments(session: &Session, node: &str) -> Vec<u64> {
     let own = events(session).into_iter().filter(|it| it.place == node && it.at.0 >= 10_000);
     let mut moments: Vec<u64> = own.flat_map(|it| [it.at.0, it.at.0 + 1]).collect();
     moments.sort_unstable();

@@ -61,6 +61,8 @@ pub struct Saga {
 pub struct Books {
     /// Its accounts, by number.
     pub accounts: PagedMap<u32, Account>,
+    /// Forwarding addresses: for each account that has left, the index of the shard to which it went.
+    pub left: PagedMap<u32, u8>,
     /// What they add up to.
     pub sum: i64,
     /// What it has promised.
@@ -285,7 +287,7 @@ impl Books {
     fn change(&mut self, legs: &[Leg], sign: i64, stamp: u64) {
         let before = self.sum;
         for leg in legs {
-            self.add(leg.account, sign * leg.by, stamp);
+            self.book(leg, sign, stamp);
         }
         self.changes += 1;
         if stamp > 0 {
@@ -300,7 +302,7 @@ impl Books {
     }
 
     /// Adds to an account, if it lies here.
-    fn add(&mut self, account: u32, by: i64, stamp: u64) {
+    pub(super) fn add(&mut self, account: u32, by: i64, stamp: u64) {
         if let Some(account) = self.accounts.get_mut(&account) {
             account.balance += by;
             account.stamp = account.stamp.max(stamp);
@@ -313,7 +315,7 @@ impl Books {
     pub fn bytes(&self) -> u64 {
         let open = self.promises.len() + self.commits.len() + self.sagas.len();
         let ordered = self.ordered.len() + self.queue.len();
-        self.accounts.len() as u64 * ENTRY + (open + ordered) as u64 * HEAD
+        (self.accounts.len() + self.left.len()) as u64 * ENTRY + (open + ordered) as u64 * HEAD
     }
 
     /// The least that one of these accounts has.

@@ -21,6 +21,8 @@ pub enum Bug {
     WallStamps,
     /// A commit does not wait for its timestamp to pass.
     NoCommitWait,
+    /// An account moves although a transfer has locked it.
+    MoveLocked,
 }
 
 /// All of them, with the word that the language has for each and what it does.
@@ -66,4 +68,5 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "no-commit-wait",
         "a commit is told before its timestamp has surely passed",
     ),
+    (Bug::MoveLocked, "move-locked", "an account moves to another shard although it is locked"),
 ];

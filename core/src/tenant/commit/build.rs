@@ -9,7 +9,7 @@ use super::machine::Config;
 use super::measure::Measures;
 use super::order::{self, Deed};
 use super::setting::Setting;
-use super::spec::PROTOCOLS;
+use super::spec::{NO_MOVES, PROTOCOLS, Protocol};
 use super::{Process, Request, Spec, words};
 use crate::base::number::many;
 use crate::base::{NodeId, Role};
@@ -120,11 +120,25 @@ impl Setup for Spec {
     }
 
     fn lacks(&self, deed: &Deed) -> Option<String> {
-        let Deed::Pay(legs) = deed else { return None };
-        if self.protocol.has_shares() && !matches!(**legs, [from, _] if from.account == STOCK) {
-            return Some(String::from("Without coordination only account 1 pays, to one other."));
-        }
-        let last = legs.iter().map(|leg| leg.account + 1).max()?;
+        let last = match deed {
+            Deed::Pay(legs)
+                if self.protocol.has_shares()
+                    && !matches!(**legs, [from, _] if from.account == STOCK) =>
+            {
+                return Some(String::from(
+                    "Without coordination only account 1 pays, to one other.",
+                ));
+            }
+            Deed::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
+            Deed::Relocate(..) if self.protocol != Protocol::TwoPhase => {
+                return Some(String::from(NO_MOVES));
+            }
+            Deed::Relocate(_, to) if u32::from(*to) >= self.shards => {
+                return Some(format!("The shards are n1 to n{}.", self.shards));
+            }
+            Deed::Relocate(account, _) => account + 1,
+            Deed::Resolve(_) | Deed::Audit => return None,
+        };
         let there = many(self.accounts as usize, "account");
         (last > self.accounts).then(|| format!("There is no account {last}: {there} in all."))
     }
@@ -199,6 +213,7 @@ impl Setup for Spec {
             setting,
             coordinator: coordinator.or(self.at_client.then_some(clients)),
             clients: self.clients,
+            movers: self.movers,
             auditors: self.auditors,
             stamper: oracle.or(coordinator).filter(|_| self.snapshots),
             from_stock: self.stock.is_some() || self.protocol.has_shares(),

@@ -4,6 +4,7 @@ use super::auditors::Auditor;
 use super::escrow::STOCK;
 use super::machine::Process;
 use super::message::{End, Leg, Message, Note, Purpose, Request, Timer, Transfer, Txn, What};
+use super::moving;
 use super::node::Node;
 use super::routes::Routes;
 use super::setting::Setting;
@@ -22,6 +23,8 @@ pub struct Config {
     pub coordinator: Option<NodeId>,
     /// How many work by themselves.
     pub clients: u32,
+    /// How many more move accounts, again and again.
+    pub movers: u32,
     /// How many add up all accounts, again and again.
     pub auditors: u32,
     /// Who gives an audit its timestamp, if a node does.
@@ -71,7 +74,9 @@ pub struct Clients {
     pub(super) routes: Routes,
     /// Their coordinator, if that runs on their machine.
     pub(super) own: Option<Node>,
-    all: Vec<Client>,
+    all: VecMap<u32, Client>,
+    /// For each account that they know to have moved, the index of its shard.
+    homes: VecMap<u32, u8>,
     /// Where numbers of tries begin.
     pub(super) first: u32,
     /// When each coordinator started, as far as they know; the others did when the world began.
@@ -85,11 +90,12 @@ impl Clients {
         // Numbers of tries go on where those of an earlier start have ended.
         let first = (turn.now.0 >> 8) as u32;
         let start = Client { turn: first, ..Client::default() };
-        for client in 0..config.clients {
+        let mut all = VecMap::new();
+        for client in (0..config.clients).chain(Txn::MOVERS..Txn::MOVERS + config.movers) {
             let after = Span(turn.rng.below(START));
             turn.arm(Timer::Next(client), after);
+            all.insert(client, start.clone());
         }
-        let all = alloc::vec![start; config.clients as usize];
         for auditor in 0..config.auditors {
             Self::pause_auditor(auditor, turn);
         }
@@ -100,6 +106,7 @@ impl Clients {
             routes,
             own: None,
             all,
+            homes: VecMap::new(),
             first,
             lives: VecMap::new(),
         }
@@ -108,19 +115,23 @@ impl Clients {
     /// How many clients wait for an answer.
     #[must_use]
     pub fn waiting(&self) -> usize {
-        self.all.iter().filter(|client| client.waits).count()
+        self.all.values().filter(|client| client.waits).count()
     }
 
     pub(super) fn obey(&mut self, request: &Request, turn: Out<'_, '_>) {
         match request {
             Request::Pay(legs) => {
                 // Each order has a client of its own, who may have to wait.
-                let free = self.all.iter().position(|client| client.by_hand && !client.waits);
-                let number = free.unwrap_or(self.all.len());
-                if free.is_none() {
-                    self.all.push(Client { turn: self.first, by_hand: true, ..Client::default() });
+                let mut number = if moving::goal(legs).is_some() { Txn::MOVERS } else { 0 };
+                while self.all.get(&number).is_some_and(|it| !it.by_hand || it.waits) {
+                    number += 1;
                 }
-                self.begin(number as u32, legs.clone(), turn);
+                self.all.at(number, || Client {
+                    turn: self.first,
+                    by_hand: true,
+                    ..Client::default()
+                });
+                self.begin(number, legs.clone(), turn);
             }
             Request::Audit => self.audit_by_hand(turn),
             Request::Resolve(_) => {}
@@ -130,7 +141,8 @@ impl Clients {
     pub(super) fn ring(&mut self, timer: Timer, turn: Out<'_, '_>) {
         match timer {
             Timer::Next(number) if turn.now < self.config.until => {
-                let legs = self.draw(turn);
+                let is_mover = number >= Txn::MOVERS;
+                let legs = if is_mover { self.draw_move(turn) } else { self.draw(turn) };
                 self.begin(number, legs, turn);
             }
             Timer::Again(number) => self.ask(number, turn),
@@ -149,7 +161,7 @@ impl Clients {
         let amount = 1 + turn.rng.below(AMOUNTS - 1) as i64;
         if self.config.from_stock {
             let account = 1 + turn.rng.below(u64::from(*accounts) - 1) as u32;
-            return [Leg { account: STOCK, by: -amount }, Leg { account, by: amount }].into();
+            return [Leg::new(STOCK, -amount), Leg::new(account, amount)].into();
         }
         let mut chosen: Vec<u32> = Vec::new();
         while chosen.len() < across.max(2) as usize {
@@ -164,25 +176,35 @@ impl Clients {
         let last = chosen.len() - 1;
         let leg = |(place, account)| {
             let by = if place == last { amount * last as i64 } else { -amount };
-            Leg { account, by }
+            Leg::new(account, by)
         };
         chosen.into_iter().enumerate().map(leg).collect()
     }
 
+    /// Draws an account, and another shard than that on which it is known to lie.
+    fn draw_move(&self, turn: Out<'_, '_>) -> Arc<[Leg]> {
+        let shards = self.config.setting.shards.len() as u64;
+        let account = turn.rng.below(self.config.accounts.into()) as u32;
+        let from = self.homes.get(&account).map_or(account.into(), |place| u64::from(*place));
+        moving::wish(account, ((from + 1 + turn.rng.below(shards - 1)) % shards) as u8)
+    }
+
     fn begin(&mut self, number: u32, legs: Arc<[Leg]>, turn: Out<'_, '_>) {
-        if let Some(client) = self.all.get_mut(number as usize) {
+        if let Some(client) = self.all.get_mut(&number) {
             (client.legs, client.began, client.tries) = (legs, turn.now, 0);
         }
         self.ask(number, turn);
     }
 
     fn ask(&mut self, number: u32, turn: Out<'_, '_>) {
-        let Some(client) = self.all.get_mut(number as usize) else { return };
+        let Some(client) = self.all.get_mut(&number) else { return };
         client.turn = client.turn.wrapping_add(1);
         client.waits = true;
         let txn = Txn { client: number, turn: client.turn };
-        let transfer = Arc::new(Transfer { txn, legs: client.legs.clone() });
-        let first = self.config.setting.shards_of(&client.legs).first().copied();
+        let (setting, known) = (&self.config.setting, |account| self.homes.get(&account).copied());
+        let legs = moving::addressed(&client.legs, setting.shards.len(), known);
+        let first = setting.shards_of(&legs).first().copied();
+        let transfer = Arc::new(Transfer { txn, legs });
         if let Some(to) = self.config.coordinator.or(first) {
             turn.note(Note::free(txn, What::Wanted(transfer.clone())));
             let life = self.lives.get(&to).copied().unwrap_or_default();
@@ -199,10 +221,13 @@ impl Clients {
         }
         match message {
             Message::Answer(txn, end, _) => {
-                let client = self.all.get(txn.client as usize);
+                let client = self.all.get(&txn.client);
                 if client.is_some_and(|client| client.waits && client.turn == txn.turn) {
                     self.end(txn.client, end, turn);
                 }
+            }
+            Message::Elsewhere(_, account, place) => {
+                self.homes.insert(account, place);
             }
             Message::Stamped(audit, stamp, Purpose::Read) => {
                 self.audit_stamped(audit, &[stamp], turn);
@@ -216,14 +241,21 @@ impl Clients {
 
     /// A try has ended.
     fn end(&mut self, number: u32, end: End, turn: Out<'_, '_>) {
-        let Some(client) = self.all.get_mut(number as usize) else { return };
+        let Some(client) = self.all.get_mut(&number) else { return };
         turn.disarm(Timer::Silent(number));
         client.waits = false;
         let (txn, took) = (Txn { client: number, turn: client.turn }, turn.now.since(client.began));
         turn.note(Note::free(txn, What::Heard(end, took)));
-        if matches!(end, End::Conflict | End::Late | End::Fallen | End::Ahead)
-            && turn.now < self.config.until
+        if let (End::Committed, true, Some(to)) = (end, client.by_hand, moving::goal(&client.legs))
         {
+            // Who has ordered a move knows of it. What movers do, the others have to find out.
+            self.homes.insert(client.legs[0].account, to);
+        }
+        let may_pass = !matches!(end, End::Committed | End::Short | End::Silent | End::Missing);
+        // Also when its time is up, an order follows forwarding addresses, unless these lead in a circle.
+        let is_near = client.tries as usize <= 2 * self.config.setting.shards.len();
+        let follows = end == End::Moved && client.by_hand && is_near;
+        if may_pass && turn.now < self.config.until || follows {
             let bound = PAUSE << client.tries.min(DOUBLED);
             client.tries += 1;
             // It counts as busy until it has tried again.

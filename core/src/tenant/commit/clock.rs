@@ -41,9 +41,11 @@ impl Node {
 
     /// Votes, with a timestamp if clocks give them.
     pub(super) fn send_vote(&mut self, to: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) {
-        let vote = match self.setting.clock {
-            Clock::Oracle => Message::Vote(txn, end),
-            _ => Message::VoteAt(txn, end, self.hybrid_now(turn.wall)),
+        let stamp = (self.setting.clock != Clock::Oracle).then(|| self.hybrid_now(turn.wall));
+        let vote = match (self.books.given(txn), stamp) {
+            (Some(balance), _) => Message::Leaves(txn, balance, stamp.unwrap_or(0)),
+            (None, None) => Message::Vote(txn, end),
+            (None, Some(stamp)) => Message::VoteAt(txn, end, stamp),
         };
         self.send(to, vote, turn);
     }

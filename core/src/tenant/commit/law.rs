@@ -38,10 +38,10 @@ pub(super) type First = Option<(u32, String)>;
 pub struct Laws {
     /// The last transfers of each client, by the numbers of their tries.
     fates: VecMap<u32, VecDeque<(u32, Fate)>>,
-    /// What all accounts had at first.
-    total: Option<i64>,
-    /// How much there is too much now, and since which event.
-    off: i64,
+    /// What all accounts had at first, and how many they were.
+    total: Option<(i64, i64)>,
+    /// How much there is too much now of both, and since which event.
+    off: (i64, i64),
     off_at: u32,
     /// Since when a shard that runs has held a lock, the oldest of all, and the event of which this is so.
     held: (Option<Time>, u32),
@@ -158,8 +158,9 @@ impl Laws {
             }
             Seen::Landed | Seen::Client(_) => false,
         };
-        let now = ledger.total();
-        let off = now - *self.total.get_or_insert(now);
+        let now = (ledger.total(), ledger.accounts());
+        let first = *self.total.get_or_insert(now);
+        let off = (now.0 - first.0, now.1 - first.1);
         if off != self.off {
             (self.off, self.off_at) = (off, moment.seq);
         }
@@ -212,10 +213,16 @@ impl Law {
     fn first(self, of: Of<'_>) -> Option<(u32, String)> {
         let laws = of.laws;
         match self {
-            Self::Total => (laws.off != 0).then(|| {
-                let what = if laws.off > 0 { "too much" } else { "missing" };
-                (laws.off_at, format!("{} {what}", laws.off.abs()))
-            }),
+            Self::Total => {
+                let how = match laws.off {
+                    (0, 0) => return None,
+                    (0, 1..) => String::from("an account lies on two shards"),
+                    (0, _) => String::from("an account lies on no shard"),
+                    (money @ 1.., _) => format!("{money} too much"),
+                    (money, _) => format!("{} missing", -money),
+                };
+                Some((laws.off_at, how))
+            }
             Self::Atomic => laws.torn.clone(),
             Self::True => laws.lied.clone(),
             Self::Covered => laws.overdrawn.clone(),
@@ -261,7 +268,7 @@ impl Law {
         let sum = |of: fn(&Laws) -> u64| each.iter().map(|it| of(it.laws)).sum::<u64>();
         match self {
             Self::Total => {
-                let total: i64 = each.iter().filter_map(|of| of.laws.total).sum();
+                let total: i64 = each.iter().filter_map(|of| Some(of.laws.total?.0)).sum();
                 format!("{total}, as at first")
             }
             Self::Atomic | Self::Covered => {

@@ -115,6 +115,11 @@ impl<'w> Ledger<'w> {
         total
     }
 
+    /// How many accounts there will be once all committed moves have ended.
+    pub(super) fn accounts(&self) -> i64 {
+        self.all().map(|books| books.count(|txn| self.all().any(|it| it.has_committed(txn)))).sum()
+    }
+
     /// What all accounts have without the transfers that the sequencer still keeps.
     fn total_before_open(&self) -> i64 {
         let mut total: i64 = self.all().map(|books| books.sum).sum();

@@ -141,6 +141,10 @@ pub struct Measures {
     late: u64,
     short: u64,
     silent: u64,
+    misrouted: u64,
+    /// For each client that moves accounts, whether its try takes one to another shard.
+    movers: VecMap<u32, bool>,
+    relocated: u64,
     pub(super) sent: u64,
     pub(super) forced: u64,
     locks: VecMap<(Txn, NodeId), Lock>,
@@ -168,6 +172,11 @@ impl Measures {
         self.latency.total()
     }
 
+    /// True if somebody has wanted an account to move.
+    pub(super) fn has_moves(&self) -> bool {
+        !self.movers.is_empty()
+    }
+
     /// By how much the total was off for a reader, up to a moment.
     #[must_use]
     pub fn off(&self, now: Time) -> Off {
@@ -179,7 +188,7 @@ impl Measures {
     /// How many tries of clients were aborted.
     #[must_use]
     pub fn aborted(&self) -> u64 {
-        self.conflicts + self.late + self.short
+        self.conflicts + self.late + self.short + self.misrouted
     }
 
     /// Whether a shard is in doubt about a transfer.
@@ -274,7 +283,8 @@ impl Measures {
         match end {
             End::Conflict => self.conflicts += 1,
             End::Late | End::Fallen | End::Ahead => self.late += 1,
-            End::Short => self.short += 1,
+            End::Short | End::Missing => self.short += 1,
+            End::Moved => self.misrouted += 1,
             End::Silent | End::Committed => self.silent += 1,
         }
     }
@@ -290,8 +300,10 @@ impl Measure for Measures {
 
     fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Note, common: &mut Common) {
         let txn = note.txn;
-        self.sent += u64::from(note.sent);
-        self.forced += u64::from(note.forced);
+        if !txn.is_move() {
+            self.sent += u64::from(note.sent);
+            self.forced += u64::from(note.forced);
+        }
         if let What::Leads(found) = &note.what {
             self.leaders.insert(node, (found.group, found.term));
         }
@@ -323,6 +335,13 @@ impl Measure for Measures {
                 self.wrong.change(txn, at, |half| half.locks -= unlocked.min(half.locks));
             }
             What::Undone(by, _) => self.wrong.change(txn, at, |half| half.net += by),
+            What::Wanted(it) if txn.is_move() => {
+                self.movers.insert(txn.client, it.legs.len() > 1);
+            }
+            What::Heard(end, _) if txn.is_move() => {
+                let goes = self.movers.get(&txn.client) == Some(&true);
+                self.relocated += u64::from(goes && *end == End::Committed);
+            }
             What::Heard(end, took) => self.heard(*end, *took, at, common),
             What::Auditing => self.audits_begun += 1,
             What::Uncertain => self.restarts += 1,
@@ -362,10 +381,12 @@ impl Measure for Measures {
             }
             "stock-drift" => count_if(|it| !it.tallies.is_empty(), Self::drift),
             "oversold" => count_if(|it| !it.tallies.is_empty(), Self::oversold),
+            "relocated" => count_if(Self::has_moves, |it| it.relocated),
+            "misrouted" => count_if(Self::has_moves, |it| it.misrouted),
             "transferred" => Some(Number::count(done)),
             "conflicts" => Some(Number::count(sum(|it| it.conflicts))),
             "failed" => Some(Number::count(sum(|it| it.silent))),
-            "retries" => Some(Number::count(sum(|it| it.conflicts + it.late))),
+            "retries" => Some(Number::count(sum(|it| it.conflicts + it.late + it.misrouted))),
             "throughput" => {
                 let rate = u128::from(done) * 1_000_000_000_000 / u128::from(now.0.max(1));
                 Some(Number::rate(rate))
@@ -387,6 +408,7 @@ impl Measure for Measures {
 
     fn tried(note: &Note) -> Option<Tried> {
         match note.what {
+            _ if note.txn.is_move() => None,
             What::Heard(End::Committed, took) => Some(Tried::Done(took)),
             What::Heard(..) => Some(Tried::Failed),
             _ => None,

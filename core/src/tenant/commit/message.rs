@@ -3,6 +3,7 @@
 use super::auditors::Audit;
 use super::escrow::{Peer, Tally};
 use super::group::Records;
+use super::moving::Place;
 use super::sequencer::Ordered;
 use super::snapshot::{Query, Subtotal};
 use super::spec::Protocol;
@@ -25,15 +26,46 @@ pub struct Txn {
 impl Txn {
     /// What a note names that is about no transfer.
     pub const NONE: Self = Self { client: 0, turn: 0 };
+    /// Clients that move accounts have numbers from this one on. A run has fewer events than that.
+    pub const MOVERS: u32 = 1 << 20;
+
+    /// True if it moves an account to another shard, and no money to another account.
+    #[must_use]
+    pub fn is_move(self) -> bool {
+        self.client >= Self::MOVERS
+    }
 }
 
 /// An account gets more, or less.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leg {
     /// The number of the account, from 0.
     pub account: u32,
     /// By how much.
     pub by: i64,
+    /// Where the account lies.
+    pub place: Place,
+}
+
+impl Leg {
+    /// One of an account that lies where it did at the start.
+    #[must_use]
+    pub fn new(account: u32, by: i64) -> Self {
+        Self { account, by, place: Place::First }
+    }
+}
+
+/// The place is left out while the account lies where it did at the start.
+impl Hash for Leg {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.account, self.by).hash(state);
+        match self.place {
+            Place::First => {}
+            Place::At(shard) => (1_u8, shard).hash(state),
+            Place::Leaves(from, to) => (2_u8, from, to).hash(state),
+            Place::Arrives(shard) => (3_u8, shard).hash(state),
+        }
+    }
 }
 
 /// Money that is to be moved: what accounts get adds up to nothing.
@@ -89,6 +121,10 @@ pub enum End {
     Fallen = 5,
     /// Its timestamp is too far ahead to wait for.
     Ahead = 6,
+    /// An account has gone to another shard.
+    Moved = 7,
+    /// A shard knows nothing of an account, as when its disk was lost.
+    Missing = 8,
 }
 
 /// What a timestamp is for. A late copy of a transfer's first one must not pass for its second: it may be older than the locks.
@@ -160,6 +196,10 @@ pub enum Message {
     Raft(Arc<raft::Message<Records>>),
     /// I lead my group now, and this is its life.
     Leader(Time),
+    /// Yes to a move: so much is in the account that leaves, and a timestamp as in a vote.
+    Leaves(Txn, i64, u64),
+    /// That account has gone to the shard of this index.
+    Elsewhere(Txn, u32, u8),
 }
 
 tagged!(Message {
@@ -188,6 +228,8 @@ tagged!(Message {
     22 Counters(a),
     23 Raft(a),
     24 Leader(a),
+    25 Leaves(a, b, c),
+    26 Elsewhere(a, b, c),
 });
 
 impl Message {
@@ -198,7 +240,8 @@ impl Message {
             Self::Pay(..) => "pay",
             Self::Answer(..) => "answer",
             Self::Prepare(_) => "prepare",
-            Self::Vote(..) | Self::VoteAt(..) => "vote",
+            Self::Vote(..) | Self::VoteAt(..) | Self::Leaves(..) => "vote",
+            Self::Elsewhere(..) => "elsewhere",
             Self::Decide(_, true, _) => "commit",
             Self::Decide(_, false, _) => "abort",
             Self::Done(..) => "done",
@@ -224,10 +267,12 @@ impl Message {
     pub fn form(&self) -> Form {
         match self {
             Self::Pay(..) | Self::Read(_) => Form::Ask,
-            Self::Answer(..) | Self::Sum(_) => Form::Tell,
+            Self::Answer(..) | Self::Sum(_) | Self::Elsewhere(..) => Form::Tell,
             Self::Prepare(_) | Self::Step(_) | Self::Run(_) => Form::Data,
             Self::Vote(_, End::Committed) | Self::Stepped(_, End::Committed) => Form::Yes,
-            Self::VoteAt(_, End::Committed, _) | Self::Covered(_, true) => Form::Yes,
+            Self::VoteAt(_, End::Committed, _) | Self::Covered(_, true) | Self::Leaves(..) => {
+                Form::Yes
+            }
             Self::VoteAt(..) | Self::Covered(..) | Self::TooOld(_) => Form::No,
             Self::Vote(..) | Self::Stepped(..) | Self::Undo(_) | Self::Decide(_, false, _) => {
                 Form::No
@@ -255,7 +300,7 @@ impl Message {
     /// Whether it is part of the protocol: what a client asks and hears is not.
     #[must_use]
     pub fn is_of_protocol(&self) -> bool {
-        !matches!(self, Self::Pay(..) | Self::Answer(..))
+        !matches!(self, Self::Pay(..) | Self::Answer(..) | Self::Elsewhere(..))
     }
 }
 

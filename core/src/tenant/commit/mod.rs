@@ -14,7 +14,8 @@
 //! Every node is the same machine ([`node::Node`]) and can do all parts: keep accounts, coordinate, and give out timestamps.
 //! What it remembers ([`books::Books`]) is changed by records ([`books::Kept`]) only, in memory at once and on the disk once the
 //! record has landed. So a node that starts anew goes on from exactly what it had written. With replicas its disk is the log of
-//! a Raft group (`group.rs`). Audits read all shards (`auditors.rs`, `snapshot.rs`) and have a judge (`judge.rs`).
+//! a Raft group (`group.rs`). Audits read all shards (`auditors.rs`, `snapshot.rs`) and have a judge (`judge.rs`). Under
+//! two-phase commit an account can move to another shard (`moving.rs`).
 //!
 //! **Nobody waits for a lock**, unless a text says so (`waiting.rs`). Who finds one votes no, so there is no deadlock; the
 //! client tries again after a pause by chance.
@@ -42,6 +43,7 @@ mod ledger;
 pub mod machine;
 pub mod measure;
 pub mod message;
+pub mod moving;
 pub mod node;
 pub mod open;
 pub mod order;

@@ -173,7 +173,7 @@ impl Node {
         let Some(decider) = decider.or_else(|| shards.first().copied()) else { return Vec::new() };
         let all: Arc<[NodeId]> = shards.as_slice().into();
         let part = |shard: &NodeId| {
-            let own = transfer.legs.iter().filter(|leg| self.setting.shard(leg.account) == *shard);
+            let own = transfer.legs.iter().filter(|leg| self.setting.shard_of(leg) == *shard);
             let legs = own.copied().collect();
             (
                 *shard,
@@ -184,12 +184,15 @@ impl Node {
         shards.iter().map(part).collect()
     }
 
-    /// Asks all shards of a transfer for their votes, or the next one if locks are taken in order.
+    /// Asks all shards of a transfer for their votes, or the next one if locks are taken in order or an account moves.
     pub(super) fn ask_all(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.get_mut(&txn) else { return };
         open.phase = Phase::Voting;
         let mut parts = open.parts.clone();
-        if self.setting.locking == Locking::InOrder {
+        if txn.is_move() {
+            parts.retain(|part| !part.2);
+            parts.truncate(1);
+        } else if self.setting.locking == Locking::InOrder {
             let next = parts.iter().filter(|part| !part.2).map(|part| part.0).min();
             parts.retain(|part| Some(part.0) == next);
         }
@@ -213,7 +216,8 @@ impl Node {
             part.2 |= part.0 == from;
         }
         let is_last = open.parts.iter().all(|part| part.2);
-        if is_new && !is_last && self.setting.locking == Locking::InOrder {
+        let in_turn = self.setting.locking == Locking::InOrder || txn.is_move();
+        if is_new && !is_last && in_turn {
             self.ask_all(txn, turn);
         }
         is_last
@@ -261,7 +265,7 @@ impl Node {
         }
     }
 
-    fn hear(&mut self, from: NodeId, message: Message, turn: Out<'_, '_>) {
+    pub(super) fn hear(&mut self, from: NodeId, message: Message, turn: Out<'_, '_>) {
         match message {
             Message::Pay(transfer, life) => self.pay(from, transfer, life, turn),
             Message::Vote(txn, end) => {
@@ -279,6 +283,7 @@ impl Node {
                 self.stamp = self.stamp.max(stamp);
                 self.hear(from, Message::Vote(txn, end), turn);
             }
+            Message::Leaves(txn, balance, stamp) => self.leaves(from, txn, (balance, stamp), turn),
             Message::Done(txn, ok) => match self.setting.protocol {
                 Protocol::Percolator => self.primary_done(from, txn, ok, turn),
                 Protocol::Calvin => self.ran(from, txn, ok, turn),
@@ -310,7 +315,7 @@ impl Node {
             Message::Reread(txn) => self.reread(from, txn, turn),
             Message::Counters(counters) => self.reconcile(from, *counters, turn),
             Message::Answer(..) | Message::Sum(_) | Message::TooOld(_) | Message::Cut(..) => {}
-            Message::Raft(_) | Message::Leader(_) => {}
+            Message::Raft(_) | Message::Leader(_) | Message::Elsewhere(..) => {}
         }
     }
 

@@ -1,6 +1,7 @@
-//! What a text can have done: `pay 30 from 1 to 2`, `audit`, and `resolve n2 abort`.
+//! What a text can have done: `pay 30 from 1 to 2`, `relocate 1 to n3`, `audit`, and `resolve n2 abort`.
 
 use super::message::{Leg, Request};
+use super::moving::wish;
 use crate::text::reader::{Read, Reader};
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -11,6 +12,8 @@ use alloc::vec::Vec;
 pub enum Deed {
     /// A client moves money.
     Pay(Arc<[Leg]>),
+    /// A client has an account moved to the shard of that index.
+    Relocate(u32, u8),
     /// An operator ends what a shard is in doubt about.
     Resolve(bool),
     /// A client adds up all accounts.
@@ -55,16 +58,30 @@ fn pay(reader: &mut Reader<'_, '_>) -> Read<Arc<[Leg]>> {
         for (place, account) in (0..).zip(accounts) {
             // What cannot be divided is up to the first.
             let more = if place == 0 { amount % count } else { 0 };
-            legs.push(Leg { account, by: sign * (amount / count + more) });
+            legs.push(Leg::new(account, sign * (amount / count + more)));
         }
     }
     Ok(legs.into())
+}
+
+/// Reads `1 to n3`.
+fn relocate(reader: &mut Reader<'_, '_>) -> Read<Deed> {
+    let account = account(reader)?;
+    let shard = reader.accept("to").then(|| reader.ahead().strip_prefix('n')?.parse::<u32>().ok());
+    let Some(place) = shard.flatten().and_then(|number| number.checked_sub(1)) else {
+        return reader.refuse(String::from("To which shard? Such as: relocate 1 to n3"));
+    };
+    reader.take();
+    Ok(Deed::Relocate(account, u8::try_from(place).unwrap_or(u8::MAX)))
 }
 
 /// Reads what stands behind the word of an order.
 pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {
     if word == "pay" {
         return Ok((Vec::new(), Deed::Pay(pay(reader)?)));
+    }
+    if word == "relocate" {
+        return Ok((Vec::new(), relocate(reader)?));
     }
     if word == "audit" {
         return Ok((Vec::new(), Deed::Audit));
@@ -84,6 +101,7 @@ impl Deed {
     pub fn request(&self, is_client: bool) -> Option<Request> {
         match self {
             Self::Pay(legs) => is_client.then(|| Request::Pay(legs.clone())),
+            Self::Relocate(account, to) => is_client.then(|| Request::Pay(wish(*account, *to))),
             Self::Audit => is_client.then_some(Request::Audit),
             Self::Resolve(commit) => (!is_client).then_some(Request::Resolve(*commit)),
         }

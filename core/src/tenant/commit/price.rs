@@ -1,6 +1,7 @@
 //! What a transfer has cost, beside what it should by the papers.
 
 use super::Process;
+use super::ledger::Ledger;
 use super::spec::{Protocol, Spec};
 use crate::base::Span;
 use crate::base::number::{Number, part};
@@ -21,11 +22,12 @@ pub const SPANNER: [(u32, [u64; 2]); 5] = [
 pub struct Price {
     /// Its name, or that of its protocol.
     pub name: String,
-    /// How many shards its last transfer was about.
-    pub shards: u32,
+    /// How many shards its last transfers were about: the least and the most.
+    pub shards: (u32, u32),
     /// Messages and forced writes for each transfer that was committed; those of tries that failed count, too.
     pub counts: [Number; 2],
-    /// How many these are without a conflict or a fault: a formula, and its value.
+    /// How many these are without a conflict or a fault: a formula, and its value. Nothing where transfers differ in size,
+    /// or accounts move.
     pub formulas: Option<[(&'static str, u32); 2]>,
     /// The mean and the 99th percentile of its latency.
     pub times: [Span; 2],
@@ -50,9 +52,11 @@ impl Price {
     pub fn of(view: View<'_, Process>) -> Option<Self> {
         let (spec, counts) =
             (view.spec.kind.commit()?, view.counts().filter(|it| it.committed() > 0)?);
-        let legs = &counts.stories.back()?.transfer.legs;
-        let is_asked = |shard: &u32| legs.iter().any(|leg| leg.account % spec.shards == *shard);
-        let shards = (0..spec.shards).filter(is_asked).count() as u32;
+        let setting = Ledger::of(&view.site)?.setting;
+        let sizes =
+            counts.stories.iter().map(|it| setting.shards_of(&it.transfer.legs).len() as u32);
+        let shards = (sizes.clone().min()?, sizes.max()?);
+        let is_one_kind = shards.0 == shards.1 && !counts.has_moves();
         let name =
             Some(view.site.name()).filter(|it| !it.is_empty()).unwrap_or(spec.protocol.word());
         Some(Self {
@@ -60,7 +64,7 @@ impl Price {
             shards,
             counts: [counts.sent, counts.forced]
                 .map(|all| Number::ratio(part(all, counts.committed()))),
-            formulas: formulas(spec, shards),
+            formulas: formulas(spec, shards.0).filter(|_| is_one_kind),
             times: [counts.latency.mean(), counts.latency.quantile(990)],
         })
     }

@@ -3,6 +3,7 @@
 use super::bugs::Bug;
 use super::clock::Clock;
 use super::message::Leg;
+use super::moving::Place;
 use super::spec::Protocol;
 use super::waiting::Locking;
 use crate::base::{NodeId, Span};
@@ -37,10 +38,21 @@ pub struct Setting {
 }
 
 impl Setting {
-    /// Where an account lies.
+    /// Where an account lies at the start.
     #[must_use]
     pub fn shard(&self, account: u32) -> NodeId {
         self.shards[account as usize % self.shards.len()]
+    }
+
+    /// The shard that a leg is meant for.
+    #[must_use]
+    pub fn shard_of(&self, leg: &Leg) -> NodeId {
+        match leg.place {
+            Place::First => self.shard(leg.account),
+            Place::At(place) | Place::Leaves(place, _) | Place::Arrives(place) => {
+                self.shard(place.into())
+            }
+        }
     }
 
     /// The shards that take part in a transfer, in the order of its accounts.
@@ -49,7 +61,7 @@ impl Setting {
         let mut shards = Vec::new();
         // A stock in shares is wherever the other account is.
         for leg in legs.iter().skip(usize::from(self.protocol.has_shares())) {
-            let shard = self.shard(leg.account);
+            let shard = self.shard_of(leg);
             if !shards.contains(&shard) {
                 shards.push(shard);
             }

@@ -2,7 +2,8 @@
 
 use super::books::{Kept, Mark, Promise};
 use super::bugs::Bug;
-use super::message::{End, Message, Timer, Txn, What, Work};
+use super::message::{End, Leg, Message, Timer, Txn, What, Work};
+use super::moving::Place;
 use super::node::{Node, Out};
 use super::spec::Protocol;
 use crate::base::NodeId;
@@ -10,16 +11,26 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 impl Node {
+    /// The transfer whose lock stands in the way of a leg.
+    pub(super) fn holder(&self, leg: &Leg) -> Option<Txn> {
+        let is_blind = self.has(Bug::MoveLocked) && leg.goes_to().is_some();
+        self.books.holder(leg.account).filter(|_| !is_blind)
+    }
+
     /// Why accounts cannot be changed so now; nothing if they can.
     pub(super) fn hinders(&self, work: &Work) -> Option<End> {
         let locks = !self.has(Bug::UnlockAtPrepare);
         for leg in &*work.legs {
-            let Some(account) = self.books.accounts.get(&leg.account) else {
-                return Some(End::Short);
-            };
-            if locks && self.books.holder(leg.account).is_some() {
+            if locks && self.holder(leg).is_some() {
                 return Some(End::Conflict);
             }
+            let Some(account) = self.books.accounts.get(&leg.account) else {
+                return match leg.place {
+                    Place::Arrives(_) => None,
+                    _ if self.books.left.contains_key(&leg.account) => Some(End::Moved),
+                    _ => Some(End::Missing),
+                };
+            };
             if work.start > 0 && account.stamp > work.start {
                 return Some(End::Conflict);
             }
@@ -50,10 +61,13 @@ impl Node {
                 self.force(Kept::Dropped(txn, true), turn);
             }
             self.books.see(txn);
+            if why == End::Moved {
+                self.redirect(work, turn);
+            }
             self.send_vote(from, txn, why, turn);
             return self.note(txn, What::Refused(why), turn);
         }
-        let promise = Kept::Promised(Promise { work: work.clone(), since: turn.now });
+        let promise = Kept::Promised(Promise { work: self.books.filled(work), since: turn.now });
         if self.has(Bug::PrepareUnlogged) {
             self.books.write(&promise);
         } else {

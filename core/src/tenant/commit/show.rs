@@ -81,6 +81,8 @@ fn lane(story: &Story, node: NodeId, began: Time, now: Time, nodes: &NodeTable) 
     let said = match (refused, held) {
         (Some(End::Conflict), _) => String::from("no: an account was locked, or had changed"),
         (Some(End::Short), _) => String::from("no: there was not enough money"),
+        (Some(End::Missing), _) => String::from("no: it knew nothing of an account"),
+        (Some(End::Moved), _) => String::from("no: an account had gone to another shard"),
         (Some(_), _) => String::from("no: it came too late"),
         (None, Some(Span::ZERO)) if applied.is_some() => String::from("done in its turn"),
         (None, Some(held)) if applied.is_some() => format!("yes; locked for {held}, then done"),

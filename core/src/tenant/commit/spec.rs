@@ -18,6 +18,9 @@ pub const CLIENTS_MAX: u64 = 200;
 /// The most that an account has at the start.
 const BALANCE_MAX: u64 = 1_000_000;
 
+/// Why an account cannot move.
+pub(super) const NO_MOVES: &str = "Accounts move under two-phase only.";
+
 /// By which protocol transfers are committed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
@@ -115,6 +118,8 @@ pub struct Spec {
     pub balance: i64,
     /// How many clients move money by themselves.
     pub clients: u32,
+    /// How many more move accounts by themselves.
+    pub movers: u32,
     /// How many accounts a transfer of theirs is about, each on another shard; 1 for two on the same one.
     pub across: u32,
     /// There is no node that only coordinates: the shard that gives money first does.
@@ -140,6 +145,7 @@ impl Default for Spec {
             accounts: 12,
             balance: 100,
             clients: 0,
+            movers: 0,
             across: 2,
             at_first: false,
             at_client: false,
@@ -187,6 +193,7 @@ impl Spec {
             _ if self.locking != Locking::Refuse && self.protocol != Protocol::TwoPhase => {
                 "How to wait for locks is a choice of two-phase only."
             }
+            _ if self.movers > 0 && self.protocol != Protocol::TwoPhase => NO_MOVES,
             _ if self.at_client && (self.at_first || self.protocol.has_shares()) => {
                 "Here a shard coordinates already."
             }
@@ -262,6 +269,9 @@ impl Spec {
             }
             "auditor" | "auditors" => {
                 self.auditors = reader.count("how many auditors there are", 1, 16)? as u32;
+            }
+            "mover" | "movers" => {
+                self.movers = reader.count("how many clients move accounts", 1, 16)? as u32;
             }
             "client" | "clients" => {
                 self.clients = reader.count("how many clients there are", 1, CLIENTS_MAX)? as u32;

@@ -1,6 +1,7 @@
 //! What happens to transfers, in words.
 
 use super::message::{End, Leg, Purpose, Txn, What};
+use super::moving::Place;
 use super::snapshot::LATEST;
 use super::{Message, Note, Request, Timer};
 use crate::base::told::{Lane, Mark, Told};
@@ -13,7 +14,8 @@ use alloc::vec::Vec;
 /// A transfer by its client and the number of the try.
 #[must_use]
 pub fn name(txn: Txn) -> String {
-    format!("transfer {}.{}", txn.client + 1, txn.turn)
+    let word = if txn.is_move() { "relocation" } else { "transfer" };
+    format!("{word} {}.{}", txn.client % Txn::MOVERS + 1, txn.turn)
 }
 
 /// An audit by its auditor and its number.
@@ -25,6 +27,9 @@ pub fn audit_name(audit: Txn) -> String {
 /// What accounts get: `10 from 3 to 7`.
 #[must_use]
 pub fn legs(legs: &[Leg]) -> String {
+    if let [Leg { account, place: Place::Leaves(_, to), .. }, ..] = *legs {
+        return format!("account {} to n{}", account + 1, u32::from(to) + 1);
+    }
     let names = |of: fn(&&Leg) -> bool| -> Vec<String> {
         legs.iter().filter(of).map(|leg| (leg.account + 1).to_string()).collect()
     };
@@ -51,6 +56,8 @@ pub fn end(end: End) -> &'static str {
         End::Silent => "no answer",
         End::Fallen => "aborted, as the coordinator has fallen since",
         End::Ahead => "aborted, as its timestamp is too far ahead to wait for",
+        End::Missing => "aborted, as a shard knows nothing of an account",
+        End::Moved => "aborted, as an account has gone to another shard",
     }
 }
 
@@ -59,7 +66,23 @@ fn why(end: End) -> &'static str {
         End::Committed => "yes",
         End::Conflict => "no, an account is locked or has changed",
         End::Short => "no, there is not enough money",
+        End::Missing => "no, I know nothing of an account",
+        End::Moved => "no, an account has gone to another shard",
         End::Late | End::Silent | End::Fallen | End::Ahead => "no, that comes too late",
+    }
+}
+
+/// What a shard is asked to promise.
+fn asked(own: &[Leg]) -> String {
+    match *own {
+        [Leg { account, place: Place::Arrives(_), by }] => {
+            format!("can you take account {}, with {by}?", account + 1)
+        }
+        [leg] if leg.goes_to().is_some() => format!("can you give {}?", legs(own)),
+        [Leg { account, place: Place::Leaves(..), .. }] => {
+            format!("do you have account {}?", account + 1)
+        }
+        _ => format!("can you do {}?", legs(own)),
     }
 }
 
@@ -69,7 +92,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
     let (txn, text) = match message {
         Message::Pay(transfer, _) => (transfer.txn, format!("move {}", legs(&transfer.legs))),
         Message::Answer(txn, how, _) => (*txn, String::from(end(*how))),
-        Message::Prepare(work) => (work.txn, format!("can you do {}?", legs(&work.legs))),
+        Message::Prepare(work) => (work.txn, asked(&work.legs)),
         Message::Vote(txn, how) => (*txn, String::from(why(*how))),
         Message::Decide(txn, true, _) => (*txn, String::from("commit")),
         Message::Decide(txn, false, _) => (*txn, String::from("abort")),
@@ -84,6 +107,10 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::Recall(txn) => (*txn, String::from("have you promised your part?")),
         Message::Undone((txn, _)) => (*txn, String::from("undone")),
         Message::VoteAt(txn, how, stamp) => (*txn, format!("{}; timestamp {stamp}", why(*how))),
+        Message::Leaves(txn, balance, _) => (*txn, format!("yes; it has {balance}")),
+        Message::Elsewhere(txn, account, to) => {
+            (*txn, format!("account {} has gone to n{}", account + 1, u32::from(*to) + 1))
+        }
         Message::Read(it) if it.at == LATEST => (it.audit, String::from("what do you have?")),
         Message::Read(it) => (it.audit, format!("what did you have at timestamp {}?", it.at)),
         Message::Sum(it) if it.1.uncertain == 0 => (it.0.audit, it.1.sum.to_string()),
@@ -116,6 +143,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
+        Timer::Next(Txn::MOVERS..) => "a client begins a relocation",
         Timer::Next(_) => "a client begins a transfer",
         Timer::Again(_) => "a client tries again",
         Timer::Silent(_) => "a client waits no longer",

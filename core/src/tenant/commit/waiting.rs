@@ -36,7 +36,7 @@ impl Node {
         if self.setting.locking == Locking::Refuse || self.books.has_seen(work.txn) {
             return false;
         }
-        let holder = work.legs.iter().find_map(|leg| self.books.holder(leg.account));
+        let holder = work.legs.iter().find_map(|leg| self.holder(leg));
         let Some(holder) = holder else { return false };
         if self.waiters.iter().all(|it| it.work.txn != work.txn) {
             self.waiters.push(Waiter { from, work: work.clone(), holder });

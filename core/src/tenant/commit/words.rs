@@ -29,6 +29,7 @@ pub const OPTIONS: &[Entry] = &[
     ("stock", "what account 1 has, from which all clients then take: stock 1000"),
     ("replicas", "each shard, the coordinator and the oracle is a Raft group: 3 replicas"),
     ("auditors", "how many clients add up all accounts by themselves: 2 auditors"),
+    ("movers", "how many clients move accounts to other shards by themselves: 2 movers"),
     ("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
     ("hybrid", "snapshot reads by hybrid clocks that are off by at most so much: hybrid 5ms"),
     ("commit-wait", "snapshot reads by clocks whose error each commit waits out: commit-wait 5ms"),
@@ -44,6 +45,7 @@ pub const OPTIONS: &[Entry] = &[
 /// What only its nodes understand, each with a statement.
 pub const ORDERS: &[Entry] = &[
     ("pay", "move money from one account to others: pay 30 from 1 to 2"),
+    ("relocate", "move an account to another shard, by two-phase commit: relocate 1 to n3"),
     ("audit", "a client adds up the accounts of all shards: audit"),
     ("resolve", "an operator ends all that a shard is in doubt about: resolve n2 abort"),
 ];
@@ -68,6 +70,8 @@ pub const METRICS: &[Entry] = &[
     ("wrong-time", "how long the accounts that one could read did not add up"),
     ("transfer-messages", "messages between nodes for each transfer that was committed"),
     ("transfer-writes", "writes that something waited for, for each transfer that was committed"),
+    ("relocated", "moves of accounts that were committed, as their clients know"),
+    ("misrouted", "tries of transfers that came to a shard which an account had left"),
     ("audits", "audits that had an answer from every shard"),
     ("audit-time", "how long an audit took, on average"),
     ("audit-restarts", "audits that met an uncertain commit and read again"),

@@ -46,6 +46,9 @@ fn table(title: &'static str, heads: &[&'static str], rows: Vec<Vec<String>>) ->
 }
 
 fn prices(all: &[Price]) -> View {
+    let range = |(least, most): (u32, u32)| {
+        if least == most { least.to_string() } else { format!("{least} to {most}") }
+    };
     let counted = |price: &Price| {
         let cell = |at: usize| {
             let measured = price.counts[at].shown();
@@ -54,13 +57,14 @@ fn prices(all: &[Price]) -> View {
                 None => measured,
             }
         };
-        vec![price.name.clone(), price.shards.to_string(), cell(0), cell(1)]
+        vec![price.name.clone(), range(price.shards), cell(0), cell(1)]
     };
-    let timed = |name: &str, shards: u32, [mean, p99]: [u64; 2]| {
-        vec![name.to_owned(), shards.to_string(), unit::time(mean as f64), unit::time(p99 as f64)]
+    let timed = |name: &str, shards: (u32, u32), [mean, p99]: [u64; 2]| {
+        vec![name.to_owned(), range(shards), unit::time(mean as f64), unit::time(p99 as f64)]
     };
     let own = all.iter().map(|it| timed(&it.name, it.shards, it.times.map(|it| it.0)));
-    let theirs = SPANNER.iter().map(|(shards, times)| timed("Spanner's paper", *shards, *times));
+    let theirs =
+        SPANNER.iter().map(|(shards, times)| timed("Spanner's paper", (*shards, *shards), *times));
     view! {
         <div data-role="transfer-prices">
             {table("The price of a transfer", &["Protocol", "Shards, n", "Messages", "Forced writes"], all.iter().map(counted).collect())}
