@@ -108,6 +108,7 @@ const reason = (error) => {
 
 const failed = async (error) => {
   console.error(error);
+  dress();
   const place = document.getElementById("shell-said");
   if (!place) return fall(reason(error), "The engine did not come.");
   said(reason(error), true);
@@ -138,10 +139,35 @@ const watch = () =>
 /** How much is unpacked at a time: some milliseconds' worth, so that the page goes on, once it is live. */
 const PORTION = 100_000;
 
-/** Takes what comes of a plain file, as `unpacker` does of a packed one. */
-const gatherer = () => {
+/** What is in a packed file, where no worker has told it. */
+const unpacked = async (portions) => {
+  const file = unpacker();
+  portions.forEach(file.push);
+  while (file.step(PORTION, true)) if (lent) await new Promise((go) => setTimeout(go));
+  return file.plain();
+};
+
+/** Takes a file in portions. A worker unpacks a packed one while it comes, and the page has its thread for painting. */
+const gatherer = (packed) => {
   const portions = [];
-  return { push: (portion) => portions.push(portion), step: () => false, plain: () => new Blob(portions).arrayBuffer() };
+  let worker;
+  const hire = (go) => {
+    worker = new Worker(engine.dataset.worker, { type: "module" });
+    worker.onmessage = worker.onerror = ({ data }) => go(data?.plain);
+  };
+  const told = packed && new Promise(hire).catch(() => {});
+  return {
+    push(portion) {
+      portions.push(portion);
+      worker?.postMessage({ unpack: { portion } });
+    },
+    async plain() {
+      if (!packed) return new Blob(portions).arrayBuffer();
+      worker?.postMessage({ unpack: {} });
+      return (await told) ?? unpacked(portions);
+    },
+    close: () => worker?.terminate(),
+  };
 };
 
 /** Fetches and compiles a part of the engine. The finished page knows how many bytes come; else the answer is asked. */
@@ -149,27 +175,23 @@ const part = async (address, length, asked = fetch(address)) => {
   progress.all += Number(length ?? 0);
   progress.last = performance.now();
   const watched = watch();
+  const file = gatherer(address.endsWith(".lzma"));
   try {
     const answer = await asked;
     if (!answer.ok) throw new Error(`${answer.url.split("/").pop()}: ${answer.status} ${answer.statusText}`);
     if (!length) progress.all += Number(answer.headers.get("content-length"));
-    const file = address.endsWith(".lzma") ? unpacker() : gatherer();
-    const take = async (ended) => {
-      while (file.step(PORTION, ended)) if (lent) await new Promise((go) => setTimeout(go));
-    };
     let come = 0;
     for await (const portion of chunks(answer.body)) {
       come += portion.byteLength;
       tell(portion.byteLength);
       file.push(portion);
-      await take(false);
     }
     if (length && come < length) throw new WebAssembly.CompileError("cut short");
-    await take(true);
     // Not `compileStreaming`: Firefox now and then waits for ever for the end of a stream that a script writes.
     return await WebAssembly.compile(await file.plain());
   } finally {
     clearInterval(watched);
+    file.close();
   }
 };
 
@@ -275,14 +297,15 @@ const load = async () => {
   const asked = fetch(engine.href);
   asked.catch(() => {});
   await painted;
-  dress();
   if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
   // A link leads into a lab.
   const all = shared && location.hash.length > 1;
   const compiled = part(engine.href, bytes, asked);
   const other = all ? part(shared.address, shared.bytes) : null;
   other?.catch(() => {});
-  const [module, wasm] = await Promise.all([import(new URL(address, document.baseURI)), compiled]);
+  const script = import(new URL(address, document.baseURI));
+  dress();
+  const [module, wasm] = await Promise.all([script, compiled]);
   lent = await module.default({ module_or_path: wasm });
   if (build && (module.build !== build || !(`build ${build}` in lent))) throw new WebAssembly.LinkError("two builds");
   if (other) await add(shared, await other);

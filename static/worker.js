@@ -116,6 +116,16 @@ function rehearse({ job, rehearse: { text, at, person, sql } }) {
   postMessage({ job, end: true, rows, took: performance.now() - began, answered, said });
 }
 
+// { unpack: { portion } } for each portion of a packed file, and { unpack: {} } at its end, gives { plain }.
+let file = null;
+
+function unpack({ unpack: { portion } }) {
+  file ??= unpacker();
+  if (portion) file.push(portion);
+  file.step(Infinity, !portion);
+  if (!portion) postMessage({ plain: file.plain() }, [file.plain().buffer]);
+}
+
 /** The first part as the finished page has it. */
 const unpacked = async (address) => {
   const answer = await fetch(address);
@@ -152,6 +162,8 @@ onmessage = async ({ data }) => {
       parts = all.map(([address]) => ({ address: new URL(address, location.href).href, build, first }));
       shardlabPart(1);
       postMessage({ ready: true });
+    } else if (data.unpack) {
+      unpack(data);
     } else if (data.cancel !== undefined) {
       cancelled.add(data.cancel);
     } else if (data.table) {

@@ -11,8 +11,8 @@ const SHARED_MAX: u64 = 1_000_000;
 /// What the engine of a lab weighs at most that comes when it is opened.
 const LAB_MAX: u64 = 300_000;
 
-/// What comes before the start page is live: the page with its style, the script, and the first part of the engine.
-const FIRST_VIEW: [&str; 3] = ["index.html", "shardlab-", "engine-"];
+/// What comes before the start page is live: the page with its style, the script, the first part of the engine and who unpacks it.
+const FIRST_VIEW: [&str; 4] = ["index.html", "shardlab-", "engine-", "worker-"];
 /// What that weighs at most.
 const FIRST_VIEW_MAX: u64 = 350_000;
 /// The later part that is no lab's own.

@@ -51,6 +51,13 @@ impl Visit<'_> {
     }
 }
 
+/// The page unpacks all parts by itself then.
+pub(super) fn starts_without_its_worker(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.open_bad("gone", "worker", "")?;
+    visit.window.find(".hero [data-role=storage]")?;
+    visit.window.wait_until(WHOLE)
+}
+
 pub(super) fn starts_without_the_lab(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.open_bad("gone", "lab-", "")?;
     visit.window.wait_until("window.wasmBindings")?;

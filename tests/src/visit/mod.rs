@@ -76,6 +76,7 @@ pub const VISITS: &[(&str, Make)] = &[
     ("a story is walked to its end, and told aloud", group::is_told),
     ("a store is taken along as a picture with its logs", take::exports_logs),
     ("the results answer in words and charts, by keys, too", results::answers),
+    ("the best is marked once other seeds show that it is no luck", results::marks_no_luck),
     ("a kept branch is laid over the charts", results::lays_over),
     ("another seed is laid over the charts, which are clean under axe-core", results::lays_seeds),
     ("verdicts wait for the end of a story, and a notice moves nothing", results::keep_quiet),
@@ -116,6 +117,7 @@ pub const VISITS: &[(&str, Make)] = &[
 /// Visits that only the finished page can have, with its engine in parts and its names by what is in the files.
 pub const OF_FINISHED: &[(&str, Make)] = &[
     ("the start page works while the lab has not come", host::starts_without_the_lab),
+    ("the page starts without its worker", host::starts_without_its_worker),
     ("a lab that comes late opens", host::opens_a_lab_that_comes_late),
     ("a lab needs the engine of no other", host::needs_no_other_lab),
     ("what is wrong with the engine is told, and a link gives its text", host::tells_what_is_wrong),

@@ -79,6 +79,19 @@ pub(super) fn answers(visit: &mut Visit<'_>) -> Result<(), String> {
     Ok(())
 }
 
+/// Also of parties that hold no keys.
+pub(super) fn marks_no_luck(visit: &mut Visit<'_>) -> Result<(), String> {
+    let text =
+        "end 300ms\ntransfers near: 2 clients, at-first\ntransfers far: 2 clients, 3 replicas\n";
+    let lab = lab::open_as(visit, text, "&view=results")?;
+    let window = lab.0.window;
+    window.find("[data-role='bars'] [data-metric='p50'] [data-cluster='near']")?;
+    let marked = window.run("return document.querySelectorAll('.bar.best').length", &[])?;
+    ensure(marked == 0, format!("{marked} are the best after one seed"))?;
+    window.click("[data-role='luck']")?;
+    window.find("[data-metric='p50'] .bar.best[data-cluster='near']").map(drop)
+}
+
 pub(super) fn lays_over(visit: &mut Visit<'_>) -> Result<(), String> {
     let lab = lab::open_as(visit, super::RING, "&view=results")?;
     lab.0.window.find("[data-role='answer']")?;

@@ -8,6 +8,7 @@ use crate::player::Player;
 use crate::player::fact::{HalfFact, HalvesFact, Lanes, Time};
 use crate::views::chart::Tables;
 use crate::widgets::button::Button;
+use crate::widgets::measure::in_sight;
 
 /// So many faults are offered.
 const FAULTS: usize = 4;
@@ -50,9 +51,11 @@ pub fn Halves(
         let first = || faults.with(|faults| faults.first().map(|fault| fault.0));
         chosen.get().unwrap_or_else(first)
     });
+    let node = NodeRef::<web_sys::HtmlElement>::new();
+    let seen = in_sight(node);
     let moment = Signal::memo(move || {
         fault.get().unwrap_or_else(|| {
-            player.beat.track();
+            player.track_beat(seen);
             player.clock.get_untracked()
         })
     });
@@ -79,7 +82,7 @@ pub fn Halves(
         faults.chain([(None, "The moment shown".to_owned())]).map(button).collect_view()
     };
     view! {
-        <section class="halves" data-role="halves" aria-label="Before and after">
+        <section class="halves" node_ref=node data-role="halves" aria-label="Before and after">
             <Tables title=title>
                 <div class="button-row" role="group" aria-label="Where the run is split">{buttons}</div>
                 <div class="bars">{move || parties.with(|parties| parties.iter().map(|it| table(it, parties.len() > 1)).collect_view())}</div>

@@ -14,6 +14,7 @@ use crate::tenant::{self, TENANTS};
 use crate::views::chart::Tables;
 use crate::views::sort::Sort;
 use crate::widgets::button::Button;
+use crate::widgets::measure::in_sight;
 use crate::widgets::term::Term;
 
 /// The points of a series, one at the end of each stretch.
@@ -62,11 +63,13 @@ pub fn Metrics(
     /// The run.
     player: Player,
 ) -> View {
+    let node = NodeRef::<web_sys::HtmlElement>::new();
+    let seen = in_sight(node);
     let now = Signal::memo(move || {
-        player.beat.track();
+        player.track_beat(seen);
         player.read(Session::metrics)
     });
-    let whole = player.watch_slowly(Session::final_metrics);
+    let whole = player.final_metrics();
     // Some are compared while they run, others as a whole, until somebody asks otherwise.
     let reads = player.watch_text(|session| tenant::of(session).any(|bench| bench.runs_on));
     let by = player.watch_text(compared_by);
@@ -103,7 +106,7 @@ pub fn Metrics(
         sort.rows(names.with(Vec::len), &|column, at| value(column, at).unwrap_or(0.0))
     });
     view! {
-        <Tables title="Figures">
+        <div node_ref=node><Tables title="Figures">
             <Show when=move || several.get()>
                 <div class="button-row">
                     <Button label="Whole run" class="small" role_name="metrics-whole"
@@ -173,7 +176,7 @@ pub fn Metrics(
                     </tbody>
                 </table>
             </Show>
-        </Tables>
+        </Tables></div>
         <Button label="Show zeros" class="small" role_name="metrics-zeros" pressed=Signal::from(zeros) on_press=move |()| zeros.update(|it| *it = !*it) />
     }
 }

@@ -175,7 +175,7 @@ pub fn Results(
     let names = player.watch_text(|session| {
         session.scenario().parties().map(String::from).collect::<Vec<String>>()
     });
-    let whole = player.watch_slowly(Session::final_metrics);
+    let whole = player.final_metrics();
     let wanted = player.watch_text(|session| session.scenario().expected_numbers());
     let heads = Signal::memo(move || {
         let of = |metrics: &Vec<MetricFact>, names: &Vec<String>| {
@@ -278,6 +278,10 @@ pub fn Results(
     });
     let machines = player
         .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.has_machines()));
+    // Keys that are only placed lie the same way with every seed.
+    let by_chance = player.watch_text(|session| {
+        session.scenario().asked().any(|spec| spec.kind.has_machines() || spec.kind.is_busy())
+    });
     // What is laid out as a sheet has no room beside an answer.
     let drawn = player.watch_text(|session| tenant::of(session).all(|bench| bench.sheet.is_none()));
     let varies = player.watch_text(|session| session.scenario().vary.is_some());
@@ -328,13 +332,12 @@ pub fn Results(
             <Show when=move || !compared.get()><Verdicts player=player /></Show>
             <Show when=move || charted.get() && !leads.get()><Latencies player=player latency=latency spread=spread quantile=quantile several=several /></Show>
             <Show when=move || compared.get()>
-                // Keys that are only placed lie the same way with every seed.
-                <Show when=move || machines.get()><Luck player=player luck=luck /></Show>
+                <Show when=move || by_chance.get()><Luck player=player luck=luck /></Show>
                 <Tables title="Side by side, with the mean dashed">
                     <div class="bars" data-role="bars">{move || luck.members.with(|members| {
                         let figures = heads.get();
                         let told = figures.iter().filter(|figure| figure.cells.iter().any(|cell| cell.value != 0));
-                        told.map(|figure| names.with(|names| bars(figure, names, members, machines.get()))).collect_view()
+                        told.map(|figure| names.with(|names| bars(figure, names, members, by_chance.get()))).collect_view()
                     })}</div>
                 </Tables>
             </Show>

@@ -52,7 +52,7 @@ pub fn Timeline(
         let (start, last) = shown.get().unwrap_or((0, end.get().0));
         Scale::new(start, last, size.get().0)
     });
-    let share = Signal::memo(move || scale.get().x(player.clock.get()) / scale.get().width);
+    let share = Signal::memo(move || scale.get().x(player.scene_time()) / scale.get().width);
     let said = Signal::memo(move || unit::clock(player.scene_time()));
     let values = Signal::memo(move || (player.scene_time() as f64 / 1e3, end.get().0 as f64 / 1e3));
     let scrub = move |wish: Scrub| {

@@ -92,6 +92,9 @@ impl Painter {
         let mut dots = 0;
         context.set_line_width(if small { 1.0 } else { 1.4 });
         for (index, form) in ["ask", "tell", "data", "rule"].into_iter().enumerate() {
+            if !strokes.iter().any(|stroke| stroke.form == form) {
+                continue;
+            }
             context.set_stroke_style_str(&self.colors[index]);
             context.set_fill_style_str(&self.colors[index]);
             context.set_global_alpha(0.5);

@@ -136,6 +136,20 @@ impl Player {
         })
     }
 
+    /// Everything measured, as far as the run is known.
+    #[must_use]
+    pub fn final_metrics(self) -> Signal<Vec<fact::MetricFact>> {
+        self.shared(|player| player.watch_slowly(Session::final_metrics))
+    }
+
+    /// Follows the beat, but not while time runs and the reader is out of sight: nobody reads figures that run by there.
+    pub fn track_beat(self, seen: Signal<bool>) {
+        self.text.track();
+        if seen.get() || !self.playing.get() {
+            self.beat.track();
+        }
+    }
+
     /// The moment for marks that move with time. In a rush they move with their facts, which would be stale otherwise.
     #[must_use]
     pub fn scene_time(self) -> u64 {

@@ -13,6 +13,8 @@ use fact::{Span, Time};
 const FRAME_MS_MAX: f64 = 100.0;
 /// How long a frame may look ahead, in milliseconds.
 const AHEAD_MS: f64 = 5.0;
+/// The same while time stands: nothing moves that a late frame would spoil.
+const PAUSED_MS: f64 = 12.0;
 /// The same while nothing can be shown before it is done.
 const UNDERWAY_MS: f64 = 24.0;
 /// After so many milliseconds a frame is late.
@@ -44,6 +46,8 @@ pub struct Motion {
     left_over: f64,
     beat_at: f64,
     beat_seq: u32,
+    /// Time has just begun to run, and no beat has come since.
+    starts: bool,
     /// When what is read was last renewed in a rush.
     read_at: f64,
     /// Its time is that of another run.
@@ -89,18 +93,27 @@ impl Player {
         let now = wall();
         let Some(motion) = self.motion.try_get_value() else { return false };
         let (playing, since) = (self.playing.get_untracked(), now - motion.beat_at);
-        if playing && since <= BEAT_MS {
+        if playing && since <= BEAT_MS && !motion.starts {
             return false;
         }
         let (seq, nodes) =
             self.read(|session| (session.seq_after(session.now()), session.node_count()));
-        let rate = f64::from(seq.saturating_sub(motion.beat_seq)) * 1000.0 / since.max(1.0);
+        // At first nothing has happened to go by, but what is about to happen may be known.
+        let (events, millis) = if motion.starts {
+            let span = Span((BEAT_MS * 1000.0 * pace::SPEEDS[self.speed.get_untracked()]) as u64);
+            (self.read(|session| session.seq_after(session.now() + span)) - seq, BEAT_MS)
+        } else {
+            (seq.saturating_sub(motion.beat_seq), since.max(1.0))
+        };
+        let rate = f64::from(events) * 1000.0 / millis;
         let before = self.rushed.get_untracked();
         let rushed = playing && pace::is_rush(before, rate, nodes);
         if rushed != before {
             self.rushed.set(rushed);
         }
-        self.motion.update_value(|motion| (motion.beat_at, motion.beat_seq) = (now, seq));
+        self.motion.update_value(|motion| {
+            (motion.beat_at, motion.beat_seq, motion.starts) = (now, seq, false);
+        });
         true
     }
 
@@ -143,7 +156,9 @@ impl Player {
         motion.spared = (motion.spared + if late { 2.0 } else { -0.05 }).clamp(0.0, AHEAD_MS - 1.0);
         // Of all runs on the page, one looks ahead in each frame.
         if !motion.ahead && self.seen.get_untracked() && AHEAD.replace(at) < at {
-            motion.ahead = self.look_ahead(AHEAD_MS - motion.spared);
+            let moves = self.playing.get_untracked();
+            motion.ahead =
+                self.look_ahead(if moves { AHEAD_MS - motion.spared } else { PAUSED_MS });
             if at - motion.slow_at > SLOW_MS || motion.ahead {
                 motion.slow_at = at;
                 self.wake_slowly();
@@ -261,6 +276,7 @@ impl Player {
         if self.read(|session| session.now() >= session.end()) {
             self.seek(0);
         }
+        self.motion.update_value(|motion| motion.starts = true);
         self.playing.set(true);
         self.nudge();
     }

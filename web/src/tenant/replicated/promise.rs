@@ -44,7 +44,7 @@ pub fn Promises(
     player: Player,
 ) -> View {
     let ways = player.watch_text(ways);
-    let whole = player.watch_slowly(Session::final_metrics);
+    let whole = player.final_metrics();
     let row = |(name, way): &(String, ReadMode), whole: &[MetricFact]| {
         let (promised, fresh) = promise(*way);
         let seen = stale(whole, name);

@@ -44,46 +44,31 @@ pub fn Glow(
         let Some(canvas) = node.get() else { return };
         painter.set_value(Painter::new(&canvas, bounds.get().2));
     });
-    let last = StoredValue::new(0_u32);
+    let traffic = player.shared(Traffic::watch);
     effect(move || {
-        let now = player.clock.get();
-        player.text.track();
         let (left, top, _) = bounds.get();
-        let paths = player.read(Session::paths);
-        // In a crowd whole chords would cover each other.
-        let crowded = paths.len() > MARKS_MAX;
         let rushed = player.rushed.get();
-        let mut strokes: Vec<Stroke> = plan.with_untracked(|plan| {
-            let stroke = |path: &PathFact| {
-                let (a, b) = (plan.marks.get(&path.from.0)?, plan.marks.get(&path.to.0)?);
-                let chord = Chord::between(a.0, a.1, b.0, b.1, 3.0);
-                let at = chord.at(progress(path.left.0, path.due.0, now));
-                Some(Stroke {
-                    start: (chord.start.x - left, chord.start.y - top),
-                    at: (at.x - left, at.y - top),
-                    form: path.form.ink().word(),
-                    dot: crowded || rushed,
-                })
-            };
-            paths.iter().filter_map(stroke).collect()
-        });
-        // Messages that came and went between two frames are seen too: as a whole chord, once.
-        let (mut arrived, seen) = arrivals(player, last.get_value());
-        last.set_value(seen);
-        // Many on one link are one line.
-        order(&mut arrived, |one, other| (one.0, one.1) < (other.0, other.1));
-        arrived.dedup_by_key(|it| (it.0, it.1));
-        plan.with_untracked(|plan| {
-            strokes.extend(arrived.into_iter().filter_map(|(from, to, form)| {
-                let (a, b) = (plan.marks.get(&from.0)?, plan.marks.get(&to.0)?);
-                let chord = Chord::between(a.0, a.1, b.0, b.1, 3.0);
-                Some(Stroke {
-                    start: (chord.start.x - left, chord.start.y - top),
-                    at: (chord.end.x - left, chord.end.y - top),
-                    form: form.ink().word(),
-                    dot: false,
-                })
-            }));
+        let strokes = traffic.with(|Traffic { now, paths, arrived }| {
+            // In a crowd whole chords would cover each other.
+            let dot = paths.len() > MARKS_MAX || rushed;
+            plan.with_untracked(|plan| {
+                let stroke = |from: NodeId, to: NodeId, form: Form, way: Option<f64>| {
+                    let (a, b) = (plan.marks.get(&from.0)?, plan.marks.get(&to.0)?);
+                    let chord = Chord::between(a.0, a.1, b.0, b.1, 3.0);
+                    let at = way.map_or(chord.end, |way| chord.at(way));
+                    Some(Stroke {
+                        start: (chord.start.x - left, chord.start.y - top),
+                        at: (at.x - left, at.y - top),
+                        form: form.ink().word(),
+                        dot: dot && way.is_some(),
+                    })
+                };
+                let flying = paths.iter().filter_map(|it| {
+                    stroke(it.from, it.to, it.form, Some(progress(it.left.0, it.due.0, *now)))
+                });
+                let whole = arrived.iter().filter_map(|it| stroke(it.0, it.1, it.2, None));
+                flying.chain(whole).collect::<Vec<Stroke>>()
+            })
         });
         painter.try_update_value(|painter| {
             if let Some(painter) = painter {
@@ -100,6 +85,32 @@ pub fn Glow(
             style:left=move || format!("{}px", short(bounds.get().0))
             style:top=move || format!("{}px", short(bounds.get().1))
         ></canvas>
+    }
+}
+
+/// What all canvases of a run paint in a frame.
+#[derive(PartialEq)]
+struct Traffic {
+    now: u64,
+    paths: Vec<PathFact>,
+    /// Messages that came and went between two frames are seen too: as a whole chord, once.
+    arrived: Vec<(NodeId, NodeId, Form)>,
+}
+
+impl Traffic {
+    fn watch(player: Player) -> Signal<Self> {
+        let last = StoredValue::new(0_u32);
+        Signal::memo(move || {
+            let now = player.clock.get();
+            player.text.track();
+            player.rushed.track();
+            let (mut arrived, seen) = arrivals(player, last.get_value());
+            last.set_value(seen);
+            // Many on one link are one line.
+            order(&mut arrived, |one, other| (one.0, one.1) < (other.0, other.1));
+            arrived.dedup_by_key(|it| (it.0, it.1));
+            Self { now, paths: player.read(Session::paths), arrived }
+        })
     }
 }
 
