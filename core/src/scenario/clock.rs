@@ -47,10 +47,11 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     }
 }
 
-/// The place of a node in its cluster, from zero; nothing if it is of another one.
+/// The place of a node in its cluster, from zero; nothing if it is of another one. The leader may be any: it counts as the first.
 fn number(cluster: &ClusterSpec, name: &str) -> Option<usize> {
     let (of, short) = name.split_once('.').unwrap_or((&cluster.name, name));
-    let number = short.strip_prefix('n')?.parse::<usize>().ok()?;
+    let number =
+        if short == "leader" { 1 } else { short.strip_prefix('n')?.parse::<usize>().ok()? };
     (of == cluster.name).then(|| number.checked_sub(1)).flatten()
 }
 
@@ -67,6 +68,7 @@ mod tests {
     fn clocks_that_outrun_a_lease_are_remarked_where_they_are_set() {
         for (text, line) in [
             ("raft 3 nodes, reads lease\nat 1s drift n1 -50%", Some(2)),
+            ("raft 3 nodes, reads lease\nat 1s drift leader -50%", Some(2)),
             ("raft 3 nodes, reads lease\nclock n2 drift 50%", Some(2)),
             ("raft 3 nodes, reads lease\nat 1s drift n1 -30%\nat 2s drift n2 20%", Some(3)),
             ("raft a: 3 nodes, reads lease\nraft b: 3 nodes\nat 1s drift a.n1 -50%", Some(3)),

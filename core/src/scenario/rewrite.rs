@@ -88,7 +88,9 @@ pub fn rewritten(text: &str, edit: &Edit<'_>, end: Time) -> String {
             replaced(text, changes.into_iter())
         }
         Edit::Parties(word, statements) => {
-            let text = meant_for_all(text, word);
+            let stay: Vec<&str> =
+                statements.iter().filter_map(|it| Some(it.split_once(':')?.0)).collect();
+            let text = meant_for_all(text, word, &stay);
             let lines: Vec<String> =
                 statements.iter().map(|statement| format!("{word:<8} {statement}")).collect();
             put(&text, word, &lines, |_| true)
@@ -181,8 +183,8 @@ fn nemesis_line(text: &str, words: &str, end: Time) -> String {
 }
 
 /// A text that spoke of one of the parties with that first word, as one that speaks of all: `at 1s join
-/// a.n5` as `at 1s join n5`, `load a: 9 keys` as `load 9 keys`.
-fn meant_for_all(text: &str, word: &str) -> String {
+/// a.n5` as `at 1s join n5`, `load a: 9 keys` as `load 9 keys`. What is expected of one goes with it, unless its name stays.
+fn meant_for_all(text: &str, word: &str, stay: &[&str]) -> String {
     let all = places(text);
     let mut names: Vec<&str> = Vec::new();
     for place in all.iter().filter(|place| place.word() == word) {
@@ -196,7 +198,10 @@ fn meant_for_all(text: &str, word: &str) -> String {
     for place in all.iter().filter(|place| place.word() != word) {
         let tokens = &place.line.tokens;
         let plain = |token: &&Token<'_>| token.kind == TokenKind::Word;
-        if place.word() == "expect" && tokens.iter().filter(plain).any(|it| it.raw.contains('(')) {
+        let goes = |it: &Token<'_>| {
+            it.raw.split_once('(').is_some_and(|(_, of)| !stay.contains(&of.trim_end_matches(')')))
+        };
+        if place.word() == "expect" && tokens.iter().filter(plain).any(goes) {
             changes.push((place.bytes.clone(), String::new()));
             continue;
         }
@@ -267,6 +272,9 @@ mod tests {
             text.contains("title T\nplace    x: jump, 7 nodes\nplace    y: maglev, 7 nodes\nload")
         );
         assert!(!text.contains("a: ring") && !text.contains("moved(a)"));
+        let kept =
+            all("place x: ring\nplace a: ring\nexpect moved(x) < 2\nexpect moved(x) < moved(a)\n");
+        assert!(kept.ends_with("7 nodes\nexpect moved(x) < 2\n"), "{kept}");
         assert!(text.contains("expect balance < 2") && text.contains("load     9 keys"));
         let text = "place a: ring, 2 nodes\nload a: 9 keys \"a.{n}\"\nat 1s join a.n5 # a.n5\nat 2s say \"a: a.n5\"\n";
         let text = all(text);

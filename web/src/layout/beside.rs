@@ -177,8 +177,12 @@ pub fn side_by_side<'m>(
             }
         }
     }
+    let balance = heads.iter().find(|it| it.0.word == "balance").map(|it| it.1.clone());
     for (figure, values) in &mut heads {
         compare(&mut figure.cells, values, figure.word == "throughput");
+        if let Some(balance) = balance.as_ref().filter(|_| figure.word == "moved") {
+            mark_among_balanced(&mut figure.cells, values, balance);
+        }
         // Of other figures nobody knows whether more or less is better.
         if figure.head.is_empty() {
             figure.cells.iter_mut().for_each(|cell| cell.mark = None);
@@ -186,6 +190,20 @@ pub fn side_by_side<'m>(
     }
     let figures = |list: Vec<(Figure, _)>| list.into_iter().map(|(figure, _)| figure).collect();
     (figures(heads), figures(rest))
+}
+
+/// The fullest node of a placement that is lopsided has more than so many times the mean, in millionths.
+const LOPSIDED: i64 = 2_000_000;
+
+/// Who leaves all keys on one node moves none, and is not the best for it.
+fn mark_among_balanced(cells: &mut [Cell], values: &[Option<i64>], balance: &[Option<i64>]) {
+    let counts = |(value, balance): (&Option<i64>, _)| value.filter(|_| balance <= &Some(LOPSIDED));
+    let values: Vec<Option<i64>> = values.iter().zip(balance).map(counts).collect();
+    let mut ranked: Vec<Cell> = cells.iter().map(|it| Cell { mark: None, ..it.clone() }).collect();
+    compare(&mut ranked, &values, false);
+    for ((cell, ranked), value) in cells.iter_mut().zip(ranked).zip(values) {
+        cell.mark = value.and(ranked.mark);
+    }
 }
 
 /// Marks the best and the worst, unless all are alike.
@@ -217,6 +235,23 @@ fn compare(cells: &mut [Cell], values: &[Option<i64>], more_is_better: bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn who_moves_nothing_by_being_lopsided_is_not_the_best() {
+        let metrics = [
+            ("moved(a)", "0 %", 0, ""),
+            ("moved(b)", "11 %", 110_000, ""),
+            ("moved(c)", "89 %", 890_000, ""),
+            ("balance(a)", "9", 9_000_000, ""),
+            ("balance(b)", "1.1", 1_100_000, ""),
+            ("balance(c)", "1", 1_000_000, ""),
+        ];
+        let names = ["a", "b", "c"].map(String::from);
+        let (heads, _) = side_by_side(metrics.into_iter(), &names, By::Places, &[]);
+        let moved = heads.iter().find(|it| it.word == "moved").expect("it is asked first");
+        let marks: Vec<_> = moved.cells.iter().map(|it| it.mark).collect();
+        assert_eq!(marks, [None, Some(Mark::Best), Some(Mark::Worst)]);
+    }
 
     const NAMES: [&str; 3] = ["log", "lease", "local"];
     const METRICS: [(&str, &str, i64, &str); 12] = [

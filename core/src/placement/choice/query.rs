@@ -64,7 +64,7 @@ pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
             let Some(column) = names.iter().position(same) else {
                 let all = names.join(", ");
                 return Err(format!(
-                    "The table has no column “{name}”. It has: {all}. Write a share as a number, such as “{} 80%”.",
+                    "The table has no column “{name}”. It has: {all}. Write a share as a number, such as “{} 80%”, and join columns by “+”.",
                     names.first().map_or("id", String::as_str)
                 ));
             };

@@ -57,6 +57,14 @@ fn weights_count_only_where_they_mean_something() {
 }
 
 #[test]
+fn nothing_is_expected_to_move_where_somebody_decides() {
+    let text = "place a: range, 4 nodes\nload 5000 keys \"u{n}\"\nat 1s join n5\n";
+    let all = super::whole(text).final_metrics();
+    assert!(all.iter().any(|it| it.name == "moved" && it.value > 0));
+    assert!(all.iter().all(|it| it.name != "expected-moved"));
+}
+
+#[test]
 fn what_is_expected_to_move_is_what_moves() {
     for (strategy, changes) in [
         ("jump, 5 nodes", "at 1s leave n2\nat 2s leave n5"),

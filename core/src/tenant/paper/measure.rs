@@ -62,6 +62,12 @@ impl Measure for Measures {
             "keys" => (&|f| whole(keys(f)), Reading::Count),
             "moved" => (&|f| part(f.moved_all, keys(f)), Reading::Share),
             "moved-keys" => (&|f| whole(f.moved_all), Reading::Count),
+            // Where somebody decides what moves, theory expects nothing.
+            "expected-moved"
+                if most(&|f| i64::from(f.expected_all > 0 || f.moved_all == 0)) == Some(0) =>
+            {
+                return None;
+            }
             "expected-moved" => (&|f| f.expected_all as i64, Reading::Share),
             "fan-out" => (&|f| i64::from(f.asked()) * 1_000, Reading::Ratio),
             "memory" => (&|f| whole(f.bytes), Reading::Bytes),
