@@ -157,7 +157,7 @@ fn audited_day(seed: u64, how: &str, more: &str) -> String {
 const CALM: Time = Time(7_000_000);
 
 /// On a slowed link with a long tail one message in a great many takes 20 s, and holds up all behind it: that link is as good as
-/// cut until it has come. Such a day has the same time to recover as any other, counted from then on.
+/// cut until it has come. This is such a day with the usual time to recover, counted from then on.
 fn prolonged(text: &str) -> Option<String> {
     let mut session = computed(text, u32::MAX);
     session.seek(CALM);
@@ -200,19 +200,19 @@ fn play(text: &str) -> (u64, Vec<String>) {
     (done, wrong)
 }
 
-/// The same of a day that ends too early for its slowest message. What was broken for good stays so in a longer one.
+/// The same. A day that fails says whether it has only ended too early for its slowest message; it fails all the same.
 fn play_out(text: &str) -> (u64, Vec<String>) {
-    let day = play(text);
-    let Some(longer) = (!day.1.is_empty()).then(|| prolonged(text)).flatten() else { return day };
-    println!("prolonged for a slow message: {}", day.1[0]);
-    play(&longer)
+    let (done, mut wrong) = play(text);
+    if !wrong.is_empty() && prolonged(text).is_some_and(|longer| play(&longer).1.is_empty()) {
+        wrong[0] += " It holds if its time to recover counts from its slowest message.";
+    }
+    (done, wrong)
 }
 
 #[test]
 fn a_day_is_prolonged_only_for_a_message_that_is_still_under_way() {
     let of = |seed| day(seed, BANKS[7], "").replace(MIXES[2], MIXES[0]);
-    assert!(!play(&of(2_797)).1.is_empty(), "it ends with a lock");
-    assert_eq!(play_out(&of(2_797)).1, [""; 0]);
+    assert!(play_out(&of(2_797)).1[0].ends_with("from its slowest message."));
     assert_eq!(prolonged(&of(7)), None);
 }
 
