@@ -202,7 +202,7 @@ impl Clients {
         client.waits = true;
         let txn = Txn { client: number, turn: client.turn };
         let (setting, known) = (&self.config.setting, |account| self.homes.get(&account).copied());
-        let legs = moving::addressed(&client.legs, setting.shards.len(), known);
+        let legs = moving::addressed(&client.legs, setting, known);
         let first = setting.shards_of(&legs).first().copied();
         let transfer = Arc::new(Transfer { txn, legs });
         if let Some(to) = self.config.coordinator.or(first) {

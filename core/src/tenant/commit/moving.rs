@@ -57,7 +57,7 @@ pub(super) fn goal(legs: &[Leg]) -> Option<u8> {
 /// Gives each leg the shard on which its client believes the account to lie; a move gets its second leg.
 pub(super) fn addressed(
     legs: &[Leg],
-    shards: usize,
+    setting: &super::setting::Setting,
     known: impl Fn(u32) -> Option<u8>,
 ) -> Arc<[Leg]> {
     let mut all = Vec::new();
@@ -67,7 +67,7 @@ pub(super) fn addressed(
             all.push(Leg { place: known.map_or(Place::First, Place::At), ..*leg });
             continue;
         };
-        let from = known.unwrap_or((leg.account as usize % shards) as u8);
+        let from = known.unwrap_or(setting.first_place(leg.account) as u8);
         all.push(Leg { place: Place::Leaves(from, to), ..*leg });
         all.extend((from != to).then_some(Leg { place: Place::Arrives(to), ..*leg }));
     }

@@ -38,10 +38,15 @@ pub struct Setting {
 }
 
 impl Setting {
-    /// Where an account lies at the start.
+    /// The place among the shards of the one on which an account lies at the start.
+    pub(super) fn first_place(&self, account: u32) -> usize {
+        account as usize % self.shards.len()
+    }
+
+    /// That shard.
     #[must_use]
     pub fn shard(&self, account: u32) -> NodeId {
-        self.shards[account as usize % self.shards.len()]
+        self.shards[self.first_place(account)]
     }
 
     /// The shard that a leg is meant for.
@@ -50,7 +55,7 @@ impl Setting {
         match leg.place {
             Place::First => self.shard(leg.account),
             Place::At(place) | Place::Leaves(place, _) | Place::Arrives(place) => {
-                self.shard(place.into())
+                self.shards[usize::from(place) % self.shards.len()]
             }
         }
     }
