@@ -1,6 +1,6 @@
 // Runs many seeds away from the page: loads the same engine and answers in small portions.
 //
-// In:  { load: { module, wasm, later, build } } once, then { job, text, from, to } or { cancel: job }.
+// In:  { load: { module, wasm, later, build, files } } once, then { job, text, from, to } or { cancel: job }.
 // Out: { ready } once, then { job, seeds: [...], done, total } for each portion, { job, end } at last,
 //      or { job, error } when something is wrong.
 
@@ -15,7 +15,7 @@ async function sweep({ job, text, from, to }) {
   while (seed < to && !cancelled.has(job)) {
     const last = Math.min(to, seed + step);
     const began = performance.now();
-    const seeds = engine.sweep(text, seed, last);
+    const seeds = engine.sweep_with_files(text, seed, last);
     const took = performance.now() - began;
     seed = last;
     // Portions grow until one takes about a fifth of a second: quick to cancel, cheap to report.
@@ -27,16 +27,16 @@ async function sweep({ job, text, from, to }) {
   postMessage({ job, end: true, cancelled: cancelled.delete(job) });
 }
 
-// { job, table: { text, at, files } } gives { job, prepared: [done, all, surveys], took } for each step of
+// { job, table: { text, at } } gives { job, prepared: [done, all, surveys], took } for each step of
 // placing the keys, { job, total }, and { job, row, took } for each survey; times are in milliseconds.
-async function table({ job, table: { text, at, files } }) {
+async function table({ job, table: { text, at } }) {
   let began = performance.now();
   const took = () => {
     const span = performance.now() - began;
     began += span;
     return span;
   };
-  const table = new engine.Table(text, at, files);
+  const table = new engine.Table(text, at);
   for (let prepared; (prepared = table.step()); ) postMessage({ job, prepared, took: took() });
   const total = table.rows();
   postMessage({ job, total });
@@ -155,12 +155,13 @@ globalThis.shardlabPart = (number) => {
 onmessage = async ({ data }) => {
   try {
     if (data.load) {
-      const { module, wasm, later, build } = data.load;
+      const { module, wasm, later, build, files } = data.load;
       engine = await import(module);
       const first = await engine.default({ module_or_path: wasm.endsWith(".lzma") ? await unpacked(wasm) : wasm });
       const all = JSON.parse(later ?? "[]");
       parts = all.map(([address]) => ({ address: new URL(address, location.href).href, build, first }));
       shardlabPart(1);
+      if (files) engine.give_files(files);
       postMessage({ ready: true });
     } else if (data.unpack) {
       unpack(data);

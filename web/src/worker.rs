@@ -1,7 +1,9 @@
 //! Long work away from the page: a worker that loads the same engine and runs many seeds.
 
+use crate::player::fact::source::Files;
 use serde::Deserialize;
 use shardlab_view::prelude::*;
+use std::sync::Arc;
 use wasm_bindgen::prelude::Closure;
 use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{MessageEvent, Worker, WorkerOptions, WorkerType};
@@ -62,6 +64,8 @@ pub struct Sweep {
     pub seeds: RwSignal<Vec<SeedReport>>,
     /// The text that is run with each of them.
     pub text: RwSignal<String>,
+    /// The files that it reads keys from.
+    pub files: StoredValue<Arc<Files>>,
     /// Whether all of them have been run.
     pub ended: RwSignal<bool>,
     /// How many there will be.
@@ -79,6 +83,7 @@ impl Default for Sweep {
         Self {
             seeds: RwSignal::new(Vec::new()),
             text: RwSignal::new(String::new()),
+            files: StoredValue::new(Arc::default()),
             ended: RwSignal::new(false),
             total: RwSignal::new(0),
             running: RwSignal::new(false),
@@ -91,14 +96,16 @@ impl Default for Sweep {
 
 impl Sweep {
     /// Runs `text` with the seeds from `from` up to but not including `to`.
-    pub fn start(self, text: String, from: u64, to: u64) {
+    pub fn start(self, text: String, files: Arc<Files>, from: u64, to: u64) {
         self.cancel();
         self.seeds.set(Vec::new());
         self.text.set(text.clone());
         self.ended.set(false);
         self.total.set(to.saturating_sub(from));
         self.error.set(None);
-        let Some((worker, load)) = hire() else {
+        let hired = hire_with(&files);
+        self.files.set_value(files);
+        let Some((worker, load)) = hired else {
             self.error.set(Some(
                 "This browser gives no worker, so many seeds cannot be run here.".to_owned(),
             ));
@@ -223,12 +230,12 @@ impl Default for Family {
 
 impl Family {
     /// Runs what varies in a text, or so many seeds of it.
-    pub fn start(self, text: &str, seeds: u32) {
+    pub fn start(self, text: &str, files: &Files, seeds: u32) {
         self.cancel();
         self.members.set(Vec::new());
         self.total.set(0);
         self.error.set(None);
-        let Some((worker, load)) = hire() else {
+        let Some((worker, load)) = hire_with(files) else {
             self.error.set(Some(
                 "This browser gives no worker, so nothing can be run in a worker.".to_owned(),
             ));
@@ -277,6 +284,17 @@ impl Family {
     pub fn left(self) -> u32 {
         self.total.get().saturating_sub(self.members.with(Vec::len) as u32)
     }
+}
+
+/// The same as [`hire`], for a run that may read its keys from files.
+pub(crate) fn hire_with(files: &Files) -> Option<(Worker, JsValue)> {
+    let (worker, load) = hire()?;
+    let pair = |(name, bytes): (&String, &Arc<[u8]>)| {
+        js_sys::Array::of2(&name.into(), &js_sys::Uint8Array::from(&bytes[..]))
+    };
+    let pairs: js_sys::Array = files.iter().map(pair).collect();
+    js_sys::Reflect::set(&field(&load, "load"), &"files".into(), &pairs).ok()?;
+    Some((worker, load))
 }
 
 /// A worker, and the message that makes it load the very files that this page has loaded.

@@ -131,6 +131,9 @@ const DECIMALS: u32 = 6;
 fn decimal(millionths: i64, more: u32) -> String {
     let size = millionths.unsigned_abs();
     let places = match size {
+        // What is little is not nothing.
+        1..100 => DECIMALS,
+        100..5_000 => 4,
         0..10_000_000 => 2,
         10_000_000..100_000_000 => 1,
         _ => 0,

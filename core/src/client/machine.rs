@@ -99,6 +99,12 @@ impl<R: Reach> Client<R> {
         self.open.len() + self.line.len()
     }
 
+    /// How many operations wait in its line; the trace knows of none before it begins.
+    #[must_use]
+    pub fn in_line(&self) -> u64 {
+        self.line.iter().map(|waiting| waiting.ops.as_ref().len() as u64).sum()
+    }
+
     /// Takes one input.
     pub fn step(&mut self, input: Input<R::Process>, turn: &mut ReachTurn<'_, R>) {
         match input {

@@ -68,6 +68,8 @@ pub struct Measures {
     pub read_latency: Histogram,
     /// How long before a read began what it found had been overwritten; zero for a fresh one.
     pub staleness: Histogram,
+    /// When the first operation was asked for.
+    began: Option<Time>,
     overwritten: Overwritten,
     absence: Absence,
     open: VecMap<(NodeId, u32), Open>,
@@ -87,6 +89,7 @@ impl Measures {
             Note::Asked(asked) => {
                 let Asked { op, verb, key, value, waited, .. } = &**asked;
                 let (verb, newest) = (*verb, common.ledger.newest(key));
+                self.began.get_or_insert(at);
                 self.writes += u64::from(!verb.reads());
                 let deletes = verb == Verb::Delete || *value == Some(Value::Gone);
                 if deletes {
@@ -248,6 +251,19 @@ impl Measures {
         })
     }
 
+    /// The operations that have been open for longer than a timeout, and those that wait in line behind them.
+    #[must_use]
+    pub fn overdue(&self, now: Time, timeout: Span, in_line: &dyn Fn(NodeId) -> u64) -> u64 {
+        let (mut count, mut last) = (0, None);
+        for ((client, _), open) in self.open.iter() {
+            if now.since(open.at) + open.waited > timeout {
+                count +=
+                    1 + if last.replace(client) == Some(client) { 0 } else { in_line(*client) };
+            }
+        }
+        count
+    }
+
     /// Operations that got an answer.
     #[must_use]
     pub fn answered_count(&self) -> u64 {
@@ -286,12 +302,13 @@ pub fn is_of_reads(word: &str) -> bool {
 /// Why no read could have missed a write.
 pub const NEVER_CHECKED: &str = "nobody read a key after a write of it was acknowledged";
 
-/// The number of that name of all these.
+/// The number of that name of all these, of whose operations so many are [`Measures::overdue`].
 #[must_use]
 pub fn number<'m>(
     word: &str,
     each: &(impl Iterator<Item = &'m Measures> + Clone),
     now: Time,
+    overdue: impl Fn() -> u64,
 ) -> Option<Number> {
     let sum = |f: fn(&Measures) -> u64| -> u64 { each.clone().map(f).sum() };
     let mean = |f: fn(&Measures) -> &Histogram| {
@@ -304,7 +321,7 @@ pub fn number<'m>(
     // Where nothing was answered, no answer was quick; where nothing was asked, nobody was there for it.
     let of_answers = matches!(word, "latency" | "p50" | "p99" | "p999");
     let none = answered() == 0;
-    let unanswered = || sum(|m| m.failed) + sum(|m| m.not_begun);
+    let unanswered = || sum(|m| m.failed) + sum(|m| m.not_begun) + overdue();
     if none && (of_answers || word == "available" && unanswered() == 0) {
         return None;
     }
@@ -330,7 +347,10 @@ pub fn number<'m>(
         "staleness-p999" => quantile(|m| &m.staleness, 999),
         "staleness-max" => quantile(|m| &m.staleness, 1_000),
         "throughput" => {
-            Number::rate(u128::from(answered()) * 1_000_000_000_000 / u128::from(now.0.max(1)))
+            let began = each.clone().filter_map(|m| m.began).min().unwrap_or(Time::ZERO);
+            Number::rate(
+                u128::from(answered()) * 1_000_000_000_000 / u128::from(now.since(began).0.max(1)),
+            )
         }
         "redirects" => Number::count(sum(|m| m.redirects)),
         "retries" => Number::count(sum(|m| m.retries)),

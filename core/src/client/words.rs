@@ -10,7 +10,10 @@ pub const METRICS: &[Entry] = &[
     ("operations", "operations that ended; each key of a batch is one"),
     ("failed", "operations that got no answer in time"),
     ("not-begun", "operations that a client could not begin: too many of its own were open"),
-    ("available", "of the operations that ended, the share that was answered"),
+    (
+        "available",
+        "the share of operations that was answered; one that is open counts once it has waited longer than the timeout, with those in line behind it",
+    ),
     (
         "wrong",
         "reads that missed a write acknowledged before they began: of two writes that overlapped the store's \
@@ -36,7 +39,10 @@ pub const METRICS: &[Entry] = &[
         "messages that reads caused, for each read answered: calls and answers, questions to the \
          leader, heartbeats begun for reads, appends by their share of reads, what answers these",
     ),
-    ("throughput", "operations answered in a second; each key of a batch is one"),
+    (
+        "throughput",
+        "operations answered in a second, from the first request on; each key of a batch is one",
+    ),
     ("redirects", "times that a client was sent elsewhere"),
     ("retries", "times that a client tried again"),
 ];

@@ -219,7 +219,11 @@ pub(super) fn names(
         if let (When::At(at), Some(end)) = (&statement.when, scenario.end)
             && *at > end
         {
-            let message = format!("The run ends at {end}: this will not happen.");
+            let is_nemesis = |it: &&Statement| matches!(it.what, Command::Nemesis(_));
+            let drawn =
+                scenario.statements.iter().filter(is_nemesis).any(|it| it.line == statement.line);
+            let what = if drawn { "what it would do and mend after that" } else { "this" };
+            let message = format!("The run ends at {end}: {what} will not happen.");
             say(problems, about(statement, message, true));
         }
         if on_paper && needs_machines(&statement.what) {

@@ -13,6 +13,8 @@ use alloc::vec::Vec;
 pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     let is_nemesis = |it: &&Statement| matches!(it.what, Command::Nemesis(_));
     let drawn: Vec<u32> = scenario.statements.iter().filter(is_nemesis).map(|it| it.line).collect();
+    let way = |it: &Statement| if let Command::Operate(.., way) = it.what { way } else { None };
+    let ways: Vec<_> = scenario.statements.iter().filter_map(way).collect();
     // Whoever expects a law to be broken knows why.
     let is_shown = |cluster: &ClusterSpec| {
         scenario.expectations.iter().any(|it| match &it.claim {
@@ -39,7 +41,7 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
             }
             let slowest = rates.iter().map(|own| own.0).min().unwrap_or(0);
             let fastest = rates.iter().map(|own| own.1).max().unwrap_or(0);
-            if let Some(why) = cluster.kind.strained((slowest, fastest)) {
+            if let Some(why) = cluster.kind.strained((slowest, fastest), &ways) {
                 say(problems, about(statement, named(cluster, why), true));
                 break;
             }
@@ -69,6 +71,8 @@ mod tests {
         for (text, line) in [
             ("raft 3 nodes, reads lease\nat 1s drift n1 -50%", Some(2)),
             ("raft 3 nodes, reads lease\nat 1s drift leader -50%", Some(2)),
+            ("raft 3 nodes, lease 140ms\nat 1s drift n1 -45%\nat 2s c1: get x by lease", Some(2)),
+            ("raft 3 nodes, lease 140ms\nat 1s drift n1 -45%\nat 2s c1: get x", None),
             ("raft 3 nodes, reads lease\nclock n2 drift 50%", Some(2)),
             ("raft 3 nodes, reads lease\nat 1s drift n1 -30%\nat 2s drift n2 20%", Some(3)),
             ("raft a: 3 nodes, reads lease\nraft b: 3 nodes\nat 1s drift a.n1 -50%", Some(3)),

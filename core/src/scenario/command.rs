@@ -3,6 +3,7 @@
 use super::nemesis::NemesisSpec;
 use super::table::TableSpec;
 use super::vary::VarySpec;
+use crate::base::number::Number;
 use crate::base::{Span, Spread, Time};
 use crate::client;
 use crate::client::Op;
@@ -84,6 +85,32 @@ impl Scenario {
             let kind = &cluster.kind;
             kind.holds_keys() || kind.is_busy() || kind.elects()
         })
+    }
+
+    /// True if the party of that name has traffic, and all of it waits for its answers.
+    #[must_use]
+    pub fn is_closed_loop(&self, party: &str) -> bool {
+        let all = self.statements.iter().filter_map(|statement| match &statement.what {
+            Command::Traffic(it) if it.cluster.as_deref().is_none_or(|of| of == party) => Some(it),
+            _ => None,
+        });
+        all.map(|it| it.closed.is_some()).reduce(|all, one| all && one) == Some(true)
+    }
+
+    /// True if what varies is to be read from where keys lie, and not from how clients fare: nobody asks anything, or
+    /// virtual nodes vary, which are there to spread keys.
+    #[must_use]
+    pub fn varies_places(&self) -> bool {
+        let is_asked = self.statements.iter().any(|it| matches!(it.what, Command::Traffic(_)))
+            && !self.asked().all(|it| it.kind.is_surveyed());
+        let is_busy = self.asked().any(|it| it.kind.is_busy());
+        self.vary.as_ref().is_some_and(|it| it.word == "vnodes") || !is_asked && !is_busy
+    }
+
+    /// That a load has more keys than are placed, and what the figures are worth then, in words.
+    #[must_use]
+    pub fn sampled(&self) -> Option<String> {
+        self.loads.iter().find_map(LoadSpec::sampled)
     }
 
     /// True if there is a law of that name for the party of that number: one of its own kind, or of its
@@ -200,10 +227,23 @@ pub struct LoadSpec {
     pub cluster: Option<String>,
     /// How many keys.
     pub count: u32,
+    /// For how many they stand, if they are a sample.
+    pub of: Option<u64>,
     /// Where they come from.
     pub source: LoadSource,
     /// The size of a value.
     pub value_bytes: u32,
+}
+
+impl LoadSpec {
+    /// That it is a sample, in words. Of a million drawn by a hash, 19 shares in 20 are within a thousandth.
+    #[must_use]
+    pub fn sampled(&self) -> Option<String> {
+        let [count, of] = [self.count.into(), self.of?].map(|it| Number::count(it).shown());
+        Some(alloc::format!(
+            "A sample: the first {count} keys stand for {of}. Where keys are hashed, a share of them is right within 0.1 %; counts and bytes are those of the sample."
+        ))
+    }
 }
 
 /// Generated work.

@@ -1,7 +1,7 @@
 //! Remarks on statements that change nothing of what runs here: they are not wrong, but hardly meant so.
 
 use super::check::{about, place_of, say};
-use super::command::{Command, OwnOrder, Scenario, Statement, Subject};
+use super::command::{Command, LoadSource, OwnOrder, Scenario, Statement, Subject};
 use crate::placement::Strategy;
 use crate::tenant::{Bug, ClusterSpec};
 use crate::text::reader::Reader;
@@ -184,15 +184,34 @@ fn no_store(scenario: &Scenario) -> String {
     format!("\"{word}\" is no store of keys. One is, for example: ring 3 nodes")
 }
 
-/// Remarks keys that nobody takes.
+/// The one tenant that a directory finds in all keys of the text, if their patterns tell that.
+fn only_tenant(scenario: &Scenario) -> Option<&str> {
+    let is_directory =
+        |it: &ClusterSpec| it.kind.places() && it.head.strategy == Strategy::Directory;
+    let mut tenants = scenario.loads.iter().map(|load| match &load.source {
+        LoadSource::Pattern(pattern) => Some(pattern.split_once(':')?.0),
+        _ => None,
+    });
+    let tenant = tenants.next()??;
+    let is_alone = !tenant.contains('{') && tenants.all(|other| other == Some(tenant));
+    (is_alone && scenario.clusters.iter().any(is_directory)).then_some(tenant)
+}
+
+/// Remarks keys that nobody takes, or that a directory cannot spread.
 fn loads(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>) {
-    if scenario.loads.is_empty() || scenario.stores().next().is_some() {
-        return;
-    }
+    let message = match only_tenant(scenario) {
+        _ if scenario.loads.is_empty() => return,
+        _ if scenario.stores().next().is_none() => {
+            format!("No keys are loaded here: {}", no_store(scenario))
+        }
+        Some(tenant) => format!(
+            "To a directory, what stands before the first colon is the tenant: all these keys are of \"{tenant}\", and lie on one node. Keys such as \"t{{n}}:{tenant}\" have many."
+        ),
+        None => return,
+    };
     for line in lines.iter().filter(|line| line.tokens.first().is_some_and(|it| it.raw == "load")) {
         let (start, end) = Reader::new(line, problems).whole();
-        let message = format!("No keys are loaded here: {}", no_store(scenario));
-        let line = line.number;
+        let (line, message) = (line.number, message.clone());
         say(problems, Diagnostic { line, start, end, message, suggestion: None, mild: true });
     }
 }
@@ -239,6 +258,7 @@ mod tests {
             ("ids ulid\nload 9 keys", "load 9 keys", true),
             ("ids ulid\nat 1s c1: put x 1", "put x 1", true),
             ("engine lsm\nload 9 keys", "load 9 keys", true),
+            ("place directory, 3 nodes\nload 9 keys \"user:{n}\"", "\"user:{n}\"", true),
             ("database a: serializable, x = 10\ntraffic 5/s", "traffic 5/s", true),
         ] {
             let (_, problems) = parse(text);
@@ -255,6 +275,8 @@ mod tests {
             "range 3 nodes\nat 1s split \"m\"",
             "place slots, 3 nodes\nat 1s move k to n1",
             "ring 3 nodes\nbug early-ack",
+            "place directory, 3 nodes\nload 9 keys \"t{n}:user\"",
+            "place directory, 3 nodes\nload 9 keys \"a:{n}\"\nload 9 keys \"b:{n}\"",
             "ring 3 nodes\ntraffic z: 5/s\nat 1s quiet z",
             "raft a: 3 nodes\nrange b: 3 nodes\nsplit m",
             "ids i: ulid\nraft b: 3 nodes\nload 9 keys\ntraffic 5/s\nat 1s c1: get x",

@@ -254,6 +254,10 @@ fn clock(
     prefix: impl Fn(Vec<String>) -> Vec<String>,
 ) -> Read<Command> {
     reader.take();
+    if let ("clock", kind @ ("drift" | "skew")) = (verb, reader.ahead()) {
+        reader.take();
+        return reader.refuse(format!("Whose clock? Name the nodes first: clock n1 {kind} …"));
+    }
     let names = prefix(reader.names("the names of nodes")?);
     let kind = if verb == "clock" { reader.option(&["drift", "skew"])? } else { verb };
     if kind == "drift" && reader.accept("none") {

@@ -13,6 +13,8 @@ use alloc::vec::Vec;
 
 /// Keys that a load may bring, in all.
 pub const KEYS_MAX: u64 = 1_000_000;
+/// Keys that a sample may stand for.
+const SAMPLED_MAX: u64 = 100_000_000_000;
 /// The largest value.
 pub const VALUE_MAX: u64 = 100_000_000;
 /// A run is at most this long.
@@ -109,6 +111,7 @@ fn load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
     let mut spec = LoadSpec {
         cluster,
         count: 0,
+        of: None,
         source: LoadSource::Pattern(String::from("user:{n}")),
         value_bytes: 100,
     };
@@ -138,7 +141,16 @@ fn load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
         }
         _ => {
             let left = KEYS_MAX.saturating_sub(loaded).max(1);
-            spec.count = reader.count("a number of keys", 1, left)? as u32;
+            // One of several loads would lose its weight among them.
+            let count = reader.count(
+                "a number of keys",
+                1,
+                if loaded == 0 { SAMPLED_MAX } else { left },
+            )?;
+            (spec.count, spec.of) = (count.min(left) as u32, (count > left).then_some(count));
+            if let Some(words) = spec.sampled() {
+                reader.remark(words);
+            }
             reader.accept("keys");
             let texted = reader.peek().is_some_and(|token| token.raw != ",");
             if texted {

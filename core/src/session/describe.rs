@@ -182,11 +182,11 @@ fn fault_kind(fault: Fault) -> &'static str {
         Fault::Cut { .. } => "cut",
         Fault::Healed => "healed",
         Fault::Network { .. } => "network",
-        Fault::Disk => "disk",
+        Fault::Disk { .. } => "disk",
         Fault::Delayed { .. } => "delayed",
         Fault::Doubled => "doubled",
         Fault::Edited => "edited",
-        Fault::Work => "work",
+        Fault::Work { .. } => "work",
     }
 }
 
@@ -219,7 +219,9 @@ fn fault_text(fault: Fault) -> String {
         Fault::Cut { .. } => "the network is cut",
         Fault::Healed => "the network is whole again",
         Fault::Network { .. } => "links behave differently",
-        Fault::Disk => "the disk behaves differently",
+        Fault::Disk { was, is } if is.0 > was.0 => "the disk is slower or less reliable now",
+        Fault::Disk { was, is } if is.0 < was.0 => "the disk is quicker or more reliable now",
+        Fault::Disk { .. } => "the disk behaves differently",
         Fault::Delayed { by } => {
             return format!("a message on its way here is put off by {}", Span(by));
         }
@@ -227,6 +229,8 @@ fn fault_text(fault: Fault) -> String {
         Fault::Edited => {
             "a message on its way here was edited: outside the fault model from now on"
         }
-        Fault::Work => "works at another speed",
+        Fault::Work { was, is } if is.0 > was.0 => "works more slowly",
+        Fault::Work { was, is } if is.0 < was.0 => "works faster",
+        Fault::Work { .. } => "works at another speed",
     })
 }

@@ -390,6 +390,8 @@ pub struct LatencyFact {
     pub steps: Vec<(Span, u64)>,
     /// How long clients wait for an answer, if that is what the time of 99 % of the answers tells.
     pub waited: Option<Span>,
+    /// Its clients ask nothing while they wait for an answer.
+    pub closed: bool,
 }
 
 /// How the operations of a party's clients fared before a moment and after it.

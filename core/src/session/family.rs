@@ -1,10 +1,12 @@
 //! Texts that differ in one value, each run to its end: what a curve is read from.
 
 use super::edit::with_seed;
+use super::source::Files;
 use super::{MetricFact, Session};
 use crate::scenario::vary::variants;
 use crate::text::quantity::quantity;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A family of texts on its way to the end of the last.
@@ -13,6 +15,7 @@ pub struct Family {
     texts: Vec<(String, String)>,
     next: usize,
     running: Option<Session>,
+    files: Arc<Files>,
 }
 
 /// One text of a family, run to its end.
@@ -34,14 +37,25 @@ impl Family {
     /// The texts of the quantity that varies in a text; empty if none does.
     #[must_use]
     pub fn of(text: &str) -> Self {
-        Self { texts: variants(text), next: 0, running: None }
+        Self { texts: variants(text), next: 0, running: None, files: Arc::default() }
     }
 
     /// The same text with so many seeds, from one on.
     #[must_use]
     pub fn seeds(text: &str, count: u64) -> Self {
         let seeded = |seed: u64| (seed.to_string(), with_seed(text, seed));
-        Self { texts: (1..=count).map(seeded).collect(), next: 0, running: None }
+        Self {
+            texts: (1..=count).map(seeded).collect(),
+            next: 0,
+            running: None,
+            files: Arc::default(),
+        }
+    }
+
+    /// The same of a text that reads keys from files.
+    #[must_use]
+    pub fn reading(self, files: Arc<Files>) -> Self {
+        Self { files, ..self }
     }
 
     /// How many texts there are.
@@ -65,7 +79,9 @@ impl Family {
     /// Works on by so many events; a member once it has been run to its end.
     pub fn step(&mut self, most: u32) -> Option<Member> {
         let (value, text) = self.texts.get(self.next)?;
-        let session = self.running.get_or_insert_with(|| Session::open_in_steps(text));
+        let session = self
+            .running
+            .get_or_insert_with(|| Session::open_in_steps_with(text, self.files.clone()));
         if !session.compute(most) {
             return None;
         }
@@ -118,6 +134,18 @@ vary     rate 50/s 200/s
         );
         let operations = |at: usize| figure(&members[at], "operations");
         assert!(operations(0) > 100 && operations(1) > 3 * operations(0));
+    }
+
+    #[test]
+    fn every_text_has_the_keys_of_the_file() {
+        let text = "place ring, 4 nodes\nload file \"t.csv\" column \"id\"\nvary nodes 2 4\n";
+        let mut files = Files::new();
+        files.insert("t.csv".into(), b"id\na\nb\nc\n"[..].into());
+        let files = Arc::new(files);
+        for family in [Family::of(text), Family::seeds(text, 2)] {
+            let members = members(family.reading(files.clone()));
+            assert_eq!(members.iter().map(|it| figure(it, "keys")).collect::<Vec<_>>(), [3, 3]);
+        }
     }
 
     #[test]

@@ -163,6 +163,9 @@ impl Session {
                 (Comparison::Less | Comparison::AtMost, Expected::Number(high)) => {
                     Some((0.0, *high as f64 / scale))
                 }
+                (Comparison::More | Comparison::AtLeast, Expected::Number(low)) => {
+                    Some((*low as f64 / scale, f64::INFINITY))
+                }
                 _ => None,
             }
         })

@@ -42,6 +42,7 @@ mod study;
 mod terms;
 pub mod timeline;
 mod travel;
+mod trouble;
 mod verdicts;
 mod whereis;
 
@@ -164,8 +165,14 @@ impl Session {
 
     /// The files that were given, by name.
     #[must_use]
-    pub fn files(&self) -> Vec<(String, Arc<[u8]>)> {
-        self.script.files.iter().map(|(name, bytes)| (name.clone(), bytes.clone())).collect()
+    pub fn files(&self) -> Arc<source::Files> {
+        self.script.files.clone()
+    }
+
+    /// Files that are there, each with a column that the text names and that has nothing in it.
+    #[must_use]
+    pub fn missing_columns(&self) -> Vec<(String, String)> {
+        source::missing_columns(&self.script.scenario, &self.script.files)
     }
 
     /// The tables whose columns are weighed on paper.

@@ -54,8 +54,15 @@ impl Source<'_> {
         let meant = self.scenario.parties().enumerate();
         let meant = meant.filter(|(_, party)| of.is_none_or(|of| of == *party));
         let counts = |at: &usize| {
-            let machines = self.scenario.party(*at).is_some_and(|it| it.kind.has_machines());
-            machines && self.scenario.has_metric(*at, word)
+            let kind = self.scenario.party(*at).map(|it| &it.kind);
+            match kind.is_some_and(Spec::is_surveyed) {
+                true => self.measures.clusters().get(*at).is_some_and(|m| {
+                    Folds::number(word, &core::iter::once(&m.tenants), self.now).is_some()
+                }),
+                false => {
+                    kind.is_some_and(Spec::has_machines) && self.scenario.has_metric(*at, word)
+                }
+            }
         };
         let places: Vec<usize> = meant.map(|(at, _)| at).filter(counts).collect();
         let each: Vec<_> =
@@ -80,7 +87,13 @@ impl Source<'_> {
                     | "unavailable-now"
                     | "unavailable-time"
             );
-            let none = || each.iter().all(|m| !m.common.ledger.has_acknowledged());
+            let on_paper =
+                |at: &usize| self.scenario.party(*at).is_some_and(|it| it.kind.is_surveyed());
+            let mut keyed = places.iter().zip(&each).map(|(at, m)| match on_paper(at) {
+                true => m.tenants.nothing(word).is_none(),
+                false => m.common.ledger.has_acknowledged(),
+            });
+            let mut none = || !keyed.any(|has| has);
             (is_of_keys && none()).then_some("there was no key, and nobody wrote one")
         };
         // Clients of a tenant's own are none of those that are counted here.
@@ -137,7 +150,12 @@ impl Source<'_> {
             }
             _ => {}
         }
-        client::measure::number(word, &each.iter().map(|m| &m.client), self.now)
+        let overdue = || {
+            let in_line = |client| self.world.machine(client).map_or(0, Process::in_line);
+            let parties = clusters.clone().filter_map(|at| self.scenario.party(at)).zip(each);
+            parties.map(|(it, m)| m.client.overdue(self.now, it.head.timeout.0, &in_line)).sum()
+        };
+        client::measure::number(word, &each.iter().map(|m| &m.client), self.now, overdue)
             .or_else(|| self.of_keys(word, clusters, each))
     }
 

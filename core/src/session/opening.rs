@@ -41,7 +41,13 @@ impl Session {
     /// surveys have no keys. [`Self::preparing`] tells how far it is.
     #[must_use]
     pub fn open_in_steps(text: &str) -> Self {
-        Self::begin(text, Arc::default(), &KeyCache::default(), true)
+        Self::open_in_steps_with(text, Arc::default())
+    }
+
+    /// The same of a text that reads keys from files.
+    #[must_use]
+    pub fn open_in_steps_with(text: &str, files: Arc<Files>) -> Self {
+        Self::begin(text, files, &KeyCache::default(), true)
     }
 
     /// Another text with the same files and the same keys at hand.

@@ -12,6 +12,7 @@ mod failure;
 mod mend;
 
 use super::Session;
+use super::source::Files;
 use crate::base::Time;
 use crate::base::paged::PagedMap;
 use crate::scenario::nemesis::written_out;
@@ -19,6 +20,7 @@ use crate::scenario::{Command, When, parse};
 use crate::tenant::Spec;
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use failure::{Away, Failure};
 
@@ -37,6 +39,7 @@ pub struct Shrink {
     failure: Option<Failure>,
     /// The last text that was run without its faults, and whether the expectation held in it.
     calm: Option<(String, bool)>,
+    files: Arc<Files>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +90,14 @@ impl Shrink {
             decided: None,
             failure: None,
             calm: None,
+            files: Arc::default(),
         }
+    }
+
+    /// The same of a text that reads keys from files.
+    #[must_use]
+    pub fn reading(self, files: Arc<Files>) -> Self {
+        Self { files, ..self }
     }
 
     /// The shortest text that fails, as far as it is known.
@@ -249,7 +259,7 @@ impl Shrink {
     fn fails(&mut self, lines: &[String]) -> bool {
         self.tried += 1;
         let text = joined(lines);
-        let session = Session::open(&text);
+        let session = Session::open_with(&text, self.files.clone());
         // Where the first text was understood, a shorter one must be.
         let first = self.failure.clone();
         let known =
@@ -288,7 +298,7 @@ impl Shrink {
         if let Some((_, holds)) = self.calm.as_ref().filter(|(known, _)| *known == text) {
             return *holds;
         }
-        let session = run(Session::open(&text));
+        let session = run(Session::open_with(&text, self.files.clone()));
         let verdicts = session.verdicts();
         let mut verdicts = verdicts.iter().filter(|verdict| verdict.text == self.expectation);
         let holds = verdicts.any(|verdict| verdict.holds == Some(true));

@@ -92,7 +92,6 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
     for (number, actor) in (0..).zip(run.nodes.all()) {
         if let (Role::Storage | Role::Replica, Some(least)) =
             (actor.role, least.get_mut(actor.cluster))
-            && cost(NodeId(number)) > 0
         {
             *least = cost(NodeId(number)).min(*least);
         }
@@ -109,8 +108,7 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
                 _ => member.map_or(Standing::Outside, |member| member.standing),
             };
             let holding = run.measures.clusters()[actor.cluster].common.ledger.holding(id);
-            let over_peers =
-                least.get(actor.cluster).map_or(0, |least| cost(id).saturating_mul(100) / least);
+            let peers = least.get(actor.cluster).copied().unwrap_or(u64::MAX);
             NodeFact {
                 id,
                 name: actor.name.to_string(),
@@ -127,7 +125,7 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
                 unsafe_writes: run.world.unsafe_writes(id) as u32,
                 queue: run.world.load(id).map(|load| load.queue),
                 busy: run.world.load(id).map_or(0, |load| share_of(load.worked, run.now())),
-                ails: ails(run, id, over_peers.max(100)),
+                ails: ails(run, id, cost(id), peers),
                 slowed: run.world.network().slowness(id) != 100,
                 signs: run.world.machine(id).map_or_else(Vec::new, Process::signs),
                 state: state(run, id),
@@ -136,9 +134,11 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
         .collect()
 }
 
-/// What is wrong with a node's machine, that its protocol does not know of. `over_peers` is what a message costs it,
-/// in hundredths of what it costs its peers.
-fn ails(run: &Run, node: NodeId, over_peers: u64) -> Vec<String> {
+/// What is wrong with a node's machine, that its protocol does not know of. A message costs it so much, and the
+/// quickest of its peers so much.
+fn ails(run: &Run, node: NodeId, cost: u64, peers: u64) -> Vec<String> {
+    let over_peers = cost.saturating_mul(100).checked_div(peers).unwrap_or(0).max(100);
+    let costly = (cost > 0 && peers == 0).then(|| format!("{} a message", Span(cost)));
     let disk = run.world.disk(node);
     let slow = u64::from(run.world.slowness(node)).saturating_mul(over_peers) / 100;
     let refused = run.world.refused(node).map(|why| match why {
@@ -155,7 +155,7 @@ fn ails(run: &Run, node: NodeId, over_peers: u64) -> Vec<String> {
     let slow = times(slow, "slow");
     let lies = disk.lie.is_some().then(|| String::from("disk lies"));
     let fails = (disk.fails > 0 && refused.is_none()).then(|| String::from("disk errors"));
-    [refused, lies, fails, slow, links].into_iter().flatten().collect()
+    [refused, lies, fails, costly, slow, links].into_iter().flatten().collect()
 }
 
 /// A span's share of the time until a moment, in millionths.

@@ -211,6 +211,26 @@ pub fn site(scenario: &Scenario, short: &str, full: &str) -> Site {
     site
 }
 
+/// So much of a file says whether a column is there.
+const HEAD: usize = 65_536;
+
+/// True if a table has no cell in a column.
+#[must_use]
+pub fn lacks(table: &[u8], column: &str) -> bool {
+    let mut head = &table[..table.len().min(HEAD)];
+    Column::new(head, column).next(&mut head, true).is_none()
+}
+
+/// Files that are there, each with a column that a scenario needs and that it lacks.
+#[must_use]
+pub fn missing_columns(scenario: &Scenario, files: &Files) -> Vec<(String, String)> {
+    let missing = |load: &LoadSpec| {
+        let LoadSource::File { name, column } = &load.source else { return None };
+        lacks(files.get(name)?, column).then(|| (name.clone(), column.clone()))
+    };
+    scenario.loads.iter().filter_map(missing).collect()
+}
+
 /// Files that a scenario needs and that are not there.
 #[must_use]
 pub fn missing(scenario: &Scenario, files: &Files) -> Vec<String> {

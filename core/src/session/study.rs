@@ -6,13 +6,14 @@
 use super::Session;
 use super::fact::{LatencyFact, LoadCell, LoadFact, Role, TroubleFact};
 use super::run::Run;
+use super::trouble::Trouble;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
 use crate::client::{Note as Told, Outcome};
 use crate::metric::Histogram;
 use crate::metric::peaks::STRETCHES;
 use crate::scenario::Command;
-use crate::sim::{Fault, Kind, Trace};
+use crate::sim::{Kind, Trace};
 use crate::tenant::{Note, Process, Tried};
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -27,35 +28,6 @@ pub(super) struct Study {
     /// What each node had to do, stretch by stretch.
     loads: Vec<Vec<LoadCell>>,
     trouble: Trouble,
-}
-
-/// When something was wrong.
-#[derive(Clone, Debug, Default)]
-struct Trouble {
-    /// Nodes that are down or stand still.
-    away: Vec<NodeId>,
-    cut: bool,
-    spans: Vec<TroubleFact>,
-}
-
-impl Trouble {
-    fn take(&mut self, node: NodeId, now: Time, fault: &Fault) {
-        match fault {
-            Fault::Crashed | Fault::Halted | Fault::Paused if !self.away.contains(&node) => {
-                self.away.push(node);
-            }
-            Fault::Started | Fault::Resumed => self.away.retain(|away| *away != node),
-            Fault::Cut { .. } => self.cut = true,
-            Fault::Healed => self.cut = false,
-            _ => {}
-        }
-        let wrong = self.cut || !self.away.is_empty();
-        match self.spans.last_mut().filter(|span| span.until.is_none()) {
-            Some(open) if !wrong => open.until = Some(now),
-            None if wrong => self.spans.push(TroubleFact { from: now, until: None }),
-            _ => {}
-        }
-    }
 }
 
 /// The operations of one party's clients.
@@ -113,7 +85,7 @@ impl Study {
                         cell.took = cell.took + took;
                     }
                 }
-                Kind::Fault(fault) => self.trouble.take(event.node, event.at, fault),
+                Kind::Fault(fault) => self.trouble.take(&run.world, event.node, event.at, fault),
                 _ => {}
             }
         }
@@ -218,11 +190,12 @@ impl Session {
             failed: it.failed.clone(),
             steps: it.all.steps().collect(),
             waited: timeout(party).and_then(|timeout| it.waited(timeout)),
+            closed: self.script.scenario.is_closed_loop(name),
         };
         asked.map(fact).collect()
     }
 
-    /// When nodes were down, stood still or were cut off, as far as [`Session::study`] has read.
+    /// When nodes were down, stood still, were cut off or slowed, as far as [`Session::study`] has read.
     #[must_use]
     pub fn troubles(&self) -> &[TroubleFact] {
         &self.study.trouble.spans
@@ -264,6 +237,7 @@ pub(super) fn times(histogram: &Histogram) -> Option<[Span; 3]> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::format;
     use alloc::string::String;
 
     const TEXT: &str = "\
@@ -372,6 +346,37 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
         assert_eq!(queue, Some(i64::from(line) * 1_000_000));
         let free = studied(&text.replace("node     message 400us\n", ""), 10_000);
         assert!(free.loads()[0].nodes.iter().flat_map(|it| &it.1).all(|cell| cell.line == 0));
+    }
+
+    #[test]
+    fn what_is_worse_than_at_the_start_is_trouble_until_it_is_mended() {
+        let of = |lines: &str| {
+            let session = studied(&format!("end 5s\nring 3 nodes\n{lines}\n"), 1_000);
+            assert_eq!(session.diagnostics(), [], "{lines}");
+            let seconds = |time: Time| time.0 / 1_000_000;
+            let span = |it: &TroubleFact| (seconds(it.from), it.until.map(seconds));
+            session.troubles().iter().map(span).collect::<Vec<_>>()
+        };
+        for (start, worse, mended) in [
+            ("node message 300us", "node n2 message 3ms", "node n2 message 300us"),
+            ("", "node n2 slow 10x", "node n2 slow none"),
+            ("", "node n2 card 1MB/s", "node n2 card none"),
+            ("disk sync 2ms", "disk n2 sync 50ms", "disk sync 2ms"),
+            ("slow n1 2x", "slow n2 10x", "slow n2 1x"),
+            ("", "slow n2 10x", "network slow none"),
+            ("network loss 1%", "network loss 5%", "network loss 1%"),
+        ] {
+            assert_eq!(of(&format!("{start}\nat 1s {worse}")), [(1, None)], "{worse}");
+            let both = format!("{start}\nat 1s {worse}\nat 3s {mended}");
+            assert_eq!(of(&both), [(1, Some(3))], "{worse}");
+            assert_eq!(
+                of(&format!("{start}\n{worse}\nat 3s {mended}")),
+                [],
+                "it gets better: {worse}"
+            );
+        }
+        let two = "at 1s slow n2 10x\nat 2s crash n1\nat 3s slow n2 1x\nat 4s restart n1";
+        assert_eq!(of(two), [(1, Some(4))]);
     }
 
     #[test]

@@ -292,7 +292,8 @@ fn a_column_is_placed_as_the_choice_of_a_key_has_measured_it() {
     sample.read(table.as_bytes(), true);
     let wish = choice::Wish { nodes: 8, then: 9, queries: Vec::new(), guessed: false };
     for (column, name) in ["id", "tenant"].into_iter().enumerate() {
-        let measured = choice::measure(&sample, &[column], &wish).expect("there are rows");
+        let measured = choice::measure(&sample, &choice::Key::hashed(&[column]), &wish)
+            .expect("there are rows");
         let number = |text: &str, name: &str| {
             let mut session = Session::open(text);
             session.give_file("t.csv", table.as_bytes());

@@ -307,7 +307,7 @@ impl Marks {
         }
         let quiet = match &event.kind {
             // How the world is at the start is no fault of it.
-            Kind::Fault(Fault::Network { .. } | Fault::Disk | Fault::Work) => {
+            Kind::Fault(Fault::Network { .. } | Fault::Disk { .. } | Fault::Work { .. }) => {
                 event.at == Time::ZERO
             }
             // Who comes for the first time joins, and that is a note.
@@ -351,8 +351,15 @@ impl Marks {
                 _ => fact.text,
             },
         };
-        let mends =
-            matches!(event.kind, Kind::Fault(Fault::Started | Fault::Resumed | Fault::Healed));
+        let mends = match event.kind {
+            Kind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
+            Kind::Fault(Fault::Work { was, is } | Fault::Disk { was, is }) => is.0 < was.0,
+            Kind::Fault(Fault::Network { rule }) => {
+                let as_before = crate::sim::Change { slow: Some(100), ..Default::default() };
+                network.rule(rule.0).is_some_and(|(rule, _)| rule.change == as_before)
+            }
+            _ => false,
+        };
         let mark = MarkFact { at: fact.at, seq: Some(fact.seq), text, mends };
         let refused = matches!(&event.kind, Kind::Noted(note) if note.mark() == Mark::Refused);
         if refused && self.refusals.len() < MARKS_MAX {

@@ -37,6 +37,20 @@ impl Default for LinkProfile {
     }
 }
 
+impl LinkProfile {
+    /// What a message has to bear on the link: the more, the worse.
+    #[must_use]
+    pub fn burden(&self) -> u32 {
+        let mishaps = self.loss.saturating_add(self.duplicate).saturating_add(self.reorder);
+        super::trace::Aside::burden(
+            self.latency.middle().scaled(self.slow).0,
+            self.bandwidth,
+            mishaps,
+        )
+        .0
+    }
+}
+
 /// Some of the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Side {
@@ -238,6 +252,12 @@ impl Network {
         self.cards[node.index()].rate = rate;
     }
 
+    /// Bytes a second that leave through a node's card; 0 for no limit.
+    #[must_use]
+    pub fn card(&self, node: NodeId) -> u64 {
+        self.cards.get(node.index()).map_or(0, |card| card.rate)
+    }
+
     /// The most messages that were ever in line at a node's card, with the one that leaves; nothing if it
     /// never had a limit.
     #[must_use]
@@ -343,8 +363,14 @@ impl Network {
     /// How the link between two nodes behaves.
     #[must_use]
     pub fn profile(&self, from: NodeId, to: NodeId) -> LinkProfile {
+        self.profile_by(u32::MAX, from, to)
+    }
+
+    /// How it behaved when there were so many rules.
+    #[must_use]
+    pub fn profile_by(&self, rules: u32, from: NodeId, to: NodeId) -> LinkProfile {
         let mut profile = self.base;
-        for rule in &self.rules {
+        for rule in self.rules.iter().take(rules as usize) {
             if rule.from.holds(from) && rule.to.holds(to) {
                 rule.change.apply(&mut profile);
             }

@@ -89,9 +89,20 @@ pub enum Loss {
     Dropped = 3,
 }
 
-/// A number by which something is found that an event is about. It is no part of what happened, so no digest counts it.
+/// A number by which something is found or weighed that an event is about. It is no part of what happened, so no digest
+/// counts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Aside(pub u32);
+
+impl Aside {
+    /// Weighs microseconds of delay, the time of a kilobyte at so many bytes a second (0 for no limit), and mishaps in a
+    /// million as one number. It is good for nothing but to tell that things have got worse.
+    pub(super) fn burden(delay: u64, bandwidth: u64, mishaps: u32) -> Self {
+        let passage = 1_000_000_000_u64.checked_div(bandwidth).unwrap_or(0);
+        let all = delay.saturating_add(passage).saturating_add(mishaps.into());
+        Self(u32::try_from(all).unwrap_or(u32::MAX))
+    }
+}
 
 impl core::hash::Hash for Aside {
     fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
@@ -156,7 +167,12 @@ pub enum Fault {
         rule: Aside,
     },
     /// A disk behaves differently from now on.
-    Disk,
+    Disk {
+        /// What a write had to bear: the more, the worse.
+        was: Aside,
+        /// What it has to bear now.
+        is: Aside,
+    },
     /// A flight was put off, in microseconds.
     Delayed {
         /// By how much.
@@ -167,7 +183,12 @@ pub enum Fault {
     /// A message on its way was changed: no fault that a protocol is made for.
     Edited,
     /// A node works at another cost, or sends through another card, from now on.
-    Work,
+    Work {
+        /// What a message had to bear: the more, the worse.
+        was: Aside,
+        /// What it has to bear now.
+        is: Aside,
+    },
 }
 
 tagged!(Fault {
@@ -187,11 +208,11 @@ tagged!(Fault {
     13 Cut { number },
     14 Healed,
     15 Network { rule },
-    16 Disk,
+    16 Disk { was, is },
     17 Delayed { by },
     18 Doubled,
     19 Edited,
-    20 Work,
+    20 Work { was, is },
 });
 
 impl<M: Machine> Event<M> {

@@ -360,8 +360,8 @@ pub trait Setup: Sized {
     }
 
     /// What goes wrong where the slowest and the fastest clock of its nodes run so fast, in millionths beside true time,
-    /// if anything does.
-    fn strained(&self, _: (i32, i32)) -> Option<String> {
+    /// if anything does; single operations are asked for in these ways.
+    fn strained(&self, _: (i32, i32), _: &mut dyn Iterator<Item = Self::Way>) -> Option<String> {
         None
     }
 
@@ -448,9 +448,15 @@ pub trait Setup: Sized {
         None
     }
 
-    /// In which term a machine leads, if it does: a text may mean it by `leader`.
+    /// In which term a machine leads, if it does; of many groups, how many it leads. A text means the one with the
+    /// highest number by `leader`.
     fn leads(_: &Self::Process) -> Option<u32> {
         None
+    }
+
+    /// How many operations wait in the line of a client.
+    fn in_line(_: &Self::Process) -> u64 {
+        0
     }
 
     /// What a machine is about that a screen should show at its node, in two or three words each.

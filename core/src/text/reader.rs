@@ -109,6 +109,12 @@ impl<'l, 't> Reader<'l, 't> {
         });
     }
 
+    /// Says something of the token just read that is no mistake.
+    pub fn remark(&mut self, message: String) {
+        let ((start, end), line) = (self.span(), self.line.number);
+        self.problems.push(Diagnostic { line, start, end, message, suggestion: None, mild: true });
+    }
+
     /// Refuses the token just read.
     pub fn refuse<T>(&mut self, message: String) -> Read<T> {
         let span = self.span();

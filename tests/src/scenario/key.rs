@@ -25,6 +25,9 @@ pub struct Key {
     /// How the table is asked: `"tenant 70%, tenant + order 20%, created range 10%"`.
     #[arg(long)]
     queries: Option<String>,
+    /// Also the pairs of columns that no query gives.
+    #[arg(long)]
+    pairs: bool,
     /// All of it as one JSON value.
     #[arg(long)]
     json: bool,
@@ -65,7 +68,7 @@ pub fn key(wish: &Key) -> Result<bool, String> {
     }
     let then = wish.then.unwrap_or(wish.nodes + 1);
     let wanted = Wish { nodes: wish.nodes, then, queries, guessed: assumed };
-    let columns = choice::candidates(sample.names.len(), &wanted.queries);
+    let columns = choice::candidates(sample.names.len(), &wanted.queries, wish.pairs);
     let candidates: Vec<Candidate> =
         columns.iter().filter_map(|one| choice::measure(&sample, one, &wanted)).collect();
     let advice = choice::advise(&candidates, &sample.names, &wanted).ok_or("no columns")?;

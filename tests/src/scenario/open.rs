@@ -21,5 +21,25 @@ pub fn open(file: &str, text: &str) -> Result<Session, String> {
             .map_err(|error| format!("{file}: it reads keys from {}: {error}\n", path.display()))?;
         files.insert(name, bytes.into());
     }
-    Ok(Session::open_with(text, Arc::new(files)))
+    let session = Session::open_with(text, Arc::new(files));
+    match session.missing_columns().first() {
+        Some((name, column)) => Err(format!("{file}: {name} has no keys in the column {column}\n")),
+        None => Ok(session),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_column_that_a_file_lacks_is_an_error() {
+        let beside = concat!(env!("CARGO_MANIFEST_DIR"), "/a.lab");
+        let text = |column: &str| {
+            format!("place jump, 4 nodes\nload file \"Cargo.toml\" column \"{column}\"\n")
+        };
+        assert!(open(beside, &text("1")).is_ok());
+        let told = open(beside, &text("nope")).map(drop).expect_err("there is none");
+        assert!(told.contains("no keys in the column nope"), "{told}");
+    }
 }

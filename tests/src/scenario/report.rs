@@ -186,6 +186,9 @@ impl Report {
         }
         for (verdict, untried) in self.verdicts.iter().zip(&self.untried) {
             let word = match outcome(verdict) {
+                HOLDS if verdict.outcome() == shardlab::session::Outcome::Caught => {
+                    "caught".to_owned()
+                }
                 HOLDS => HOLDS.to_owned(),
                 other => other.to_uppercase(),
             };

@@ -50,7 +50,7 @@ pub fn run(wish: &Run) -> Result<bool, String> {
                 eprint!("{}", report.hints);
                 print(&report, wish);
                 if !wish.json
-                    && let Some(table) = vary::table(&seeded)
+                    && let Some(table) = vary::table(&name, &seeded)
                 {
                     print!("{table}");
                 }

@@ -78,7 +78,7 @@ pub fn sweep(wish: &Sweep) -> Result<bool, String> {
     if !wish.json {
         print!("{}", summary.counts());
         if let (true, Some(seed)) = (wish.shrink, failing.first()) {
-            print!("{}", shrunk(&session.text_with_seed(*seed)));
+            print!("{}", shrunk(session.beside(&session.text_with_seed(*seed))));
             return Ok(false);
         }
         for seed in failing.iter().take(TEXTS_MAX) {
@@ -115,15 +115,14 @@ fn part(asked: Option<Share>) -> Result<Share, String> {
 }
 
 /// The shortest text in which the first expectation that fails in this one still fails.
-fn shrunk(text: &str) -> String {
-    let mut session = Session::open(text);
+fn shrunk(mut session: Session) -> String {
     while !session.compute(SLICE) {}
     let verdicts = session.verdicts();
     let fails = |verdict: &&Verdict| outcome(verdict) == FAILS;
     let Some(broken) = verdicts.iter().find(fails) else {
         return String::new();
     };
-    let mut shrink = Shrink::new(text, &broken.text);
+    let mut shrink = Shrink::new(session.text(), &broken.text).reading(session.files());
     let bar = say::spinner("shrinking");
     while !shrink.step() {
         bar.set_message(format!(

@@ -14,13 +14,12 @@ const SLICE: u32 = 100_000;
 
 /// The table; nothing if nothing varies.
 #[must_use]
-pub fn table(text: &str) -> Option<String> {
+pub fn table(file: &str, text: &str) -> Option<String> {
     let session = Session::open_in_steps(text);
     let scenario = session.scenario();
     let varied = &scenario.vary.as_ref()?.word;
-    // Virtual nodes are there to spread keys, whatever clients ask.
-    let spreads = varied == "vnodes" || scenario.asked().all(|spec| spec.kind.is_surveyed());
-    let words: &[&str] = match spreads {
+    let files = super::open::open(file, text).ok()?.files();
+    let words: &[&str] = match scenario.varies_places() {
         true => &PLACES,
         false if scenario.asked().any(|spec| spec.kind.is_busy()) => &COMMITS,
         false => &ANSWERS,
@@ -36,7 +35,7 @@ pub fn table(text: &str) -> Option<String> {
         }
     };
     let mut lines = vec![std::iter::once(varied.clone()).chain(figures.iter().cloned()).collect()];
-    let mut family = Family::of(text);
+    let mut family = Family::of(text).reading(files);
     while !family.is_done() {
         if let Some(member) = family.step(SLICE) {
             lines.push(line(&member, &figures));
@@ -61,16 +60,18 @@ mod tests {
     #[test]
     fn each_value_has_a_line_and_each_cluster_its_columns() {
         let text = "end 1s\nring a: 3 nodes\nring b: 3 nodes\ntraffic c: 50/s, 100% put\nvary rate 50/s 100/s\n";
-        let table = table(text).unwrap_or_default();
+        let table = table("a.lab", text).unwrap_or_default();
         let lines: Vec<&str> = table.lines().collect();
         assert_eq!(lines.len(), 3, "{table}");
         assert!(lines[0].contains("throughput(a)") && lines[0].contains("p99(b)"), "{table}");
         assert!(
             lines[1].trim_start().starts_with("50/s") && lines[2].trim_start().starts_with("100/s")
         );
-        assert_eq!(super::table("ring 3 nodes"), None);
-        let spread =
-            super::table("end 1s\nring 3 nodes, 1 vnodes\nload 100 keys\nvary vnodes 1 4\n");
+        assert_eq!(super::table("a.lab", "ring 3 nodes"), None);
+        let spread = super::table(
+            "a.lab",
+            "end 1s\nring 3 nodes, 1 vnodes\nload 100 keys\nvary vnodes 1 4\n",
+        );
         assert!(spread.is_some_and(|table| table.contains("spread") && !table.contains("p99")));
     }
 }

@@ -83,6 +83,10 @@ pub(super) fn chooses_a_key(visit: &mut Visit<'_>) -> Result<(), String> {
         .wait("the order", || Ok((said(visit, answer)? == "Shard by order.").then_some(())))?;
     visit.window.click("[aria-label='Sort by Values']")?;
     visit.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.chosen tbody tr').classList.contains('best')")?;
+    visit.window.click("[data-role='choose-pairs']")?;
+    visit.window.wait_until(
+        "document.querySelector('.chosen tbody').textContent.includes('order + tenant')",
+    )?;
     write("shop 10%")?;
     visit.window.wait("what is wrong", || {
         Ok(said(visit, ".choose [role='alert']")?.contains("no column “shop”").then_some(()))

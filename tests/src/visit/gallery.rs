@@ -39,11 +39,13 @@ pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
         const head = document.activeElement;
         return [head.textContent, Math.abs(head.getBoundingClientRect().top) < innerHeight / 2,
             head.closest('.theme').querySelector('.card').dataset.scenario]";
-    // The cards come theme by theme.
-    visit.window.find(".theme:last-child .card")?;
-    visit.window.run("document.querySelector('.skip').focus()", &[])?;
-    visit.window.key("Enter")?;
-    visit.window.wait_until("document.activeElement.id === 'gallery'")?;
+    // Whether the gallery has come or not, and once more when its cards have, theme by theme.
+    for there in [".skip", ".theme:last-child .card"] {
+        visit.window.find(there)?;
+        visit.window.run("document.querySelector('.skip').focus()", &[])?;
+        visit.window.key("Enter")?;
+        visit.window.wait_until("document.activeElement.id === 'gallery'")?;
+    }
     let raft = visit.window.run(go, &["Raft".into()])?;
     ensure(
         raft == serde_json::json!(["Raft", true, "raft-election"]),
@@ -54,6 +56,10 @@ pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
     let lab = Lab(visit);
     lab.await_open()?;
     lab.0.window.find("[data-role='history-intake'][open]")?;
+    let others = lab.0.window.all("[data-role='history-verdict'], [data-role='history-empty']")?;
+    ensure(others.is_empty(), "another history stands before the form")?;
+    lab.0.window.click("[data-role='history-intake'] summary")?;
+    lab.0.window.find("[data-role='history-verdict']")?;
     // What the stage shows is part of the link.
     lab.0.window.wait_until("location.hash.includes('view=history')")?;
     lab.0.window.click("[data-role='show-messages']")?;

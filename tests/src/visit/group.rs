@@ -178,6 +178,10 @@ pub(super) fn ranks(visit: &mut Visit<'_>) -> Result<(), String> {
     run_until(&lab, "leader")?;
     // It stands far down in a panel that scrolls by itself.
     lab.0.window.run("document.querySelector('[data-role=metrics-whole]').click()", &[])?;
+    lab.0.window.find("[data-role='metrics-luck']")?;
+    let marked = lab.0.window.all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
+    ensure(marked == 0, format!("{marked} are marked after one seed"))?;
+    lab.0.window.run("document.querySelector('[data-role=metrics-luck]').click()", &[])?;
     lab.until("the best to be marked", |lab| {
         Ok(ranked(lab, "local", "messages-per-read")?.contains("(best)"))
     })?;

@@ -65,6 +65,11 @@ pub const VISITS: &[(&str, Make)] = &[
     ("strategies are compared, sorted and taken along", place::compares),
     ("a key is followed to its node", place::follows_a_key),
     ("a file of keys is read and stays in the browser", place::reads_a_file),
+    (
+        "another column of a file can be chosen, and what varies has its keys",
+        place::takes_another_column,
+    ),
+    ("the card of ids is whole on a phone", place::id_card_is_whole),
     ("keys on paper are changed by keys alone", place::works_by_keys),
     ("an id is read bit by bit", place::reads_an_id),
     ("what clients saw is drawn with its violation", history::shows_what_was_seen),

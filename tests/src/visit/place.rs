@@ -189,6 +189,46 @@ pub(super) fn reads_a_file(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.find("[data-role='missing-file']").map(drop)
 }
 
+pub(super) fn takes_another_column(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open_as(
+        visit,
+        "place jump, 4 nodes\nat 1s join n5\nvary nodes 2 3\n",
+        "&view=results",
+    )?;
+    let window = lab.0.window;
+    lab.unfold("keys")?;
+    window.find("[data-role='keys'] [data-role='file']")?;
+    let rows: Vec<String> = (0..99).map(|row| format!("{row},t\n")).collect();
+    window.run(
+        &GIVE.replace("missing-file", "keys"),
+        &[format!("id,tenant\n{}", rows.concat()).into()],
+    )?;
+    // All rows are of one tenant, so that the fullest of three nodes and the new one has four times the mean.
+    for (place, column, balance) in [(2, "tenant", "4"), (1, "id", "1.")] {
+        let button = format!("[data-role='columns'] button:nth-of-type({place})");
+        window.find(&button)?;
+        window.run("document.querySelector(arguments[0]).click()", &[button.as_str().into()])?;
+        lab.until_text_has(&format!("column \"{column}\""))?;
+        window.find(&format!("{button}[aria-pressed='true']"))?;
+        let cell = "document.querySelector('[data-role=curves] [data-value=\"3\"] td')";
+        window.wait_until(&format!("{cell}?.textContent.startsWith('{balance}')"))?;
+    }
+    // Who gave keys to whom is told wherever the playhead is.
+    lab.rewind()?;
+    window.find(".results [data-role='moves']").map(drop)
+}
+
+pub(super) fn id_card_is_whole(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.window.resize(390, 800)?;
+    visit.open("#gallery=ids-shard-inside")?;
+    visit.window.find("[data-sheet='ids'] .latest li")?;
+    let cut = "const room = document.querySelector('.sheets').getBoundingClientRect();
+        return document.querySelector('[data-sheet=ids]').getBoundingClientRect().bottom - room.bottom";
+    let cut = visit.window.run(cut, &[])?.as_f64().unwrap_or(f64::NAN);
+    visit.window.resize(1400, 900)?;
+    ensure(cut <= 0.0, format!("{cut} pixels of the card are cut off"))
+}
+
 /// Whether the browser's shelf still has a file.
 const KEPT: &str =
     "const ask = async () => (await (await caches.open('shardlab-files')).keys()).length > 0;

@@ -69,6 +69,11 @@ pub(super) fn asks_why(visit: &mut Visit<'_>) -> Result<(), String> {
     let text = format!("{RING}at 1s join n5\nexpect joins = 1\n");
     let lab = lab::open(visit, &text)?;
     // Both are decided at the end; one by an event, the other because there was none.
+    // They are told when the run has come there, or to who asks.
+    lab.0.window.find("[data-role='reveal']")?;
+    let early = lab.0.window.all("[data-verdict='good'], [data-mark='verdict']")?;
+    ensure(early.is_empty(), "a verdict is told before it is decided")?;
+    lab.0.window.click("[data-role='reveal']")?;
     lab.until("both verdicts", |lab| {
         Ok(lab.0.window.all("[data-role='verdicts'] [data-verdict='good'] .link")?.len() == 2)
     })?;

@@ -67,7 +67,9 @@ pub(super) fn answers(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
     // Bars leave as lines and as a picture, with the link.
     lab.0.window.run(CATCH, &[])?;
-    for (kind, wanted) in [("csv", "\n\"near\","), ("svg", ">near</text>")] {
+    for (kind, wanted) in
+        [("csv", "\n\"near\","), ("csv", ",\"Side by side, with"), ("svg", ">near</text>")]
+    {
         lab.0.window.click(".results [data-role='tables-head'] button")?;
         lab.0
             .window

@@ -7,7 +7,9 @@ pub mod report;
 
 use js_sys::{RangeError, TypeError};
 use serde::Serialize;
+use shardlab::session::source::Files;
 use shardlab::session::{Session, with_seed};
+use std::sync::Arc;
 use wasm_bindgen::prelude::*;
 
 use report::{Parsed, Report, SeedReport};
@@ -19,7 +21,10 @@ const SEEDS_MAX: u32 = 100_000;
 
 /// A session that knows its whole run.
 fn complete(text: &str) -> Session {
-    let mut session = Session::open(text);
+    to_its_end(Session::open(text))
+}
+
+fn to_its_end(mut session: Session) -> Session {
     while !session.compute(PORTION) {}
     session
 }
@@ -64,6 +69,19 @@ pub fn parse(text: &JsValue) -> Result<JsValue, JsValue> {
 /// When it is no text or no range of seeds, or the reports cannot be given to JavaScript.
 #[wasm_bindgen]
 pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
+    sweep_with(text, from, to, &Arc::default())
+}
+
+/// The same of a text that reads keys from files.
+///
+/// # Errors
+/// As of [`sweep`].
+pub fn sweep_with(
+    text: &JsValue,
+    from: f64,
+    to: f64,
+    files: &Arc<Files>,
+) -> Result<JsValue, JsValue> {
     let text = words(text)?;
     let is_seed =
         |number: f64| number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
@@ -73,7 +91,12 @@ pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
         return Err(RangeError::new(&told).into());
     }
     let reports: Vec<SeedReport> = (from as u64..to as u64)
-        .map(|seed| SeedReport::of(seed, &complete(&with_seed(&text, seed))))
+        .map(|seed| {
+            SeedReport::of(
+                seed,
+                &to_its_end(Session::open_with(&with_seed(&text, seed), files.clone())),
+            )
+        })
         .collect();
     to_js(&reports)
 }

@@ -17,10 +17,11 @@ impl Family {
     #[wasm_bindgen(constructor)]
     #[must_use]
     pub fn new(text: &str, seeds: u32) -> Self {
-        Self(match seeds {
+        let family = match seeds {
             0 => family::Family::of(text),
             count => family::Family::seeds(text, count.into()),
-        })
+        };
+        Self(family.reading(super::files::given()))
     }
 
     /// How many texts there are.

@@ -3,6 +3,7 @@
 #[cfg(target_arch = "wasm32")]
 pub mod bench;
 pub mod family;
+pub mod files;
 pub mod rehearse;
 pub mod shrink;
 pub mod table;

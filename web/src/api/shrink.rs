@@ -13,7 +13,7 @@ impl Shrink {
     #[wasm_bindgen(constructor)]
     #[must_use]
     pub fn new(text: &str, expectation: &str) -> Self {
-        Self(shrink::Shrink::new(text, expectation))
+        Self(shrink::Shrink::new(text, expectation).reading(super::files::given()))
     }
 
     /// Tries one text; true once nothing is left to try.

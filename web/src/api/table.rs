@@ -1,6 +1,6 @@
 //! The table of all surveys, row by row, for a worker: what each strategy costs on the same keys.
 
-use js_sys::{Array, Uint8Array};
+use js_sys::Array;
 use shardlab::session::tenant::paper;
 use shardlab::session::{Session, Time};
 use wasm_bindgen::prelude::*;
@@ -17,16 +17,11 @@ pub struct Table(Session);
 
 #[wasm_bindgen]
 impl Table {
-    /// Opens a text at a moment; `files` are pairs of a name and its bytes.
+    /// Opens a text at a moment.
     #[wasm_bindgen(constructor)]
     #[must_use]
-    pub fn new(text: &str, at: f64, files: &Array) -> Self {
-        let mut session = Session::open_in_steps(text);
-        for file in files.iter() {
-            let pair: Array = file.unchecked_into();
-            let name = pair.get(0).as_string().unwrap_or_default();
-            session.give_file(&name, &Uint8Array::new(&pair.get(1)).to_vec());
-        }
+    pub fn new(text: &str, at: f64) -> Self {
+        let mut session = Session::open_in_steps_with(text, super::files::given());
         session.seek(Time(at.max(0.0) as u64));
         Self(session)
     }

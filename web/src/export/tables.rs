@@ -68,14 +68,32 @@ impl Picture {
                 text(&mut marks, (x * LETTER, y), if is_caption { 700 } else { 400 }, cell);
                 x += cell.chars().count().max(*width);
             }
-            if let [room, fill] = &all(row, ".bar-room, .bar-fill")[..] {
-                let long = fill.client_width() as usize * BAR * LETTER
-                    / room.client_width().max(1) as usize;
-                let _ = write!(
-                    marks,
-                    r#"<path d="M{} {y}h{long}v-10h-{long}z" fill="gray"/>"#,
-                    x * LETTER
-                );
+            if let parts @ [_, ..] = &all(row, ".bar-room > *")[..] {
+                for part in parts {
+                    // Its place is a share of its room.
+                    let [left, long] = ["left", "width"].map(|side| {
+                        let share =
+                            part.unchecked_ref::<HtmlElement>().style().get_property_value(side);
+                        let share =
+                            share.ok().and_then(|it| it.trim_end_matches('%').parse::<f64>().ok());
+                        (share.unwrap_or(0.0) / 100.0 * (BAR * LETTER) as f64) as usize
+                    });
+                    let from = x * LETTER + left;
+                    let _ = match part.class_name().as_str() {
+                        "bar-fill" => write!(
+                            marks,
+                            r#"<path d="M{from} {y}h{long}v-10h-{long}z" fill="silver"/>"#
+                        ),
+                        "bar-mean" => write!(
+                            marks,
+                            r#"<path d="M{from} {y}m0 5v-20" stroke="black" stroke-dasharray="2 2"/>"#
+                        ),
+                        _ => write!(
+                            marks,
+                            r#"<path d="M{from} {y}m0-1v-8m0 4h{long}m0-4v8" stroke="black" fill="none"/>"#
+                        ),
+                    };
+                }
                 x += BAR;
             }
             right = right.max(x);

@@ -4,14 +4,15 @@
 use shardlab_view::prelude::*;
 use std::time::Duration;
 
-use super::metrics::compared_by;
+use super::metrics::{bands, compared_by};
 use crate::layout::answer::knee;
 use crate::layout::beside::By;
 use crate::layout::chart::{Line, Measure, Plot};
-use crate::layout::scaling::fit;
-use crate::layout::unit;
+use crate::layout::scaling::{fit, told};
+use crate::player::fact::Session;
 use crate::player::{Player, link_of};
 use crate::views::chart::{Chart, Tables};
+use crate::views::sort::Sort;
 use crate::worker::{Family, Member};
 
 /// A text that is being written is run once nobody has touched it for so long, in milliseconds.
@@ -73,16 +74,20 @@ fn plot(members: &[Member], names: &[String], varied: &str, course: Course) -> P
     lines.retain(|line| line.points.iter().any(|point| point.1.is_some()));
     let ends = order.first().zip(order.last()).and_then(|(low, high)| low.amount.zip(high.amount));
     // More of the same that work together: how they scale has a law.
-    if word == "throughput"
-        && matches!(varied, "clients" | "nodes")
-        && let ([only], Some((low, high))) = (lines.as_slice(), ends)
-    {
-        let known: Vec<_> = only.points.iter().filter_map(|(x, y)| Some((*x, (*y)?))).collect();
-        if let Some(law) = fit(&known) {
+    let scales = word == "throughput" && matches!(varied, "clients" | "nodes");
+    if let Some((low, high)) = ends.filter(|_| scales) {
+        let law = |line: &Line| {
+            let known: Vec<_> = line.points.iter().filter_map(|(x, y)| Some((*x, (*y)?))).collect();
+            let law = fit(&known)?;
             let at = |step| low + (high - low) * f64::from(step) / f64::from(STEPS);
             let points = (0..=STEPS).map(|step| (at(step), Some(law.at(at(step))))).collect();
-            lines.push(Line { name: "law".to_owned(), color: 8, points });
-        }
+            let name =
+                if names.len() > 1 { format!("{}, law", line.name) } else { "law".to_owned() };
+            // The same color, with dashes.
+            Some(Line { name, color: line.color + 8, points })
+        };
+        let laws: Vec<Line> = lines.iter().filter_map(law).collect();
+        lines.extend(laws);
     }
     let evens = word == "spread" && varied == "vnodes";
     if evens {
@@ -91,13 +96,19 @@ fn plot(members: &[Member], names: &[String], varied: &str, course: Course) -> P
         let points = known.map(|many| (many, Some(1.0 / many.sqrt()))).collect();
         lines.push(Line { name: "theory".to_owned(), color: 8, points });
     }
-    let log = ends.is_some_and(|(low, high)| low > 0.0 && (evens || high / low >= 8.0));
+    // Throughput that grows less than in proportion must bend downwards.
+    let log = ends.is_some_and(|(low, high)| low > 0.0 && (evens || high / low >= 8.0))
+        && word != "throughput";
     let known = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
     let most = known().fold(0.0, f64::max);
     let least = known().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
     Plot {
         title: format!("{} by {varied}", capital(title)),
-        across: Measure { title: across(varied), unit: "", log },
+        across: Measure {
+            title: across(varied),
+            unit: if varied == "rate" { "/s" } else { "" },
+            log,
+        },
         up: Measure { title, unit, log: evens || most > least * 30.0 },
         lines,
         shades: Vec::new(),
@@ -128,23 +139,14 @@ fn evened(members: &[Member], name: &str) -> Option<String> {
     ))
 }
 
-/// The law behind one line, in a sentence.
-fn law(members: &[Member], names: &[String], varied: &str) -> Option<String> {
+/// The law behind the line of a party, in a sentence.
+fn law(members: &[Member], name: &str, varied: &str) -> Option<String> {
     if varied == "vnodes" {
-        return names.first().and_then(|name| evened(members, name));
+        return evened(members, name);
     }
-    let ("clients" | "nodes", [name]) = (varied, names) else { return None };
+    let ("clients" | "nodes") = varied else { return None };
     let point = |member: &Member| Some((member.amount?, figure(member, "throughput", name)?.1));
-    let law = fit(&members.iter().filter_map(point).collect::<Vec<_>>())?;
-    let most = match law.peak() {
-        Some(peak) => format!("the most comes of {} {varied}", unit::count(peak.round())),
-        None => "more always brings more".to_owned(),
-    };
-    Some(format!(
-        "Universal scalability: {} of the work waits in line, each pair costs {}; {most}.",
-        unit::percent(law.sigma),
-        unit::percent(law.kappa),
-    ))
+    told(&members.iter().filter_map(point).collect::<Vec<_>>(), varied)
 }
 
 /// The curves of a text in which a quantity varies.
@@ -163,7 +165,7 @@ pub fn Curves(
         let begin = move || {
             let same = player.text.try_get_untracked().is_some_and(|now| now == text);
             if same {
-                family.start(&text, 0);
+                family.start(&text, &player.read(Session::files), 0);
             }
         };
         set_timeout(begin, Duration::from_millis(REST_MS));
@@ -172,8 +174,7 @@ pub fn Curves(
         session.scenario().asked().map(|spec| spec.name.clone()).collect::<Vec<String>>()
     });
     let courses = player.watch_text(|session| match compared_by(session) {
-        // They are there to spread keys, whatever clients ask.
-        _ if session.scenario().vary.as_ref().is_some_and(|it| it.word == "vnodes") => PLACES,
+        _ if session.scenario().varies_places() => PLACES,
         By::Places => PLACES,
         By::Answers | By::Reads | By::Moves | By::Transfers => ANSWERS,
         By::Commits => COMMITS,
@@ -182,7 +183,11 @@ pub fn Curves(
         Signal::memo(move || {
             let varied = varied.get();
             family.members.with(|members| {
-                names.with(|names| plot(members, names, &varied, courses.get()[at]))
+                let course = courses.get()[at];
+                names.with(|names| Plot {
+                    bands: bands(player, names, course.0, course.3),
+                    ..plot(members, names, &varied, course)
+                })
             })
         })
     };
@@ -198,43 +203,68 @@ pub fn Curves(
                 let knees = names.iter().filter_map(|name| {
                     let times: Vec<_> =
                         members.iter().filter_map(|member| time(member, name)).collect();
-                    let words = knee(&times, &varied.get())?;
+                    let varied = varied.get();
+                    let words: Vec<_> = knee(&times, &varied)
+                        .into_iter()
+                        .chain(law(members, name, &varied))
+                        .collect();
+                    let words = Some(words.join(" ")).filter(|words| !words.is_empty())?;
                     Some(if names.len() > 1 { format!("{name}: {words}") } else { words })
                 });
-                let law = law(members, names, &varied.get());
-                knees.chain(law).collect::<Vec<_>>().join(" ")
+                knees.collect::<Vec<_>>().join(" ")
             })
         })
     });
     let left = Signal::memo(move || family.left());
+    // What is nought for every value has no column.
+    let columns = Signal::memo(move || {
+        let (courses, names) = (courses.get(), names.get());
+        let each = courses
+            .into_iter()
+            .flat_map(|course| names.iter().map(move |name| (course, name.clone())));
+        let tells = |(course, name): &(Course, String)| {
+            let counts =
+                |member: &Member| figure(member, course.0, name).is_some_and(|it| it.1 != 0.0);
+            family.members.with(|members| members.iter().any(counts))
+        };
+        each.filter(tells).collect::<Vec<_>>()
+    });
+    let sort = Sort::default();
+    let rows = Signal::memo(move || {
+        let (members, columns) = (family.members.get(), columns.get());
+        let value = |column: usize, at: usize| {
+            let found =
+                columns.get(column).and_then(|(course, name)| figure(&members[at], course.0, name));
+            found.map_or(0.0, |it| it.1)
+        };
+        sort.rows(members.len(), &value)
+            .into_iter()
+            .map(|at| members[at].clone())
+            .collect::<Vec<_>>()
+    });
     let row = move |member: Member| {
-        let cells = names.with(|names| {
-            let each = courses
-                .get()
-                .into_iter()
-                .flat_map(|course| names.iter().map(move |name| (course, name)));
-            let shown = |(course, name): (Course, &String)| {
-                figure(&member, course.0, name)
+        let (link, value) = (format!("#{}", link_of(&member.text)), member.value.clone());
+        let cells = move || {
+            let shown = |(course, name): (Course, String)| {
+                figure(&member, course.0, &name)
                     .map_or_else(|| "–".to_owned(), |figure| figure.2.clone())
             };
-            each.map(shown).map(|shown| view! { <td>{shown}</td> }).collect_view()
-        });
-        let link = format!("#{}", link_of(&member.text));
-        view! { <tr data-value=member.value.clone()><th scope="row"><a href=link title="Open this run">{member.value}</a></th>{cells}</tr> }
-    };
-    let heads = move || {
-        names.with(|names| {
-            let each = courses
+            columns
                 .get()
                 .into_iter()
-                .flat_map(|course| names.iter().map(move |name| (course, name)));
-            let several = names.len() > 1;
-            let head = |(course, name): (Course, &String)| match several {
-                true => format!("{} {name}", course.1),
-                false => course.1.to_owned(),
-            };
-            each.map(head).map(|head| view! { <th scope="col">{head}</th> }).collect_view()
-        })
+                .map(shown)
+                .map(|shown| view! { <td>{shown}</td> })
+                .collect_view()
+        };
+        view! { <tr data-value=value.clone()><th scope="row"><a href=link title="Open this run">{value}</a></th>{cells}</tr> }
+    };
+    let heads = move || {
+        let several = names.with(Vec::len) > 1;
+        let head = |(at, (course, name)): (usize, (Course, String))| {
+            let head = if several { format!("{} {name}", course.1) } else { course.1.to_owned() };
+            sort.head(at, &head, head.clone().into_view())
+        };
+        columns.get().into_iter().enumerate().map(head).collect_view()
     };
     view! {
         <section class="curves" data-role="curves" aria-label="Curves">
@@ -258,7 +288,7 @@ pub fn Curves(
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Each value">
                         <table class="metrics side-by-side">
                             <thead><tr><th scope="col">{move || varied.get()}</th>{heads}</tr></thead>
-                            <tbody><For each=move || family.members.get() key=|member| member.value.clone() let:member>{row(member)}</For></tbody>
+                            <tbody><For each=move || rows.get() key=|member| member.value.clone() let:member>{row(member)}</For></tbody>
                         </table>
                     </div>
                 </Tables>

@@ -1,4 +1,5 @@
-//! Before and after: how clients fared on either side of a fault, or of the moment that is shown.
+//! Before and after: how clients fared on either side of a fault, of the middle of a run without one, or of the moment
+//! that is shown.
 
 use shardlab_view::prelude::*;
 
@@ -44,7 +45,13 @@ pub fn Halves(
     /// Moves when more of the run was read.
     read: RwSignal<u64>,
 ) -> View {
-    let faults = Signal::memo(move || player.lanes.with(|lanes| faults(lanes)));
+    let faults = Signal::memo(move || {
+        let mut found = player.lanes.with(|lanes| faults(lanes));
+        if found.is_empty() {
+            found.push((player.read(|session| session.end().0) / 2, "the middle".to_owned()));
+        }
+        found
+    });
     // The first fault, until somebody chooses; nothing stands for the moment that is shown.
     let chosen = RwSignal::new(None::<Option<u64>>);
     let fault = Signal::memo(move || {

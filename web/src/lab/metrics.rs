@@ -2,7 +2,9 @@
 
 use shardlab_view::prelude::*;
 
+use super::luck::{Luck, TryLuck};
 use crate::layout::beside::{By, Figure, Mark, of, side_by_side};
+use crate::layout::chart::Band;
 use crate::layout::point::short;
 use crate::layout::series::{Rise, area, steps};
 use crate::layout::survey::order;
@@ -45,6 +47,18 @@ pub fn compared_by(session: &Session) -> By {
     }
 }
 
+/// What the text expects of a figure, of each of these parties and of all; one of the figure is so much on the axis.
+#[must_use]
+pub fn bands(player: Player, names: &[String], word: &str, scale: f64) -> Vec<Band> {
+    player.text.track();
+    let band = |of: Option<&String>| {
+        let name = of.map_or_else(|| word.to_owned(), |of| format!("{word}({of})"));
+        let (low, high) = player.read(|session| session.allowed(&name))?;
+        Some(Band { of: of.cloned(), low: low / 1e6 * scale, high: high / 1e6 * scale })
+    };
+    names.iter().map(Some).chain([None]).filter_map(band).collect()
+}
+
 /// Figures side by side: what is wanted and what one asks first, and the rest.
 #[must_use]
 pub fn figures(
@@ -62,6 +76,8 @@ pub fn figures(
 pub fn Metrics(
     /// The run.
     player: Player,
+    /// Its other seeds.
+    luck: Luck,
 ) -> View {
     let node = NodeRef::<web_sys::HtmlElement>::new();
     let seen = in_sight(node);
@@ -96,7 +112,14 @@ pub fn Metrics(
     });
     let grid = Signal::memo(move || {
         let shown = if at_now.get() { now } else { whole };
-        shown.with(|metrics| names.with(|names| figures(metrics, names, by.get(), &[])))
+        names.with(|names| {
+            let (mut heads, rest) = shown.with(|metrics| figures(metrics, names, by.get(), &[]));
+            // Other seeds tell of whole runs only.
+            if at_now.get() && luck.matters.get() {
+                heads.iter_mut().flat_map(|it| &mut it.cells).for_each(|cell| cell.mark = None);
+            }
+            (luck.sure(heads, names), rest)
+        })
     });
     let sort = Sort::default();
     let places = Signal::memo(move || {
@@ -105,8 +128,10 @@ pub fn Metrics(
         };
         sort.rows(names.with(Vec::len), &|column, at| value(column, at).unwrap_or(0.0))
     });
+    let sampled = player.watch_text(|session| session.scenario().sampled());
     view! {
         <div node_ref=node><Tables title="Figures">
+            {move || sampled.get().map(|words| view! { <p class="quiet">{words}</p> })}
             <Show when=move || several.get()>
                 <div class="button-row">
                     <Button label="Whole run" class="small" role_name="metrics-whole"
@@ -115,9 +140,12 @@ pub fn Metrics(
                         pressed=Signal::memo(move || at_now.get()) on_press=move |()| chosen.set(Some(true)) />
                 </div>
                 <Show when=move || grid.with(|(heads, _)| !heads.is_empty())>
+                    <Show when=move || !at_now.get()>
+                        <TryLuck luck=luck role_name="metrics-luck" told="The best and the worst are marked where all seeds bear it out." />
+                    </Show>
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Clusters compared">
                         <table class="metrics ranking" data-role="metrics-ranking">
-                            <caption class="hidden-words">"A line for each cluster; in each column the best and the worst are marked."</caption>
+                            <caption class="hidden-words">"A line for each cluster; in each column the best and the worst are marked where that is no luck."</caption>
                             <thead>
                                 <tr>
                                     <th scope="col">"Cluster"</th>

@@ -6,6 +6,7 @@ pub mod halves;
 pub mod inspector;
 pub mod legend;
 pub mod load;
+pub mod luck;
 pub mod metrics;
 pub mod results;
 pub mod sheet;

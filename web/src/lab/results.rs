@@ -5,13 +5,13 @@ use shardlab_view::prelude::*;
 use super::curves::Curves;
 use super::halves::Halves;
 use super::load::Load;
-use super::metrics::{compared_by, figures};
+use super::luck::{Luck, Reach, TryLuck, reaches};
+use super::metrics::{bands, compared_by, figures};
 use super::stage::Stage;
 use crate::layout::answer::{self, Answered};
 use crate::layout::beside::{By, Cell, Figure, Mark};
-use crate::layout::chart::{Line, Measure, Plot};
+use crate::layout::chart::{Band, Line, Measure, Plot};
 use crate::layout::point::short;
-use crate::layout::survey::order;
 use crate::layout::unit;
 use crate::player::fact::{LatencyFact, MetricFact, Outcome, Session, Span, TroubleFact};
 use crate::player::{Player, link_of};
@@ -20,7 +20,7 @@ use crate::views::chart::{Chart, Tables};
 use crate::views::verdicts::Verdicts;
 use crate::widgets::button::Button;
 use crate::widgets::term::Term;
-use crate::worker::{Family, Member};
+use crate::worker::Member;
 
 /// Events that are read in one frame.
 const SLICE: u32 = 60_000;
@@ -29,13 +29,8 @@ const QUANTILES: [&str; 3] = ["p50", "p99", "p99.9"];
 /// Lines that are further apart than this stand on an axis of equal ratios.
 const FAR: f64 = 30.0;
 
-/// The least, the median and the most of a figure over seeds, each with its run.
-type Reach<'m> = [(f64, &'m Member); 3];
-
 /// A few clusters are an illustration beside the answer; more would be a blur.
 const FEW: usize = 4;
-/// Seeds that say how much of a difference is luck.
-const SEEDS: u32 = 10;
 
 /// What the charts call a kept branch.
 const FORK: &str = "fork";
@@ -140,6 +135,8 @@ fn Kept(player: Player, laid: Laid) -> View {
 pub fn Results(
     /// The run.
     player: Player,
+    /// Its other seeds.
+    luck: Luck,
 ) -> View {
     let read = reader(player);
     let laid: Laid = RwSignal::new(None);
@@ -186,7 +183,7 @@ pub fn Results(
     let caught = player.watch_slowly(|session| {
         let mut verdicts = session.verdicts().into_iter();
         let found = verdicts.find(|verdict| verdict.outcome() == Outcome::Caught)?;
-        Some(answer::of_caught(&found.text, &found.reason))
+        Some((found.text, found.reason))
     });
     let held = player.watch_slowly(|session| {
         let verdicts = session.verdicts();
@@ -208,14 +205,15 @@ pub fn Results(
             return heads.with(|heads| names.with(|names| answer::of_transfers(heads, names)));
         }
         if !expected.is_empty() && laid.with(Option::is_none) {
-            return expected;
+            let claim = caught.get().map(|(claim, _)| format!("Caught: {claim}. "));
+            return claim.unwrap_or_default() + &expected;
         }
         if by.get() == By::Places {
             return heads.with(|heads| names.with(|names| answer::of_places(heads, names)));
         }
         // That something went wrong, as the text says it does, is what it was written to show.
-        if let Some(words) = caught.get().filter(|_| laid.with(Option::is_none)) {
-            return words;
+        if let Some((claim, reason)) = caught.get().filter(|_| laid.with(Option::is_none)) {
+            return answer::of_caught(&claim, &reason);
         }
         let heard = own.with(|own| whole.with(|whole| answers(own, whole)));
         // The times of a handful of answers say less than what the text comes to, if that is so: what it expects holds.
@@ -239,20 +237,17 @@ pub fn Results(
     });
     let quantile = RwSignal::new(1_usize);
     let several = Signal::memo(move || facts.with(Vec::len) > 1);
-    // What the text expects of a figure, of all parties or of one, in millionths.
-    let expected = move |word: &str| -> Vec<(f64, f64)> {
-        player.text.track();
-        let each = names.get().into_iter().map(|name| format!("{word}({name})"));
-        let all = each.chain([word.to_owned()]);
-        player.read(|session| all.filter_map(|name| session.allowed(&name)).collect())
-    };
+    let expected =
+        move |word: &str, scale: f64| names.with(|names| bands(player, names, word, scale));
     let latency = Signal::memo(move || {
-        let bands =
-            expected(&QUANTILES[if several.get() { quantile.get() } else { 1 }].replace('.', ""));
+        let bands = expected(
+            &QUANTILES[if several.get() { quantile.get() } else { 1 }].replace('.', ""),
+            1e6,
+        );
         facts.with(|facts| latency(facts, quantile.get(), shades.get(), bands))
     });
     let rate = Signal::memo(move || {
-        let bands = expected("throughput").iter().map(|it| (it.0 / 1e6, it.1 / 1e6)).collect();
+        let bands = expected("throughput", 1.0);
         let plot =
             facts.with(|facts| rates(facts, shades.get(), |it| &it.answered, "Answers a second"));
         Plot { bands, ..plot }
@@ -276,26 +271,19 @@ pub fn Results(
         let [known, end] = [session.front().0, session.end().0].map(|at| unit::time(at as f64));
         (!session.is_complete()).then(|| format!("So far, from the first {known} of {end}."))
     });
+    // Why it went wrong as it was to is what the story says last.
+    let moral = Signal::memo(move || {
+        let last = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
+        last.filter(|_| complete.get() && caught.with(Option::is_some) && names.with(Vec::len) == 1)
+    });
     let machines = player
         .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.has_machines()));
-    // Keys that are only placed lie the same way with every seed.
-    let by_chance = player.watch_text(|session| {
-        session.scenario().asked().any(|spec| spec.kind.has_machines() || spec.kind.is_busy())
-    });
     // What is laid out as a sheet has no room beside an answer.
     let drawn = player.watch_text(|session| tenant::of(session).all(|bench| bench.sheet.is_none()));
+    let sampled = player.watch_text(|session| session.scenario().sampled());
     let varies = player.watch_text(|session| session.scenario().vary.is_some());
     let here = player.watch_text(|session| {
         TENANTS.iter().map(|bench| !(bench.parties)(session).is_empty()).collect::<Vec<_>>()
-    });
-    let luck = Family::default();
-    on_cleanup(move || luck.cancel());
-    effect(move || {
-        // Seeds of another text say nothing of this one.
-        player.text.track();
-        luck.cancel();
-        luck.members.set(Vec::new());
-        luck.total.set(0);
     });
     let few = Signal::memo(move || {
         names.with(Vec::len) <= FEW && machines.get() && drawn.get() && !varies.get()
@@ -318,6 +306,7 @@ pub fn Results(
                 <Show when=move || !varies.get() fallback=move || view! { <Curves player=player /> }>
                     <p class="answer" data-role="answer">
                         {move || answer.get()}
+                        {move || moral.get().map(|words| view! { <small class="quiet">{words}</small> })}
                         {move || so_far.get().map(|words| view! { <small class="quiet">{words}</small> })}
                     </p>
                 </Show>
@@ -325,19 +314,20 @@ pub fn Results(
                     <div class="results-stage"><Stage player=player small=true label="The clusters, small" /></div>
                 </Show>
             </div>
-            <Show when=move || !asked.get() && machines.get()>
+            {move || sampled.get().map(|words| view! { <p class="quiet" data-role="sampled">{words}</p> })}
+            <Show when=move || !asked.get() && machines.get() && !varies.get()>
                 <p class="quiet" data-role="results-empty">"Nobody has asked anything so far. A line such as traffic puts clients to work."</p>
             </Show>
             <Show when=move || charted.get() || laid.with(Option::is_some)><Kept player=player laid=laid /></Show>
             <Show when=move || !compared.get()><Verdicts player=player /></Show>
             <Show when=move || charted.get() && !leads.get()><Latencies player=player latency=latency spread=spread quantile=quantile several=several /></Show>
             <Show when=move || compared.get()>
-                <Show when=move || by_chance.get()><Luck player=player luck=luck /></Show>
+                <TryLuck luck=luck role_name="luck" told="The lines at the bars reach from the least to the most over all seeds, with the median between; the best is marked where they do not meet." />
                 <Tables title="Side by side, with the mean dashed">
-                    <div class="bars" data-role="bars">{move || luck.members.with(|members| {
-                        let figures = heads.get();
+                    <div class="bars" data-role="bars">{move || luck.seeds.members.with(|members| {
+                        let figures = names.with(|names| luck.sure(heads.get(), names));
                         let told = figures.iter().filter(|figure| figure.cells.iter().any(|cell| cell.value != 0));
-                        told.map(|figure| names.with(|names| bars(figure, names, members, by_chance.get()))).collect_view()
+                        told.map(|figure| names.with(|names| bars(figure, names, members))).collect_view()
                     })}</div>
                 </Tables>
             </Show>
@@ -380,24 +370,6 @@ fn Latencies(
     }
 }
 
-/// Whether a difference is luck: the same text with other seeds.
-#[component]
-fn Luck(player: Player, luck: Family) -> View {
-    let start = move |()| luck.start(&player.text.get_untracked(), SEEDS);
-    let label = Signal::memo(move || match luck.total.get() {
-        0 => format!("Best, or lucky? Run {SEEDS} seeds"),
-        total => format!("{} of {total} seeds", luck.members.with(Vec::len)),
-    });
-    view! {
-        <div class="button-row luck">
-            <Button label=label class="small" role_name="luck" disabled=Signal::memo(move || luck.left() > 0) on_press=start />
-            <Show when=move || !luck.members.with(Vec::is_empty)>
-                <span class="quiet">"The lines at the bars reach from the least to the most over all seeds, with the median between; the best is marked where they do not meet."</span>
-            </Show>
-        </div>
-    }
-}
-
 /// The time that so many of a thousand answers did not exceed.
 fn within(fact: &LatencyFact, per_mille: u64) -> f64 {
     let all = fact.steps.last().map_or(0, |step| step.1);
@@ -413,6 +385,7 @@ fn answered(fact: &LatencyFact, wrong: u64) -> Answered {
         wrong,
         p50: within(fact, 500),
         p99: within(fact, 990),
+        closed: fact.closed,
         waited: fact.waited.map(|time| time.0 as f64),
     }
 }
@@ -427,7 +400,7 @@ fn latency(
     facts: &[LatencyFact],
     quantile: usize,
     shades: Vec<(f64, f64)>,
-    bands: Vec<(f64, f64)>,
+    bands: Vec<Band>,
 ) -> Plot {
     let line = |name: &str, color: usize, fact: &LatencyFact, quantile: usize| {
         let of = |(at, times): (usize, &Option<[Span; 3]>)| {
@@ -518,28 +491,14 @@ fn number(cell: &Cell) -> f64 {
     cell.value as f64 / 1e6
 }
 
-/// One figure of all parties, a bar each. Where chance has a part, the best is marked once other seeds show that it is no luck.
-fn bars(figure: &Figure, names: &[String], seeds: &[Member], by_chance: bool) -> View {
-    let over = |name: &str| {
-        let name = format!("{}({name})", figure.word);
-        let values = seeds.iter().filter_map(move |seed| Some((seed.figure(&name)?.1, seed)));
-        let mut values: Vec<(f64, &Member)> = values.collect();
-        order(&mut values, |one, other| one.0 < other.0);
-        Some([*values.first()?, values[values.len() / 2], *values.last()?])
-    };
-    let spans: Vec<_> = names.iter().map(|name| over(name)).collect();
+/// One figure of all parties, a bar each, with how far it reaches over other seeds.
+fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> View {
+    let spans = reaches(figure, names, seeds);
     let most_seen = spans.iter().flatten().map(|ends| ends[2].0).fold(0.0, f64::max);
     let most = figure.cells.iter().map(number).fold(most_seen, f64::max).max(f64::MIN_POSITIVE);
-    let best = figure.cells.iter().position(|cell| cell.mark == Some(Mark::Best));
     let mean = figure.cells.iter().map(number).sum::<f64>() / names.len().max(1) as f64;
-    // The best is no luck where its span meets none of the others.
-    let sure = best.and_then(|at| spans[at].as_ref()).map_or(!by_chance, |own| {
-        let meets = |other: &Reach<'_>| own[0].0 <= other[2].0 && other[0].0 <= own[2].0;
-        let others = spans.iter().enumerate().filter(|(at, _)| Some(*at) != best);
-        !others.filter_map(|(_, span)| span.as_ref()).any(meets)
-    });
     let bar = |((name, cell), span): ((&String, &Cell), &Option<Reach<'_>>)| {
-        let marked = cell.mark == Some(Mark::Best) && sure;
+        let marked = cell.mark == Some(Mark::Best);
         let (class, sign, said) =
             if marked { ("bar best", "★", " (best)") } else { ("bar", "", "") };
         let wide = |value: f64| format!("{}%", short(value / most * 100.0));
@@ -566,8 +525,13 @@ fn bars(figure: &Figure, names: &[String], seeds: &[Member], by_chance: bool) ->
         }
     };
     let rows = names.iter().zip(&figure.cells).zip(&spans).map(bar).collect_view();
-    let title =
-        if figure.head.is_empty() { figure.word.replace('-', " ") } else { figure.head.to_owned() };
+    // Of reads alone, a quantile may stand beside that of all operations.
+    let by_word = figure.head.is_empty() || figure.word.starts_with("read-p");
+    let title = if by_word {
+        figure.word.replace('-', " ").replace("p999", "p99.9")
+    } else {
+        figure.head.to_owned()
+    };
     view! {
         <table class="bar-table" data-metric=figure.word.clone()>
             <caption><Term word=title means=figure.means /></caption>

@@ -389,7 +389,7 @@ fn decided(verdicts: &[(MarkFact, Outcome)], scale: Scale) -> Vec<Decided> {
 /// Verdicts where they were decided.
 #[component]
 fn VerdictMarks(player: Player, scale: Signal<Scale>, lanes: Signal<Arc<Lanes>>) -> View {
-    let quiet = Signal::memo(move || player.keeps_quiet());
+    let (quiet, untold) = (Signal::memo(move || player.keeps_quiet()), player.untold());
     let one = move |it: Decided| {
         let (class, sign, _) = verdicts::state(it.outcome);
         let class = format!("mark {class}");
@@ -412,8 +412,9 @@ fn VerdictMarks(player: Player, scale: Signal<Scale>, lanes: Signal<Arc<Lanes>>)
     view! {
         <div class="lane marks verdict-marks">
             {move || lanes.with(|lanes| {
-                let verdicts = if quiet.get() { &[] } else { &lanes.verdicts[..] };
-                decided(verdicts, scale.get()).into_iter().map(one).collect_view()
+                let (quiet, untold) = (quiet.get(), untold.get());
+                let told = lanes.verdicts.iter().filter(|it| !quiet && untold.is_none_or(|from| it.0.at < from));
+                decided(&told.cloned().collect::<Vec<_>>(), scale.get()).into_iter().map(one).collect_view()
             })}
         </div>
     }

@@ -20,6 +20,8 @@ pub struct Answered {
     pub p99: f64,
     /// How long its clients wait for an answer, if that is what this time tells.
     pub waited: Option<f64>,
+    /// Its clients ask nothing while they wait for an answer.
+    pub closed: bool,
 }
 
 /// Of fewer answers no quantile says anything.
@@ -118,6 +120,16 @@ fn compared(heard: &[&Answered]) -> String {
     let ratio = slow.p99 / fast.p99.max(1.0);
     if ratio < ALIKE {
         return format!("They answer alike: 99 % of the requests within {}.", unit::time(slow.p99));
+    }
+    if fast.closed && !slow.closed {
+        return format!(
+            "A closed loop hides the wait: {} has 99 % of its answers within {}, as its clients ask nothing while they wait. Those of {} go on asking, and see {}, {} times as long.",
+            fast.name,
+            unit::time(fast.p99),
+            slow.name,
+            unit::time(slow.p99),
+            unit::digits(ratio),
+        );
     }
     let careful = right.len() < heard.len() && !right.is_empty();
     let among = if careful { " of those that gave no stale read" } else { "" };
@@ -293,7 +305,19 @@ mod tests {
             p50: 1_000.0,
             p99,
             waited: None,
+            closed: false,
         }
+    }
+
+    #[test]
+    fn a_closed_loop_is_not_the_fastest_beside_an_open_one() {
+        let closed = |name, p99| Answered { closed: true, ..party(name, p99, 0, 0) };
+        let words = of_answers(&[party("open", 950_000.0, 0, 0), closed("closed", 147_000.0)]);
+        assert!(words.starts_with("A closed loop hides the wait: closed has"), "{words}");
+        assert!(
+            of_answers(&[closed("a", 950_000.0), closed("b", 9_000.0)])
+                .starts_with("The fastest is b")
+        );
     }
 
     #[test]

@@ -232,9 +232,49 @@ fn compare(cells: &mut [Cell], values: &[Option<i64>], more_is_better: bool) {
     }
 }
 
+/// Takes away the marks that may be luck. A mark stays where the least and the most of its cluster over other seeds lie
+/// wholly on its side of those of every cluster without that mark.
+pub fn keep_sure(cells: &mut [Cell], spans: &[Option<(f64, f64)>]) {
+    let before: Vec<_> = cells.iter().map(|cell| (cell.mark, cell.value)).collect();
+    for (cell, own) in cells.iter_mut().zip(spans) {
+        let is_sure = own.is_some_and(|own| {
+            let others = before.iter().zip(spans).filter(|((mark, _), _)| *mark != cell.mark);
+            others.filter_map(|((_, value), span)| Some((*value, (*span)?))).all(
+                |(value, other)| {
+                    if cell.value < value { own.1 < other.0 } else { other.1 < own.0 }
+                },
+            )
+        });
+        cell.mark = cell.mark.filter(|_| is_sure);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mark_stays_where_other_seeds_bear_it_out() {
+        let marks = |word: usize, spans: [Option<(f64, f64)>; 3]| {
+            let mut cells = both(true).0.swap_remove(word).cells;
+            keep_sure(&mut cells, &spans);
+            cells.iter().map(|cell| cell.mark).collect::<Vec<_>>()
+        };
+        let (best, worst) = (Some(Mark::Best), Some(Mark::Worst));
+        assert_eq!(marks(0, [None; 3]), [None; 3]);
+        assert_eq!(
+            marks(0, [(8.0, 9.0), (11.0, 13.0), (10.0, 12.0)].map(Some)),
+            [worst, None, None]
+        );
+        assert_eq!(
+            marks(0, [(8.0, 9.0), (12.0, 13.0), (10.0, 11.0)].map(Some)),
+            [worst, best, None]
+        );
+        // Every other seed says the opposite.
+        assert_eq!(marks(0, [(14.0, 15.0), (8.0, 9.0), (10.0, 11.0)].map(Some)), [None; 3]);
+        // Two share a mark.
+        assert_eq!(marks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
+    }
 
     #[test]
     fn who_moves_nothing_by_being_lopsided_is_not_the_best() {

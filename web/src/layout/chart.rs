@@ -62,7 +62,7 @@ impl Axis {
     /// The pixel of an amount, held on the axis.
     #[must_use]
     pub fn at(self, value: f64) -> f64 {
-        self.from + self.share(value).clamp(0.0, 1.0) * (self.to - self.from)
+        self.from + self.share(value.min(self.high)).clamp(0.0, 1.0) * (self.to - self.from)
     }
 
     /// The amount at a pixel, held on the axis.
@@ -173,11 +173,43 @@ pub struct Plot {
     pub lines: Vec<Line>,
     /// Stretches to shade: from and to.
     pub shades: Vec<(f64, f64)>,
-    /// What is expected: from and to, upwards.
-    pub bands: Vec<(f64, f64)>,
+    /// What is expected.
+    pub bands: Vec<Band>,
+}
+
+/// What a text expects of the lines of a chart.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Band {
+    /// The name of the one line that it is about; nothing if it is about all.
+    pub of: Option<String>,
+    /// The least.
+    pub low: f64,
+    /// The most; it may be infinite.
+    pub high: f64,
 }
 
 impl Plot {
+    /// What it shows and what is expected, in words.
+    #[must_use]
+    pub fn legend(&self) -> String {
+        let told = |Band { of, low, high }: &Band| {
+            let (whose, told) =
+                (of.as_ref().map(|of| format!("{of} ")), |it: &f64| self.up.told(*it));
+            whose.unwrap_or_default()
+                + &match (*low > 0.0, high.is_finite()) {
+                    (true, true) => format!("{} to {}", told(low), told(high)),
+                    (false, true) => format!("below {}", told(high)),
+                    (_, false) => format!("above {}", told(low)),
+                }
+        };
+        let shows = format!("{} by {}", self.up.title, self.across.title);
+        let shows = if self.shades.is_empty() { shows } else { format!("{shows}, faults shaded") };
+        match self.bands.iter().map(told).collect::<Vec<_>>().join(", ") {
+            none if none.is_empty() => shows,
+            bands => format!("{shows}; expected of a whole run: {bands}"),
+        }
+    }
+
     /// The axes on a sheet of that width and height.
     #[must_use]
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> (Axis, Axis) {
@@ -369,6 +401,27 @@ pub fn field(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_legend_says_what_is_expected_of_whom() {
+        let band = |of: Option<&str>, low, high| Band { of: of.map(String::from), low, high };
+        let plot = Plot {
+            across: Measure { title: "time", unit: "us", log: false },
+            up: Measure { title: "latency", unit: "us", log: true },
+            bands: vec![
+                band(Some("a"), 800e3, f64::INFINITY),
+                band(Some("b"), 0.0, 200e3),
+                band(None, 1e3, 2e6),
+            ],
+            ..Plot::default()
+        };
+        assert_eq!(
+            plot.legend(),
+            "latency by time; expected of a whole run: a above 800 ms, b below 200 ms, 1 ms to 2 s"
+        );
+        let up = Axis::fit([1e3, 1e6].into_iter(), true, 200.0, 10.0);
+        assert_eq!([0.0, f64::INFINITY].map(|edge| up.at(edge)), [200.0, 10.0]);
+    }
 
     #[test]
     fn axes_end_at_round_amounts() {

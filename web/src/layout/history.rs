@@ -74,7 +74,7 @@ pub struct Place {
     pub letters: usize,
     /// Whether its words end with it, because the edge is too near for them to begin there.
     pub ends: bool,
-    /// Where it takes effect, if it has a place in the order.
+    /// Where it takes effect, if it has a place in the order and there is room to say so.
     pub point: Option<f64>,
 }
 
@@ -106,6 +106,8 @@ pub struct Picture {
 pub const LANE: f64 = 40.0;
 /// The height of a bar.
 pub const BAR: f64 = 16.0;
+/// The radius of the circle that has a bar's place in the order.
+pub const RADIUS: f64 = 9.0;
 /// Room above a bar for its words.
 const WORDS: f64 = 18.0;
 /// A bar is at least so wide, so that it can be hit, unless the next one of its client begins before.
@@ -157,7 +159,7 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
                     x = x.max(before.x + STEP);
                     end = end.max(x + STEP);
                     before.width = before.width.min(x - before.x - 1.0);
-                    before.letters = ((x - before.x) / LETTER) as usize;
+                    before.letters = ((x - before.x - STEP) / LETTER) as usize;
                     ends[lane] = (until, at);
                 }
                 None => ends.push((until, at)),
@@ -186,8 +188,16 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
         // Each takes effect as early as the order lets it, which is never after its return.
         moment = bars[at].from.max(moment).min(bars[at].to.unwrap_or(u64::MAX));
         let place = &mut places[at];
-        let edge = (place.width / 2.0).min(9.0);
+        let edge = (place.width / 2.0).min(RADIUS);
         place.point = Some(scale.x(moment).clamp(place.x + edge, place.x + place.width - edge));
+    }
+    // The circle of a narrow bar gives way to the next one of its lane, as long as it touches its bar.
+    let mut next = vec![f64::INFINITY; lanes];
+    for place in places.iter_mut().rev() {
+        let next = &mut next[((place.y - top) / LANE) as usize];
+        let point = place.point.map(|point| point.min(*next - 2.0 * RADIUS));
+        place.point = point.filter(|point| point + RADIUS > place.x);
+        *next = place.point.unwrap_or(*next);
     }
     Picture { scale, rows, places, height: top + lanes as f64 * LANE + 8.0 }
 }
@@ -233,7 +243,7 @@ mod tests {
         assert!(first.y > open.y && picture.height > first.y + BAR);
         assert!((open.x + open.width - 600.0).abs() < 0.1, "what stays open reaches the edge");
         // The words of the second end where the third begins, those of the third at the edge.
-        assert_eq!(second.letters, ((third.x - second.x) / LETTER) as usize);
+        assert_eq!(second.letters, ((third.x - second.x - STEP) / LETTER) as usize);
         assert_eq!(third.letters, ((600.0 - third.x) / LETTER) as usize);
     }
 
@@ -265,6 +275,27 @@ mod tests {
             assert!(place.x < *point && *point < place.x + place.width);
         }
         assert!(points[1] <= points[0] + 9.1 && points[0] <= points[2] + 9.1);
+    }
+
+    #[test]
+    fn circles_of_a_lane_never_lie_over_each_other() {
+        let numbered = |count: u32| {
+            let close = (0..count).map(|at| u64::from(at) * 20 + 40_000);
+            let mut bars = vec![bar("c", 0, Some(9), Some(0))];
+            bars.extend(
+                close.zip(1..).map(|(at, number)| bar("c", at, Some(at + 9), Some(number))),
+            );
+            bars.push(bar("c", 90_000, Some(99_000), None));
+            let points: Vec<f64> =
+                lay(&bars, 600.0, 28.0).places.iter().filter_map(|it| it.point).collect();
+            assert!(
+                points.windows(2).all(|two| two[1] - two[0] > 2.0 * RADIUS - 0.01),
+                "{points:?}"
+            );
+            points.len()
+        };
+        assert_eq!(numbered(2), 3, "two that are close both have theirs");
+        assert!((5..20).contains(&numbered(30)));
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //! Gunther's law has throughput X(N) = λN / (1 + σ(N − 1) + κN(N − 1)). Written as N / X it is linear in 1, N − 1 and
 //! N(N − 1), so that least squares find its parts.
 
+use super::unit;
+
 /// The parts of the law.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Scaling {
@@ -33,32 +35,83 @@ fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
     Some([0, 1, 2].map(|at| rows[at][3] / rows[at][at]))
 }
 
-/// The law that fits amounts and what they brought best; nothing for fewer than three, or where nothing came.
+/// Amounts that bring so nearly the same say nothing of a law.
+const FLAT: f64 = 1.05;
+/// A law that misses what was measured by more than this share does not fit.
+const MISS: f64 = 0.35;
+
+fn is_flat(points: &[(f64, f64)]) -> bool {
+    points.iter().all(|one| points.iter().all(|other| one.1 <= other.1 * FLAT))
+}
+
+/// The law with only these of its parts whose relative errors are the least; nothing if one would be negative.
+fn with_parts(known: &[(f64, f64)], parts: [bool; 3]) -> Option<Scaling> {
+    let mut rows = [[0.0; 4]; 3];
+    for (n, x) in known {
+        let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * x / n);
+        for at in (0..3).filter(|at| parts[*at]) {
+            for other in (0..3).filter(|other| parts[*other]) {
+                rows[at][other] += terms[at] * terms[other];
+            }
+            rows[at][3] += terms[at];
+        }
+    }
+    (0..3).filter(|at| !parts[*at]).for_each(|at| rows[at][at] = 1.0);
+    let [one, line, pairs] = solve(rows)?;
+    let law = Scaling { lambda: 1.0 / one, sigma: line / one, kappa: pairs / one };
+    (one > 0.0 && line >= 0.0 && pairs >= 0.0).then_some(law)
+}
+
+/// The law that fits amounts and what they brought best; nothing for fewer than three, where all bring the same, or where
+/// none fits.
 #[must_use]
 pub fn fit(points: &[(f64, f64)]) -> Option<Scaling> {
     let known: Vec<_> = points.iter().copied().filter(|(n, x)| *n > 0.0 && *x > 0.0).collect();
-    // Without what must be agreed on, if that would bring something, and without the line, too.
-    for parts in [3, 2, 1] {
-        let mut rows = [[0.0; 4]; 3];
-        for (n, x) in &known {
-            let terms = [1.0, n - 1.0, n * (n - 1.0)];
-            for at in 0..3 {
-                for other in 0..parts {
-                    rows[at][other] += terms[at] * terms[other];
-                }
-                rows[at][3] += terms[at] * n / x;
-            }
-        }
-        for (at, row) in rows.iter_mut().enumerate().skip(parts) {
-            *row = [0.0; 4];
-            row[at] = 1.0;
-        }
-        let Some([one, line, pairs]) = solve(rows).filter(|_| known.len() >= 3) else { continue };
-        if one > 0.0 && line >= 0.0 && pairs >= 0.0 {
-            return Some(Scaling { lambda: 1.0 / one, sigma: line / one, kappa: pairs / one });
-        }
+    if known.len() < 3 || is_flat(&known) {
+        return None;
     }
-    None
+    let miss =
+        |law: &Scaling| known.iter().map(|(n, x)| (law.at(*n) / x - 1.0).abs()).fold(0.0, f64::max);
+    let parts = [[true, false, false], [true, true, false], [true, false, true], [true; 3]];
+    let laws = parts.into_iter().filter_map(|parts| with_parts(&known, parts));
+    // Of two that are as good, the simpler one.
+    let best = laws.reduce(|best, law| if miss(&law) < miss(&best) - 1e-9 { law } else { best });
+    best.filter(|law| miss(law) <= MISS)
+}
+
+/// How throughput goes with what varies, in a sentence; nothing for fewer than three amounts.
+#[must_use]
+pub fn told(points: &[(f64, f64)], varied: &str) -> Option<String> {
+    let best = points.iter().max_by(|one, other| one.1.total_cmp(&other.1));
+    let best = best.filter(|best| points.len() >= 3 && best.1 > 0.0)?;
+    if is_flat(points) {
+        let rate = unit::amount(best.1, "/s");
+        return Some(format!(
+            "Throughput stays at {rate} with any number of {varied}: something else is its limit, such as what clients ask for."
+        ));
+    }
+    // Where two bring less than one, the parts of the law are no shares of anything.
+    let Some(law) = fit(points).filter(|law| law.at(2.0) > law.at(1.0)) else {
+        let at = unit::count(best.0);
+        return Some(match points.iter().all(|point| best.0 <= point.0) {
+            true => format!("More {varied} only bring less: throughput is highest with {at}."),
+            false => {
+                format!("Throughput is highest with {at} {varied}, and follows no simple law.")
+            }
+        });
+    };
+    let most = match law.peak().map(|peak| peak.round().max(1.0)) {
+        Some(peak) if points.iter().all(|point| point.0 < peak) => {
+            format!("beyond what was run, the most would come of {} {varied}", unit::count(peak))
+        }
+        Some(peak) => format!("the most comes of {} {varied}", unit::count(peak)),
+        None => "more always brings more".to_owned(),
+    };
+    Some(format!(
+        "Universal scalability: {} of the work waits in line, each pair costs {}; {most}.",
+        unit::percent(law.sigma),
+        unit::percent(law.kappa),
+    ))
 }
 
 impl Scaling {
@@ -87,6 +140,21 @@ mod tests {
         assert!((found.lambda - 120.0).abs() < 1e-6);
         assert!((found.sigma - 0.05).abs() < 1e-8 && (found.kappa - 0.002).abs() < 1e-8);
         assert!((found.peak().unwrap_or(0.0) - 21.79).abs() < 0.01);
+    }
+
+    #[test]
+    fn what_falls_or_stays_is_not_said_to_grow() {
+        let falls = [(1.0, 822.0), (2.0, 305.0), (3.0, 235.0), (5.0, 130.0), (8.0, 53.0)];
+        let words = |points: &[(f64, f64)]| told(points, "nodes").unwrap_or_default();
+        assert_eq!(words(&falls), "More nodes only bring less: throughput is highest with 1.");
+        assert!(fit(&falls).is_none_or(|law| law.at(8.0) < 80.0));
+        let stays = [(1.0, 290.0), (2.0, 291.0), (4.0, 289.0), (8.0, 290.0)];
+        assert!(words(&stays).starts_with("Throughput stays at") && fit(&stays).is_none());
+        let jumps = [(1.0, 100.0), (2.0, 900.0), (3.0, 50.0), (4.0, 800.0)];
+        assert!(words(&jumps).ends_with("no simple law.") && fit(&jumps).is_none());
+        assert!(
+            words(&[(1.0, 10.0), (2.0, 19.0), (4.0, 33.0)]).starts_with("Universal scalability")
+        );
     }
 
     #[test]

@@ -55,6 +55,8 @@ struct Choice {
     nodes: RwSignal<u32>,
     then: RwSignal<u32>,
     replicas: RwSignal<u32>,
+    /// Also the pairs of columns that no query gives are measured.
+    every_pair: RwSignal<bool>,
     queries: RwSignal<String>,
     /// Nobody has said yet how the table is asked.
     guessed: RwSignal<bool>,
@@ -77,6 +79,7 @@ impl Choice {
             nodes: RwSignal::new(8),
             then: RwSignal::new(9),
             replicas: RwSignal::new(3),
+            every_pair: RwSignal::new(false),
             queries: RwSignal::new(String::new()),
             guessed: RwSignal::new(false),
             assumed: RwSignal::new(String::new()),
@@ -222,7 +225,7 @@ impl Choice {
         spawn_local(async move {
             let count =
                 self.sample.with_value(|it| it.as_ref().map_or(0, |sample| sample.names.len()));
-            let all = choice::candidates(count, &wish.queries);
+            let all = choice::candidates(count, &wish.queries, self.every_pair.get_untracked());
             let mut candidates = Vec::new();
             for (at, columns) in all.iter().enumerate() {
                 self.busy.set(format!("Measuring key {} of {}", at + 1, all.len()));
@@ -373,6 +376,13 @@ pub fn Choose() -> View {
                 <p role="status" class="quiet" data-role="choose-busy">{move || choice.busy.get()}</p>
                 {move || Some(choice.error.get()).filter(|words| !words.is_empty()).map(|words| view! { <p class="state fault" role="alert">{words}</p> })}
                 {move || choice.found.get().map(|found| answer(choice, found))}
+                <div class="button-row" hidden=move || choice.found.with(Option::is_none)>
+                    <Button label="Also the pairs that no query gives" class="small" role_name="choose-pairs" pressed=Signal::from(choice.every_pair)
+                        on_press=move |()| {
+                            choice.every_pair.update(|it| *it = !*it);
+                            choice.measure();
+                        } />
+                </div>
             </main>
         </div>
     }
@@ -399,10 +409,7 @@ fn text_of(table: &str, key: &str, wish: &Wish) -> String {
 
 /// The answer, and the table that it rests on.
 fn answer(choice: Choice, found: Found) -> View {
-    let Found { candidates, mut advice, wish } = found;
-    if choice.queries.with_untracked(|it| it.contains(" range")) {
-        advice.overturns.push("Keys are hashed here, so a range query asks every node. If these matter most, shard by ranges of their column.".to_owned());
-    }
+    let Found { candidates, advice, wish } = found;
     let names = choice.names();
     let (table, read) = choice.table.get_untracked();
     let (seen, kept) =
@@ -428,7 +435,8 @@ fn answer(choice: Choice, found: Found) -> View {
     };
     let load = format!("Max/mean load, {} nodes", wish.nodes);
     let moved = format!("Moved, {} to {} nodes", wish.nodes, wish.then);
-    let replicas = choice.replicas.get_untracked();
+    // No node has two replicas of a row.
+    let replicas = choice.replicas.get_untracked().min(wish.then);
     // A row that changes its shard goes to every replica of the new one.
     let scale = f64::from(replicas) * seen as f64 / read / kept.max(1) as f64;
     let travels = format!("Data moved, × {replicas}");
@@ -441,7 +449,7 @@ fn answer(choice: Choice, found: Found) -> View {
                 choice::name(it, &names),
                 unit::grouped(it.distinct as u64),
                 if it.is_unique { "each once".to_owned() } else { it.top.0.clone() },
-                if it.is_unique { "1".to_owned() } else { unit::percent(it.top.1) },
+                if it.is_unique { "one".to_owned() } else { unit::percent(it.top.1) },
                 format!("{:.2}", it.balance),
                 format!("{:.1}", it.asked),
                 unit::percent(it.busiest),
@@ -457,7 +465,7 @@ fn answer(choice: Choice, found: Found) -> View {
         .iter()
         .zip(&lines)
         .map(|(it, line)| {
-            (it.columns.len() == 1)
+            (it.key.columns.len() == 1 && !it.key.by_range)
                 .then(|| format!("#{}", link_of(&text_of(&table, &line[0], &wish))))
         })
         .collect();

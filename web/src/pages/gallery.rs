@@ -36,11 +36,18 @@ pub fn Gallery(
     let painted = RwSignal::new(before);
     request_animation_frame(move || set_timeout(move || painted.set(true), Duration::ZERO));
     let found = Signal::memo(move || painted.get() && whole.get());
+    // Who skips to a gallery that is on its way gets there when it has come.
+    let skipped = RwSignal::new(false);
+    effect(move || {
+        if skipped.get() && found.get() {
+            set_timeout(|| go("gallery"), Duration::ZERO);
+        }
+    });
     view! {
         <div class="gallery-page">
-            <a class="skip" href="#gallery" on:click=|event| {
+            <a class="skip" href="#gallery" on:click=move |event| {
                 event.prevent_default();
-                go("gallery");
+                skipped.set(true);
             }>"Skip to the gallery"</a>
             <header class="header wide">
                 <a class="wordmark" href="#"><Wordmark /></a>
@@ -125,9 +132,9 @@ fn Found(
                     {LEVELS.iter().map(|(_, word)| view! { <option value=*word>{*word}</option> }).collect_view()}
                 </select>
                 <select class="field" aria-label="Time to read" data-role="gallery-time"
-                    on:change=move |event: Event| sought.update(|sought| sought.minutes = event_target_value(&event).parse().ok())>
+                    on:change=move |event: Event| sought.update(|sought| sought.seconds = event_target_value(&event).parse().ok())>
                     <option value="">"Any length"</option>
-                    <option value="1">"A minute"</option>
+                    {scenarios::LENGTHS.iter().map(|(seconds, words)| view! { <option value=seconds.to_string()>{*words}</option> }).collect_view()}
                 </select>
                 <span class="quiet" role="status" data-role="gallery-count">{said}</span>
             </form>

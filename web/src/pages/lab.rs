@@ -10,6 +10,7 @@ use crate::export;
 use crate::lab::branches::{Beside, BesideStage, Branches};
 use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
+use crate::lab::luck::Luck;
 use crate::lab::metrics::{Metrics, courses};
 use crate::lab::results::Results;
 use crate::lab::stage::{Preparing, Stage};
@@ -28,7 +29,7 @@ use crate::views::script::Script;
 use crate::views::spacetime::SpaceTime;
 use crate::views::sweep::SweepPanel;
 use crate::views::trace::Trace;
-use crate::views::verdicts::{Verdicts, summary};
+use crate::views::verdicts::{Verdicts, as_told, summary};
 use crate::views::whereis::WhereIs;
 use crate::widgets::button::Button;
 use crate::widgets::fold::Fold;
@@ -70,6 +71,7 @@ pub fn Lab(
     let sight = player.sight;
     let turn = move |to: StageMode| sight.set(to.or_back(sight.get_untracked()));
     let beside = RwSignal::new(None::<Beside>);
+    let luck = Luck::new(player);
     let picked = RwSignal::new(player.read(first_course));
     let header = player.watch_text(|session| (session.title(), session.summary()));
     let share = move || {
@@ -136,13 +138,16 @@ pub fn Lab(
         open.update(|open| *open = !*open);
         store::remember(name, if open.get_untracked() { "yes" } else { "no" });
     };
+    let untold = player.untold();
     let verdicts_note = Signal::memo(move || {
         player.slow.track();
         if player.keeps_quiet() {
             return String::new();
         }
+        let untold = untold.get();
         player.read(|session| {
-            let held = summary(&session.verdicts(), session.truncated().is_some());
+            let told = session.verdicts().into_iter().map(|it| as_told(it, untold));
+            let held = summary(&told.collect::<Vec<_>>(), session.truncated().is_some());
             // What was not understood was not judged: that belongs beside the count.
             let mistakes = session.diagnostics().iter().any(|diagnostic| !diagnostic.mild);
             if mistakes && !held.is_empty() {
@@ -260,7 +265,7 @@ pub fn Lab(
                     }>
                         <Show when=move || sight.get() == StageMode::Messages><SpaceTime player=player /></Show>
                         <Show when=move || sight.get() == StageMode::History><HistoryView player=player /></Show>
-                        <Show when=move || sight.get() == StageMode::Results><Results player=player /></Show>
+                        <Show when=move || sight.get() == StageMode::Results><Results player=player luck=luck /></Show>
                         <Preparing player=player />
                     </Show>
                     <div class="stage-tools">
@@ -306,7 +311,7 @@ pub fn Lab(
                             {panels(|bench| bench.results)}
                             <Fold name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><Next player=player /></Fold>
                             <Fold name="sweep" title="Many seeds" open=false><SweepPanel player=player /></Fold>
-                            <Fold name="metrics" title="Figures"><Later><Metrics player=player /></Later></Fold>
+                            <Fold name="metrics" title="Figures"><Later><Metrics player=player luck=luck /></Later></Fold>
                         </div>
                         <div id="panel-log" class="side-part">
                             <Until player=player narrow=true />

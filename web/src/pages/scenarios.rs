@@ -193,8 +193,8 @@ impl Header {
 }
 
 /// Words that people look for, and words of the gallery for the same; a number stands for growth, as in `8 to 9`.
-const MEANT: [(&str, &str); 13] = [
-    ("p50 p95 p99 p99.9 percentile slow slower", "latency"),
+const MEANT: [(&str, &str); 17] = [
+    ("p50 p95 p99 p99.9 percentile slow slower tail", "latency"),
     ("csv table excel", "column"),
     ("drift skew ntp", "clock"),
     ("reshard resharding rebalance rebalancing scale scaling more", "growth"),
@@ -202,11 +202,24 @@ const MEANT: [(&str, &str); 13] = [
     ("consensus paxos etcd", "raft"),
     ("cassandra dynamo", "quorum"),
     ("partition split-brain", "cut"),
-    ("2pc distributed", "commit"),
+    ("distributed", "commit"),
+    ("2pc", "two-phase"),
+    ("hotspot hot-spot celebrity", "hot"),
+    ("straggler limping", "slow"),
+    ("linearizability", "linearizable"),
     ("lsm rocksdb", "storage"),
     ("uuid snowflake", "ids"),
     ("outage failure", "crash"),
     ("stale staleness", "reads"),
+];
+
+/// Terms of two words, and a word of the gallery for each.
+const TERMS: [(&str, &str); 5] = [
+    ("consistent hashing", "vnode"),
+    ("consistent hash", "vnode"),
+    ("coordinated omission", "closed loop"),
+    ("split brain", "split-brain"),
+    ("two phase", "two-phase"),
 ];
 
 /// Words that say nothing of what is looked for.
@@ -222,6 +235,9 @@ fn says(text: &str, word: &str) -> bool {
     text.contains(one) || meant.is_some_and(|meant| text.contains(meant))
 }
 
+/// The times to read that can be asked for, in seconds and in words.
+pub const LENGTHS: [(u32, &str); 2] = [(35, "Half a minute"), (60, "A minute")];
+
 /// What somebody looks for in the gallery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sought {
@@ -229,8 +245,8 @@ pub struct Sought {
     pub words: String,
     /// Only this level.
     pub level: Option<Level>,
-    /// At most so many minutes.
-    pub minutes: Option<u32>,
+    /// At most so many seconds.
+    pub seconds: Option<u32>,
 }
 
 impl Sought {
@@ -241,12 +257,13 @@ impl Sought {
         let said = [header.title, header.summary, header.tags, header.name, theme]
             .join(" ")
             .to_lowercase();
-        let words = self.words.to_lowercase();
+        let ours = |words: String, (term, word): &(&str, &str)| words.replace(term, word);
+        let words = TERMS.iter().fold(self.words.to_lowercase(), ours);
         let mut words =
             words.split([' ', '?', ',', '→']).filter(|word| !IDLE.contains(&format!(" {word} ")));
         words.all(|word| word.is_empty() || says(&said, word))
             && self.level.is_none_or(|level| level == header.level())
-            && self.minutes.is_none_or(|minutes| header.minutes() <= minutes)
+            && self.seconds.is_none_or(|seconds| header.seconds <= seconds)
     }
 }
 
@@ -352,6 +369,11 @@ mod tests {
             "drift",
             "8 to 9",
             "csv",
+            "consistent hashing",
+            "linearizability",
+            "coordinated omission",
+            "split brain",
+            "2pc",
             "what happens to p99 when a node is slow?",
             "how much data moves from 8 to 9 shards?",
         ] {
@@ -364,7 +386,8 @@ mod tests {
             .map(|level| found(Sought { level: Some(level), ..Sought::default() }));
         assert!(levels.iter().all(|count| *count >= 15), "{levels:?}");
         assert_eq!(levels.iter().sum::<usize>(), HEADERS.len());
-        let short = found(Sought { minutes: Some(1), ..Sought::default() });
-        assert!(short > 0 && short < HEADERS.len(), "{short} are short");
+        let short = LENGTHS.map(|it| found(Sought { seconds: Some(it.0), ..Sought::default() }));
+        assert!((15..HEADERS.len() / 2).contains(&short[0]), "{short:?} are short");
+        assert!(short[0] < short[1] && short[1] < HEADERS.len(), "{short:?} are short");
     }
 }

@@ -308,7 +308,20 @@ impl Player {
     /// True while somebody is told a story whose verdicts would give its end away.
     pub fn keeps_quiet(self) -> bool {
         let is_story = || self.lanes.with(|lanes| !lanes.captions.is_empty());
-        !self.revealed.get() && self.sight.get() != StageMode::Results && is_story()
+        self.withholds() && is_story()
+    }
+
+    fn withholds(self) -> bool {
+        !self.revealed.get() && self.sight.get() != StageMode::Results
+    }
+
+    /// When the next verdict is decided that nobody has been shown: this one and later ones are not told yet.
+    pub fn untold(self) -> Signal<Option<Time>> {
+        Signal::memo(move || {
+            let now = Time(self.withholds().then(|| self.clock.get())?);
+            self.lanes
+                .with(|lanes| lanes.verdicts.iter().map(|it| it.0.at).filter(|at| *at > now).min())
+        })
     }
 
     /// A fact that depends on the text alone.

@@ -32,9 +32,15 @@ fn line_class(color: usize) -> String {
     format!("chart-line hue-{}{dashed}", color % COLORS + 1)
 }
 
-/// A name that fits beside a chart.
+/// A name that fits beside a chart. Of `limping, seed 2` the last word tells it from `limping`.
 fn named(name: &str) -> String {
-    crate::layout::history::cut(name, ((RIGHT - 20.0) / LETTER) as usize)
+    let (cut, room) = (crate::layout::history::cut, ((RIGHT - 20.0) / LETTER) as usize);
+    match name.split_once(", ").zip(name.rsplit(' ').next()) {
+        Some(((party, _), last)) => {
+            cut(&format!("{} {last}", cut(party, room.saturating_sub(last.len() + 1))), room)
+        }
+        None => cut(name, room),
+    }
 }
 
 /// The ways to take a chart along.
@@ -65,14 +71,16 @@ fn Along(
     };
     let lines = move |()| {
         let mut lines = table.run(());
-        // The run that it is of, in a column of its own.
+        // A mark is for the eye; its word stays.
+        lines.iter_mut().flatten().for_each(|cell| cell.retain(|sign| !['★', '▼'].contains(&sign)));
+        // What it shows and the run that it is of, in columns of their own.
         let width = lines.iter().map(Vec::len).max().unwrap_or(0);
         for (at, line) in lines.iter_mut().enumerate() {
             line.resize(width, String::new());
-            line.push(match at {
-                0 => "run".to_owned(),
-                1 => link(),
-                _ => String::new(),
+            line.extend(match at {
+                0 => ["title".to_owned(), "run".to_owned()],
+                1 => [title.get_untracked(), link()],
+                _ => Default::default(),
             });
         }
         let mut text = Vec::new();
@@ -81,9 +89,9 @@ fn Along(
     };
     view! {
         <Menu label="Export this chart" icon="export">
-            <Button label="As CSV" role_name="chart-csv" on_press=lines />
-            <Button label="As SVG" role_name="chart-svg" on_press=move |()| export::svg(picture().as_ref()) />
-            <Button label="As PNG" role_name="chart-png" on_press=move |()| export::png(picture().map(|it| it.above(&link())).as_ref()) />
+            <Button label="Export CSV" role_name="chart-csv" on_press=lines />
+            <Button label="Export SVG" role_name="chart-svg" on_press=move |()| export::svg(picture().as_ref()) />
+            <Button label="Export PNG" role_name="chart-png" on_press=move |()| export::png(picture().map(|it| it.above(&link())).as_ref()) />
         </Menu>
     }
 }
@@ -170,7 +178,7 @@ fn Framed(
                 <h3>{move || title.get()}</h3>
                 <Along title=title drawing=node table=table />
             </figcaption>
-            <p class="chart-read" aria-hidden="true">{move || read.get()}</p>
+            <p class="chart-read" aria-hidden="true" title=move || read.get()>{move || read.get()}</p>
             <div class="chart-drawing" node_ref=node style:height=move || format!("{}px", short(height.get()))>
                 {children()}
                 <div
@@ -219,7 +227,7 @@ pub fn Chart(
     });
     let read = Signal::memo(move || {
         let Some((x, _)) = cursor.get() else {
-            return plot.with(|plot| format!("{} by {}", plot.up.title, plot.across.title));
+            return plot.with(Plot::legend);
         };
         let at = axes.get().0.value(x);
         plot.with(|plot| plot.read(at))
@@ -271,9 +279,19 @@ fn drawn(plot: &Plot, (across, up): (Axis, Axis)) -> View {
         let (x, end) = (across.at(*from), across.at(*to));
         view! { <rect class="chart-shade" x=short(x) width=short((end - x).max(1.0)) y=short(TOP) height=short(up.from - TOP)></rect> }
     });
-    let bands = plot.bands.iter().map(|(low, high)| {
-        let (y, end) = (up.at(*high), up.at(*low));
-        view! { <rect class="course-band" x=short(left) width=short(right - left) y=short(y) height=short((end - y).max(2.0))></rect> }
+    let bands = plot.bands.iter().map(|band| {
+        let (y, end) = (up.at(band.high), up.at(band.low));
+        // What is expected of one line among others has edges of its color.
+        let line = plot.lines.iter().find(|line| band.of.as_ref() == Some(&line.name));
+        let edges = [y, end].into_iter().filter(|edge| (up.to + 1.0..up.from - 1.0).contains(edge));
+        let edges = edges.filter_map(|edge| {
+            let (class, path) = (line_class(line?.color), format!("M{} {}H{}", short(left), short(edge), short(right)));
+            Some(view! { <path class=format!("{class} edge") d=path></path> })
+        });
+        view! {
+            <rect class="course-band" x=short(left) width=short(right - left) y=short(y) height=short((end - y).max(2.0))></rect>
+            {edges.collect_view()}
+        }
     });
     let rungs = up.ticks(32.0).into_iter().map(|value| {
         let y = short(up.at(value));

@@ -9,6 +9,7 @@ use web_sys::{File, HtmlInputElement, HtmlTextAreaElement};
 
 use crate::layout::unit;
 use crate::player::Player;
+use crate::player::fact::source::lacks;
 use crate::player::fact::{Edit, FILE_KEYS_MAX, Session, csv};
 use crate::widgets::button::Button;
 use crate::widgets::notice::{Notice, Tone};
@@ -88,9 +89,11 @@ impl Intake {
             let wanted = wanted.filter(|column| !lacks(&first, column));
             let several = columns.len() > 1;
             self.picked.set_value(Some(file));
+            // They stay, so that another one can be chosen.
+            self.columns.set(if several { columns } else { Vec::new() });
             match wanted {
                 Some(column) => self.read(column),
-                None if several => self.columns.set(columns),
+                None if several => {}
                 None => self.read("1".to_owned()),
             }
         });
@@ -99,7 +102,6 @@ impl Intake {
     /// Reads the keys of a column, piece by piece, and gives them to the run.
     fn read(self, wanted: String) {
         let Some(file) = self.picked.get_value() else { return };
-        self.columns.set(Vec::new());
         let number = self.stop();
         spawn_local(async move {
             let name = file.name();
@@ -245,7 +247,9 @@ fn progress(intake: Intake) -> View {
                         let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
                         let wanted = if by_name { name.clone() } else { (at + 1).to_string() };
                         let label = if by_name { name } else { format!("Column {}", at + 1) };
-                        view! { <Button label=label class="small" on_press=move |()| intake.read(wanted.clone()) /> }
+                        let (file, own) = (intake.picked.get_value().map(|it| it.name()).unwrap_or_default(), wanted.clone());
+                        let pressed = intake.player.watch_text(move |session| session.column_asked(&file).as_ref() == Some(&own));
+                        view! { <Button label=label class="small" pressed=pressed on_press=move |()| intake.read(wanted.clone()) /> }
                     }).collect_view()}
                 </div>
             })
@@ -316,23 +320,11 @@ fn quoted(key: &str) -> String {
     format!("\"{}\"", key.replace('"', ""))
 }
 
-/// So much of a file says whether a column is there.
-const HEAD: usize = 65_536;
-
-/// True if a table has no cell in a column: of a file that was read before, only the column is kept that was asked for.
-fn lacks(table: &[u8], column: &str) -> bool {
-    let mut head = &table[..table.len().min(HEAD)];
-    csv::Column::new(head, column).next(&mut head, true).is_none()
-}
-
-/// Files that the run reads and that are not there, or not with the column that the text names by now.
+/// Files that the run reads and that are not there, or not with the column that the text names by now: of a file that was
+/// read before, only the column is kept that was asked for.
 fn missing(session: &Session) -> Vec<String> {
     let mut names = session.missing_files();
-    let given = session.files().into_iter();
-    names.extend(given.filter_map(|(name, bytes)| {
-        let column = session.column_asked(&name)?;
-        lacks(&bytes, &column).then_some(name)
-    }));
+    names.extend(session.missing_columns().into_iter().map(|(name, _)| name));
     names
 }
 

@@ -13,6 +13,7 @@ pub mod files;
 pub mod form;
 pub mod gauge;
 pub mod history;
+pub mod matrix;
 pub mod nemesis;
 pub mod row;
 pub mod script;

@@ -7,9 +7,10 @@ use web_sys::{MessageEvent, Worker};
 
 use crate::export;
 use crate::layout::unit;
+use crate::player::fact::source::Files;
 use crate::player::link_of;
 use crate::widgets::button::Button;
-use crate::worker::{field, hire, object};
+use crate::worker::{field, hire_with, object};
 
 /// One text that is made short.
 #[derive(Clone, Copy)]
@@ -47,9 +48,9 @@ impl Default for Shrinking {
 
 impl Shrinking {
     /// Begins with the text of a seed in which that expectation fails.
-    pub(super) fn start(self, seed: u64, text: String, expectation: String) {
+    pub(super) fn start(self, seed: u64, text: String, files: &Files, expectation: String) {
         self.clear();
-        let Some((worker, load)) = hire() else {
+        let Some((worker, load)) = hire_with(files) else {
             return self.fail("This browser gives no worker, so nothing can be shrunk here.");
         };
         self.seed.set(Some(seed));

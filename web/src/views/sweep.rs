@@ -67,7 +67,12 @@ pub fn SweepPanel(
             sweep.cancel();
         } else {
             shrink.clear();
-            sweep.start(player.text.get_untracked(), 1, count.get_untracked() + 1);
+            sweep.start(
+                player.text.get_untracked(),
+                player.read(crate::player::fact::Session::files),
+                1,
+                count.get_untracked() + 1,
+            );
         }
     };
     // The first seed that fails is shrunk unasked, once all have been run.
@@ -130,7 +135,7 @@ pub fn SweepPanel(
 fn shorten(sweep: Sweep, shrink: Shrinking, report: &SeedReport) {
     if let Some(broken) = report.broken.first() {
         let text = sweep.text.with_untracked(|text| with_seed(text, report.seed));
-        shrink.start(report.seed, text, broken.clone());
+        shrink.start(report.seed, text, &sweep.files.get_value(), broken.clone());
     }
 }
 

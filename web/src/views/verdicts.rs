@@ -3,7 +3,7 @@
 use shardlab_view::prelude::*;
 
 use crate::layout::unit;
-use crate::player::fact::{Outcome, Verdict};
+use crate::player::fact::{Ground, Outcome, Time, Verdict};
 use crate::player::{Chosen, Player};
 use crate::widgets::button::Button;
 
@@ -20,6 +20,23 @@ pub fn state(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
     }
 }
 
+/// A verdict as far as it is told; see [`Player::untold`].
+#[must_use]
+pub fn as_told(verdict: Verdict, untold: Option<Time>) -> Verdict {
+    match verdict.at.zip(untold).filter(|(at, untold)| at >= untold) {
+        None => verdict,
+        Some(_) => Verdict {
+            holds: None,
+            measured: String::new(),
+            reason: "It is decided later in the run.".to_owned(),
+            at: None,
+            evidence: Vec::new(),
+            ground: Ground::Measured,
+            ..verdict
+        },
+    }
+}
+
 /// How many hold, in words.
 #[must_use]
 pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
@@ -32,6 +49,7 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
             format!("{held} of {all} hold, {untested} not put to the test")
         }
         all if open && truncated => format!("{held} of {all} hold, the run was cut"),
+        _ if verdicts.iter().all(|verdict| verdict.holds.is_none()) => "not decided yet".to_owned(),
         all if open => format!("{held} of {all} hold so far"),
         all => format!("{held} of {all} hold"),
     }
@@ -68,15 +86,16 @@ pub fn Verdicts(
     });
     let claim = player.watch_text(|session| session.scenario().claim());
     let quiet = Signal::memo(move || player.keeps_quiet());
+    let untold = player.untold();
     // Who has come to the end knows them, and goes on knowing them.
     effect(move || {
-        if quiet.get() && player.clock.get() >= player.read(|session| session.end().0) {
+        if !player.revealed.get() && player.clock.get() >= player.read(|session| session.end().0) {
             player.revealed.set(true);
         }
     });
     view! {
-        <Show when=move || quiet.get() && verdicts.with(|all| !all.is_empty())>
-            <p class="quiet">"They come at the end of the story."</p>
+        <Show when=move || (quiet.get() || untold.get().is_some()) && verdicts.with(|all| !all.is_empty())>
+            <Show when=move || quiet.get()><p class="quiet">"They come at the end of the story."</p></Show>
             <div class="button-row"><Button label="Show them now" class="small" role_name="reveal" on_press=move |()| player.revealed.set(true) /></div>
         </Show>
         {move || told(mistakes.get()).map(|words| view! {
@@ -92,7 +111,7 @@ pub fn Verdicts(
                     .into_iter()
                     .filter(|_| !quiet.get())
                     .map(|(verdict, untried)| view! {
-                        <VerdictRow player=player verdict=verdict untried=untried />
+                        <VerdictRow player=player verdict=as_told(verdict, untold.get()) untried=untried />
                     })
                     .collect_view()
             }}

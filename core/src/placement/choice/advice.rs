@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{Candidate, Wish};
+use super::{Candidate, Wish, is_eligible};
 use crate::base::order::sort_stable_by;
 
 /// So much may the fullest node hold against the mean.
@@ -86,6 +86,9 @@ fn is_sound(candidate: &Candidate, wish: &Wish) -> bool {
 #[must_use]
 pub fn fault(candidate: &Candidate, wish: &Wish) -> Option<String> {
     Some(match Flaw::of(candidate, wish) {
+        Flaw::None if candidate.key.by_range && candidate.rises => {
+            String::from("every new row goes to the last node")
+        }
         Flaw::None => return None,
         Flaw::Large => {
             format!(
@@ -125,8 +128,9 @@ fn percent(share: f64) -> String {
 /// The name of a candidate.
 #[must_use]
 pub fn name(candidate: &Candidate, names: &[String]) -> String {
-    let columns = candidate.columns.iter().filter_map(|column| names.get(*column));
-    columns.cloned().collect::<Vec<_>>().join(" + ")
+    let columns = candidate.key.columns.iter().filter_map(|column| names.get(*column));
+    let columns = columns.cloned().collect::<Vec<_>>().join(" + ");
+    if candidate.key.by_range { format!("ranges of {columns}") } else { columns }
 }
 
 /// Chooses: among keys that can be spread evenly the one whose busiest node answers the fewest queries. Nothing if there
@@ -140,12 +144,13 @@ pub fn advise(candidates: &[Candidate], names: &[String], wish: &Wish) -> Option
         // Where values are too few, the least uneven comes first, and what is asked comes second.
         let unequal = if grade(one) == 2 { (one.balance, other.balance) } else { (0.0, 0.0) };
         let busiest = |it: &Candidate| (it.busiest / CLOSE + 0.5) as u32;
-        grade(one)
-            .cmp(&grade(other))
+        let is_out = |it: &Candidate| !is_eligible(&it.key, &wish.queries);
+        (is_out(one), grade(one))
+            .cmp(&(is_out(other), grade(other)))
             .then(unequal.0.total_cmp(&unequal.1))
             .then(busiest(one).cmp(&busiest(other)))
             .then(one.asked.total_cmp(&other.asked))
-            .then(one.columns.len().cmp(&other.columns.len()))
+            .then(one.key.columns.len().cmp(&other.key.columns.len()))
             // Of keys that nothing else tells apart, one with more values bears more growth.
             .then(other.distinct.cmp(&one.distinct))
             .then(one.balance.total_cmp(&other.balance))
@@ -248,7 +253,11 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
         // What splits the rows of one value has many values itself.
         let second = candidates
             .iter()
-            .filter(|it| it.columns.len() == 1 && !best.columns.contains(&it.columns[0]))
+            .filter(|it| {
+                it.key.columns.len() == 1
+                    && !it.key.by_range
+                    && !best.key.columns.contains(&it.key.columns[0])
+            })
             .max_by(|one, two| {
                 one.alone.total_cmp(&two.alone).then(one.distinct.cmp(&two.distinct))
             });
@@ -272,7 +281,10 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
             apart.balance, best.balance
         ));
     }
-    if best.rises {
+    if best.key.by_range {
+        steps.push(String::from("A query for a range counts as asking one node: keep them shorter than what a node holds."));
+    }
+    if best.rises && !best.key.by_range {
         steps.push(format!(
             "Hash {}. It grows from row to row: by range, every new row would go to the last node.",
             name(best, names)
@@ -289,10 +301,20 @@ fn overturns(
 ) -> Vec<String> {
     let mut all = Vec::new();
     let best = &candidates[order[0]];
+    if best.key.by_range {
+        // A table need not be in the order in which its rows came.
+        let why = if best.rises {
+            "as the column grows from row to row"
+        } else {
+            "if the column grows as times do"
+        };
+        all.push(format!(
+            "Every new row goes to the last node, {why}. If one node cannot take all writes, hash a column instead."
+        ));
+    }
     // Only queries that give one key and not the other speak for one of them.
     let only = |one: &Candidate, other: &Candidate| -> f64 {
-        let speaks =
-            |query: &&super::Query| query.finds(&one.columns) && !query.finds(&other.columns);
+        let speaks = |query: &&super::Query| query.finds(&one.key) && !query.finds(&other.key);
         wish.queries.iter().filter(speaks).map(|query| query.share).sum()
     };
     let others = order[1..].iter().map(|at| &candidates[*at]);

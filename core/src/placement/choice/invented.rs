@@ -204,8 +204,11 @@ mod tests {
         sample.read(&made.csv, true);
         let queries = super::super::queries("tenant_id", &sample.names).expect("it is there");
         let wish = super::super::Wish { nodes: 8, then: 9, queries, guessed: false };
-        let all: Vec<_> =
-            (0..5).filter_map(|at| super::super::measure(&sample, &[at], &wish)).collect();
+        let all: Vec<_> = (0..5)
+            .filter_map(|at| {
+                super::super::measure(&sample, &super::super::Key::hashed(&[at]), &wish)
+            })
+            .collect();
         assert!(all[0].is_unique && all[3].rises && all[2].distinct == 6);
         assert!(all[1].distinct.abs_diff(400) < 20 && all[1].top.1 < 0.02);
         assert!(all[4].distinct > 5_000);

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! Rows are placed by [`jump`], the most even of all ways: what it cannot spread, no way that hashes can. A column is
-//! hashed as `place jump` hashes it, so that the lab finds the same figures.
+//! hashed as `place jump` hashes it, so that the lab finds the same figures. A column of which a query gives a range is
+//! also tried in its own order, cut into equal parts.
 
 mod advice;
 mod apart;
@@ -31,11 +32,34 @@ use crate::base::order;
 /// The most nodes that rows are spread over.
 pub const NODES_MAX: u32 = 1_000;
 
-/// A column or a pair of them as the key.
+/// What decides where a row lies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Key {
+    /// A column, or a pair of them.
+    pub columns: Vec<usize>,
+    /// Rows lie in its order, and not by its hash.
+    pub by_range: bool,
+}
+
+impl Key {
+    /// The hash of these columns.
+    #[must_use]
+    pub fn hashed(columns: &[usize]) -> Self {
+        Self { columns: columns.to_vec(), by_range: false }
+    }
+
+    /// Ranges of a column.
+    #[must_use]
+    pub fn ranges(column: usize) -> Self {
+        Self { columns: vec![column], by_range: true }
+    }
+}
+
+/// A key, with what was measured of it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Candidate {
-    /// Its columns.
-    pub columns: Vec<usize>,
+    /// The key.
+    pub key: Key,
     /// How many different values there are among the rows that were looked at.
     pub distinct: usize,
     /// Whether no two of these rows have the same value.
@@ -78,25 +102,39 @@ pub struct Wish {
     pub guessed: bool,
 }
 
-/// The columns and pairs that can be a key: a pair that no query gives whole would send every query to every node.
+/// Every column, the ranges that a query asks for, and the pairs that one gives whole, or every pair: of sixteen columns
+/// there are 120.
 #[must_use]
-pub fn candidates(columns: usize, queries: &[Query]) -> Vec<Vec<usize>> {
+pub fn candidates(columns: usize, queries: &[Query], every_pair: bool) -> Vec<Key> {
     let columns = columns.min(COLUMNS_MAX);
-    let mut all: Vec<Vec<usize>> = (0..columns).map(|column| vec![column]).collect();
+    let mut all: Vec<Key> = (0..columns).map(|column| Key::hashed(&[column])).collect();
+    let is_ranged = |column: &usize| queries.iter().any(|query| query.ranged.contains(column));
+    all.extend((0..columns).filter(is_ranged).map(Key::ranges));
     for one in 0..columns {
-        for other in one + 1..columns {
-            let pair = [one, other];
-            if queries.iter().any(|query| query.finds(&pair)) {
-                all.push(pair.to_vec());
-            }
-        }
+        all.extend((one + 1..columns).map(|other| Key::hashed(&[one, other])));
     }
+    all.retain(|key| every_pair || is_eligible(key, queries));
     all
+}
+
+/// Whether a key may be advised. A pair that no query gives whole would send every query to every node, however evenly
+/// it spreads the rows.
+fn is_eligible(key: &Key, queries: &[Query]) -> bool {
+    key.columns.len() == 1 || queries.iter().any(|query| query.finds(key))
+}
+
+/// Where a value lies among so many equal ranges, if so many of all rows come before its middle one, and whether it moves
+/// when their number becomes the other one: each node gives up what it has beyond its new part, or the last nodes go.
+fn in_ranges(before: usize, all: usize, nodes: u32, then: u32) -> (u32, bool) {
+    let place = before as f64 / all as f64 * f64::from(nodes);
+    let node = place as u32;
+    (node, node >= then || place - f64::from(node) >= f64::from(nodes) / f64::from(then))
 }
 
 /// Measures one candidate; nothing if there are no rows.
 #[must_use]
-pub fn measure(sample: &Sample, columns: &[usize], wish: &Wish) -> Option<Candidate> {
+pub fn measure(sample: &Sample, key: &Key, wish: &Wish) -> Option<Candidate> {
+    let columns = &key.columns[..];
     let (nodes, then) = (wish.nodes.clamp(1, NODES_MAX), wish.then.clamp(1, NODES_MAX));
     let mut text = Vec::new();
     let mut hash = |cells: &mut dyn Iterator<Item = &[u8]>| {
@@ -110,18 +148,26 @@ pub fn measure(sample: &Sample, columns: &[usize], wish: &Wish) -> Option<Candid
         }
         Spot::of(&text).position
     };
-    let mut rows: Vec<(u64, u32)> =
-        (0..).zip(sample.cells(columns)).map(|(at, mut row)| (hash(&mut row), at)).collect();
+    let mut rows: Vec<(u64, u32)> = match key.by_range {
+        true => sample.ranks(*columns.first()?),
+        false => {
+            (0..).zip(sample.cells(columns)).map(|(at, mut row)| (hash(&mut row), at)).collect()
+        }
+    };
     order::sort(&mut rows);
     let total = rows.len() as f64;
     let mut loads = vec![0_u32; nodes as usize];
     let (mut distinct, mut moved, mut moved_bytes) = (0, 0, 0);
     let mut top: &[(u64, u32)] = &[];
+    let lies = |group: &[(u64, u32)]| match key.by_range {
+        true => in_ranges(group[0].0 as usize + group.len() / 2, rows.len(), nodes, then),
+        false => (jump(group[0].0, nodes), jump(group[0].0, nodes) != jump(group[0].0, then)),
+    };
     for group in rows.chunk_by(|one, next| one.0 == next.0) {
-        let node = jump(group[0].0, nodes);
+        let (node, moves) = lies(group);
         loads[node as usize] += group.len() as u32;
         distinct += 1;
-        if jump(group[0].0, then) != node {
+        if moves {
             moved += group.len();
             moved_bytes += group.iter().map(|row| sample.bytes(row.1)).sum::<u64>();
         }
@@ -136,21 +182,21 @@ pub fn measure(sample: &Sample, columns: &[usize], wish: &Wish) -> Option<Candid
     };
     let mean = total / f64::from(nodes);
     let fullest = f64::from(loads.iter().copied().max().unwrap_or_default());
-    let held = f64::from(loads[jump(first.0, nodes) as usize]);
-    let alone = wish.queries.iter().filter(|it| it.finds(columns)).map(|it| it.share).sum();
+    let held = f64::from(loads[lies(top).0 as usize]);
+    let alone = wish.queries.iter().filter(|it| it.finds(key)).map(|it| it.share).sum();
     let balance = fullest / mean;
     Some(Candidate {
-        columns: columns.to_vec(),
+        key: key.clone(),
         distinct,
         is_unique: distinct == rows.len(),
         top: (words(first.1), top.len() as f64 / total),
         balance,
-        apart: apart::apart(&rows, nodes, balance, words),
+        apart: (!key.by_range).then(|| apart::apart(&rows, nodes, balance, words)).flatten(),
         room: room(held, total, top.len() as f64, nodes),
         moved: moved as f64 / total,
         moved_bytes,
-        top_moves: jump(first.0, nodes) != jump(first.0, then),
-        asked: wish.queries.iter().map(|query| query.share * query.asks(columns, nodes)).sum(),
+        top_moves: lies(top).1,
+        asked: wish.queries.iter().map(|query| query.share * query.asks(key, nodes)).sum(),
         alone,
         busiest: 1.0 - alone * (1.0 - fullest / total),
         rises: columns.len() == 1 && sample.rises(columns[0]),

@@ -1,5 +1,6 @@
 //! How a table is asked: which columns a query gives, and how often it comes.
 
+use super::Key;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -10,20 +11,25 @@ use alloc::vec::Vec;
 pub struct Query {
     /// The columns whose exact values it gives.
     pub given: Vec<usize>,
+    /// The columns of which it gives a range.
+    pub ranged: Vec<usize>,
     /// Its share of all queries.
     pub share: f64,
 }
 
 impl Query {
-    /// Whether it names the one node of a key that is hashed: it must give all of the key.
+    /// Whether it names the one node of a key: it must give all of the key. A range is taken to be so short that it lies
+    /// on one node, where rows lie in the order of its column.
     #[must_use]
-    pub fn finds(&self, key: &[usize]) -> bool {
-        key.iter().all(|column| self.given.contains(column))
+    pub fn finds(&self, key: &Key) -> bool {
+        let gives =
+            |column| self.given.contains(column) || key.by_range && self.ranged.contains(column);
+        key.columns.iter().all(gives)
     }
 
     /// How many of so many nodes must answer it.
     #[must_use]
-    pub fn asks(&self, key: &[usize], nodes: u32) -> f64 {
+    pub fn asks(&self, key: &Key, nodes: u32) -> f64 {
         if self.finds(key) { 1.0 } else { f64::from(nodes) }
     }
 }
@@ -56,7 +62,7 @@ pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
                 ));
             }
         }
-        let mut given = Vec::new();
+        let (mut given, mut ranges) = (Vec::new(), Vec::new());
         for word in words.split('+').map(str::trim) {
             let (name, ranged) =
                 word.strip_suffix(" range").map_or((word, false), |name| (name.trim(), true));
@@ -68,16 +74,14 @@ pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
                     names.first().map_or("id", String::as_str)
                 ));
             };
-            if !ranged {
-                given.push(column);
-            }
+            if ranged { &mut ranges } else { &mut given }.push(column);
         }
-        queries.push(Query { given, share });
+        queries.push(Query { given, ranged: ranges, share });
     }
     let mut all: f64 = queries.iter().map(|query| query.share).sum();
     // Three times 33 % mean all.
     if percentages && !queries.is_empty() && all < 99.0 {
-        queries.push(Query { given: Vec::new(), share: 100.0 - all });
+        queries.push(Query { given: Vec::new(), ranged: Vec::new(), share: 100.0 - all });
         all = 100.0;
     }
     for query in &mut queries {
@@ -113,8 +117,11 @@ mod tests {
     #[test]
     fn queries_are_read_with_their_shares() {
         let found = queries("tenant 60%, Tenant + order id 20%\ncreated range 20%", &names());
-        let wanted = [(vec![1], 0.6), (vec![1, 0], 0.2), (vec![], 0.2)];
-        assert_eq!(found, Ok(wanted.map(|(given, share)| Query { given, share }).to_vec()));
+        let wanted = [(vec![1], vec![], 0.6), (vec![1, 0], vec![], 0.2), (vec![], vec![2], 0.2)];
+        assert_eq!(
+            found,
+            Ok(wanted.map(|(given, ranged, share)| Query { given, ranged, share }).to_vec())
+        );
         let even = queries("tenant, created", &names()).expect("they are queries");
         assert!(even.iter().all(|query| query.share == 0.5));
         assert_eq!(
@@ -127,7 +134,8 @@ mod tests {
     #[test]
     fn what_percentages_leave_asks_every_node() {
         let read = |text| queries(text, &names());
-        assert_eq!(read("tenant 80%"), read("tenant 80%, created range 20%"));
+        let rest = Query { given: Vec::new(), ranged: Vec::new(), share: 0.2 };
+        assert_eq!(read("tenant 80%").map(|mut all| all.pop()), Ok(Some(rest)));
         assert_eq!(read("tenant 33%, order id 33%, created 33%").map(|all| all.len()), Ok(3));
     }
 
@@ -142,9 +150,15 @@ mod tests {
 
     #[test]
     fn a_query_finds_a_key_that_it_gives_whole() {
-        let query = Query { given: vec![1, 0], share: 1.0 };
-        assert!(query.finds(&[0]) && query.finds(&[0, 1]) && !query.finds(&[2]));
-        assert_eq!((query.asks(&[1], 8), query.asks(&[1, 2], 8)), (1.0, 8.0));
+        let query = Query { given: vec![1, 0], ranged: vec![2], share: 1.0 };
+        let finds = |columns: &[usize]| query.finds(&Key::hashed(columns));
+        assert!(finds(&[0]) && finds(&[0, 1]) && !finds(&[2]));
+        assert_eq!([&[1][..], &[1, 2]].map(|it| query.asks(&Key::hashed(it), 8)), [1.0, 8.0]);
+        assert!(
+            query.finds(&Key::ranges(2))
+                && query.finds(&Key::ranges(1))
+                && !query.finds(&Key::ranges(3))
+        );
     }
 
     #[test]

@@ -117,6 +117,23 @@ impl Sample {
         self.rows.iter().map(|row| columns.iter().map(|column| row.cell(*column)))
     }
 
+    /// For each kept row how many have a smaller value in a column, and its own place. Numbers come before words.
+    pub(super) fn ranks(&self, column: usize) -> Vec<(u64, u32)> {
+        let value = |row: &'_ Row| number(row.cell(column)).unwrap_or(f64::INFINITY);
+        let mut rows: Vec<(f64, u32)> = self.rows.iter().map(value).zip(0..).collect();
+        let cell = |row: &(f64, u32)| self.rows[row.1 as usize].cell(column);
+        let compare = |one: &(f64, u32), other: &(f64, u32)| {
+            one.0.total_cmp(&other.0).then_with(|| cell(one).cmp(cell(other)))
+        };
+        order::sort_by(&mut rows, |one, other| compare(one, other).is_lt());
+        let mut ranks = Vec::new();
+        for same in rows.chunk_by(|one, next| compare(one, next).is_eq()) {
+            let before = ranks.len() as u64;
+            ranks.extend(same.iter().map(|row| (before, row.1)));
+        }
+        ranks
+    }
+
     /// Whether a column grows from row to row, as times and counted ids do: by range, all that is new would go to one
     /// node.
     #[must_use]

@@ -22,7 +22,7 @@ fn wish(sample: &Sample, queries: &str) -> Wish {
 }
 
 fn measured(sample: &Sample, wish: &Wish) -> Vec<Candidate> {
-    let all = candidates(sample.names.len(), &wish.queries);
+    let all = candidates(sample.names.len(), &wish.queries, false);
     all.iter().filter_map(|columns| measure(sample, columns, wish)).collect()
 }
 
@@ -47,6 +47,47 @@ fn figures_are_those_of_the_rows() {
 }
 
 #[test]
+fn a_column_that_is_asked_by_range_is_tried_in_its_order() {
+    let sample = orders(8_000, 25);
+    let wish = wish(&sample, "order range 70%, tenant range 30%");
+    let all = measured(&sample, &wish);
+    let [order, tenant] = [&all[3], &all[4]];
+    assert_eq!([&order.key, &tenant.key], [&Key::ranges(0), &Key::ranges(1)]);
+    assert!((order.balance - 1.0).abs() < 1e-9 && (order.moved - 1.0 / 9.0).abs() < 0.002);
+    assert!((order.asked - (0.7 + 0.3 * 8.0)).abs() < 1e-9 && (all[0].asked - 8.0).abs() < 1e-9);
+    // No range cuts through a value.
+    assert!(tenant.balance >= 2.0 && tenant.distinct == all[1].distinct, "{tenant:?}");
+    let advice = advise(&all, &sample.names, &wish).expect("there are rows");
+    assert_eq!(advice.head, "Shard by ranges of order.");
+    assert!(advice.overturns[0].starts_with("Every new row goes to the last node"));
+    assert!(!advice.steps.concat().contains("Hash"), "{:?}", advice.steps);
+    let fewer =
+        measure(&sample, &Key::ranges(0), &Wish { then: 6, ..wish }).expect("there are rows");
+    assert!((fewer.moved - 0.25).abs() < 1e-9);
+    // 9 comes before 10.
+    let mut ranks = sample.ranks(0);
+    ranks.retain(|(rank, at)| *rank != u64::from(*at));
+    assert_eq!(ranks, []);
+}
+
+#[test]
+fn every_pair_can_be_looked_at_and_the_advice_stays() {
+    let sample = orders(3_000, 33);
+    for asked in ["tenant 70%, order 30%", "region", "tenant + region"] {
+        let wish = wish(&sample, asked);
+        let keys = candidates(sample.names.len(), &wish.queries, true);
+        assert_eq!(keys[3..], [[0, 1], [0, 2], [1, 2]].map(|pair| Key::hashed(&pair)));
+        let all: Vec<_> = keys.iter().filter_map(|key| measure(&sample, key, &wish)).collect();
+        assert_eq!(all[3].distinct, 3_000);
+        let [of_all, of_few] = [&all, &measured(&sample, &wish)].map(|candidates| {
+            let advice = advise(candidates, &sample.names, &wish).expect("there are rows");
+            (advice.head, advice.reasons, advice.steps, advice.overturns)
+        });
+        assert_eq!(of_all, of_few, "{asked}");
+    }
+}
+
+#[test]
 fn of_a_column_without_equal_values_none_is_called_frequent() {
     let sample = orders(3_000, 10);
     let wish = wish(&sample, "order");
@@ -62,7 +103,7 @@ fn of_a_column_without_equal_values_none_is_called_frequent() {
 fn the_balance_is_what_counting_by_hand_gives() {
     let sample = orders(3_000, 10);
     let wish = wish(&sample, "tenant");
-    let tenant = measure(&sample, &[1], &wish).expect("there are rows");
+    let tenant = measure(&sample, &Key::hashed(&[1]), &wish).expect("there are rows");
     let mut loads = [0_u32; 8];
     for row in 0..3_000_u64 {
         let value = if row % 100 < 10 { 0 } else { 1 + row % 997 };
@@ -107,7 +148,7 @@ fn the_key_that_queries_give_is_chosen_while_it_is_even() {
 fn a_large_value_gets_nodes_and_the_others_are_even() {
     let sample = orders(50_000, 25);
     let wish = wish(&sample, "tenant 80%, order 20%");
-    let tenant = measure(&sample, &[1], &wish).expect("there are rows");
+    let tenant = measure(&sample, &Key::hashed(&[1]), &wish).expect("there are rows");
     let apart = tenant.apart.expect("a quarter of all rows is more than one node of eight has");
     assert_eq!((apart.large.len(), apart.large[0].nodes), (1, 2));
     assert!(
@@ -119,9 +160,9 @@ fn a_large_value_gets_nodes_and_the_others_are_even() {
     // The fullest node has so many rows, and is asked for them; the rest of the queries ask every node.
     assert!((tenant.busiest - (0.8 * tenant.balance / 8.0 + 0.2)).abs() < 1e-9);
     // Where all values are small there is nothing to set apart, and with one node no place for it.
-    assert_eq!(measure(&sample, &[0], &wish).expect("there are rows").apart, None);
+    assert_eq!(measure(&sample, &Key::hashed(&[0]), &wish).expect("there are rows").apart, None);
     let wish = Wish { nodes: 1, ..wish };
-    assert_eq!(measure(&sample, &[1], &wish).expect("there are rows").apart, None);
+    assert_eq!(measure(&sample, &Key::hashed(&[1]), &wish).expect("there are rows").apart, None);
 }
 
 #[test]
@@ -137,7 +178,9 @@ fn a_value_grows_until_its_node_is_uneven() {
     let sample = orders(50_000, 4);
     let wish = wish(&sample, "tenant");
     let room = |sample: &Sample| {
-        measure(sample, &[1], &wish).and_then(|tenant| tenant.room).expect("it has a limit")
+        measure(sample, &Key::hashed(&[1]), &wish)
+            .and_then(|tenant| tenant.room)
+            .expect("it has a limit")
     };
     let times = room(&sample);
     assert!(times > 1.0);

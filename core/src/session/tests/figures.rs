@@ -282,3 +282,88 @@ fn a_heavy_node_with_few_keys_is_not_counted_as_empty() {
         "place range, 1 nodes\nload these a\nat 1s weight n1 10\nat 2s join n2\nexpect balance = 2\n",
     );
 }
+
+/// A figure of a whole run, as it reads.
+fn shown(session: &Session, name: &str) -> String {
+    let found = session.final_metrics().into_iter().find(|it| it.name == name);
+    found.map(|it| it.shown).unwrap_or_default()
+}
+
+#[test]
+fn what_has_waited_too_long_by_the_end_was_not_available() {
+    for (store, fault) in [("ring", "crash"), ("raft", "pause")] {
+        let text = format!(
+            "seed 1\nend 6s\n{store} 3 nodes\nat 1s traffic c: 100/s, keys uniform of 9, 50 clients\n"
+        );
+        holds(&format!("{text}expect available = 100%\n"));
+        holds(&format!("{text}at 5100ms {fault} n1 n2 n3\nexpect available < 95%\n"));
+    }
+}
+
+#[test]
+fn what_waits_in_line_behind_it_was_not_either() {
+    let store =
+        "raft 3 nodes, deadline 60s\ntraffic c: 100/s, 100% put, keys uniform of 100, 10 clients";
+    holds(&format!("end 10s\n{store}\nat 5s crash n1 n2 n3\nexpect available in 45%..55%\n"));
+}
+
+#[test]
+fn throughput_counts_from_the_first_request() {
+    holds("end 8s\nring 3 nodes\nat 4s traffic c: 200/s\nexpect throughput in 180..220\n");
+}
+
+#[test]
+fn a_small_share_does_not_read_as_none() {
+    let session = whole("place ring, 4 nodes\nload 50000 keys \"u{n}\"\n");
+    assert_eq!(shown(&session, "hottest"), "0.002 %");
+}
+
+#[test]
+fn a_placement_of_no_keys_puts_nothing_to_the_test() {
+    let session = whole("place ring, 8 nodes\nexpect balance < 1.2\nexpect moved < 20%\n");
+    assert!(
+        session.verdicts().iter().all(crate::session::Verdict::is_untested),
+        "{:?}",
+        session.verdicts()
+    );
+}
+
+#[test]
+fn forty_million_keys_are_a_sample_that_says_so() {
+    let (scenario, problems) = crate::scenario::parse("place jump, 8 nodes\nload 40000000 keys\n");
+    assert!(matches!(&problems[..], [one] if one.mild), "{problems:?}");
+    let words = scenario.sampled().expect("it is one");
+    assert!(words.contains("1,000,000 keys stand for 40,000,000") && words == problems[0].message);
+    assert_eq!(
+        crate::scenario::parse("place jump, 8 nodes\nload 1000000 keys\n").0.sampled(),
+        None
+    );
+}
+
+#[test]
+fn a_node_with_a_cost_is_marked_among_peers_without() {
+    let mut session = whole("end 3s\nring 3 nodes\nat 1s node n2 message 20ms\n");
+    session.seek(session.end());
+    let ails: Vec<String> = session.snapshot().nodes.iter().map(|it| it.ails.concat()).collect();
+    assert_eq!(ails, ["", "", "20ms a message", ""], "the controller and three nodes");
+}
+
+#[test]
+fn the_leader_of_many_groups_can_be_aimed_at() {
+    for store in ["shards 5 machines, 3 groups, 10 shards", "transfers 2 clients, 3 replicas"] {
+        let mut session = whole(&format!("end 2s\n{store}\nat 1500ms crash leader\n"));
+        assert_eq!((session.diagnostics(), session.remarks()), (Vec::new(), Vec::new()), "{store}");
+        session.seek(Time(1_499_000));
+        let world = &session.view.world;
+        let led = |node: u32| {
+            world.machine(crate::base::NodeId(node)).and_then(crate::tenant::Process::leads)
+        };
+        let before: Vec<Option<u32>> = (0..world.len() as u32).map(led).collect();
+        session.seek(session.end());
+        let nodes = session.snapshot().nodes;
+        let down =
+            nodes.iter().zip(&before).filter(|(node, _)| node.power == crate::sim::Power::Down);
+        let down: Vec<_> = down.map(|(_, led)| *led).collect();
+        assert_eq!(down, [before.iter().flatten().max().copied()], "{store}");
+    }
+}

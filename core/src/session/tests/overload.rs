@@ -1,6 +1,8 @@
 //! What clients cannot begin, as too much of their work is open, is counted and told in every store.
 
 use super::super::Session;
+use crate::base::NodeId;
+use crate::tenant::Process;
 use alloc::format;
 use alloc::string::String;
 
@@ -37,7 +39,14 @@ fn what_clients_cannot_begin_lowers_the_share_that_is_answered() {
         assert!(counted > 100 && counted == told as i64, "{store}: {counted}, {told} told");
         let whole = |name: &str| figure(&many, name).unwrap_or(0) / 1_000_000;
         let (ended, failed) = (whole("operations"), whole("failed"));
-        let share = (ended - failed) * 1_000_000 / (ended + counted);
+        // The one client is behind, or it is not.
+        let run = many.timeline.front();
+        let open = run.measures.clusters()[0].client.unended(many.end());
+        let late =
+            open.filter(|it| it.took > many.scenario().clusters[0].head.timeout.0).count() as i64;
+        let machines = (0..run.world.len() as u32).filter_map(|at| run.world.machine(NodeId(at)));
+        let overdue = late + late.signum() * machines.map(Process::in_line).sum::<u64>() as i64;
+        let share = (ended - failed) * 1_000_000 / (ended + counted + overdue);
         let available = figure(&many, "available").unwrap_or(0);
         assert!((available - share).abs() <= 1, "{store}: {available} beside {share}");
         assert!(many.verdicts().iter().all(|verdict| verdict.holds == Some(false)), "{store}");

@@ -165,8 +165,12 @@ impl<M: Machine> World<M> {
     /// Lets a node's disk behave differently.
     pub fn set_disk(&mut self, node: NodeId, profile: DiskProfile, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
+        let [was, is] = [slot.disk.profile, profile].map(|it| {
+            let delay = it.write.middle().0.saturating_add(it.sync.middle().0);
+            Aside::burden(delay, it.bandwidth, it.fails)
+        });
         slot.disk.profile = profile;
-        self.fault(node, Fault::Disk, out);
+        self.fault(node, Fault::Disk { was, is }, out);
     }
 
     /// Cuts the network.

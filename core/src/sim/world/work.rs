@@ -9,7 +9,7 @@ use super::slot::Pending;
 use super::{Power, World};
 use crate::base::{NodeId, Span, Time};
 use crate::machine::{Input, Machine};
-use crate::sim::trace::{Event, Fault, Kind, Loss};
+use crate::sim::trace::{Aside, Event, Fault, Kind, Loss};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -131,9 +131,17 @@ impl<M: Machine> World<M> {
     /// Lets a node work at another cost or pace, or send through another card, from its next message on.
     pub fn set_work(&mut self, node: NodeId, change: WorkChange, out: &mut Vec<Event<M>>) {
         if node.index() < self.nodes.len() {
+            let was = self.burden(node);
             self.preset_work(node, change);
-            self.fault(node, Fault::Work, out);
+            self.fault(node, Fault::Work { was, is: self.burden(node) }, out);
         }
+    }
+
+    /// What a message with one entry has to bear at a node. One whose work costs no time is slow at its disk.
+    fn burden(&self, node: NodeId) -> Aside {
+        let slot = &self.nodes[node.index()];
+        let cost = slot.desk.as_deref().map_or(Span::ZERO, |desk| desk.message + desk.entry);
+        Aside::burden((cost + Span(100)).scaled(slot.slow).0, self.network.card(node), 0)
     }
 
     /// The same, of a node that has not started yet: how the world is at the start is no event.

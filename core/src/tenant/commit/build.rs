@@ -172,6 +172,15 @@ impl Setup for Spec {
         "transfers"
     }
 
+    fn elects(&self) -> bool {
+        self.replicas > 1
+    }
+
+    fn leads(process: &Process) -> Option<u32> {
+        let Process::Member(member) = process else { return None };
+        member.leads.as_ref().map(|_| 1)
+    }
+
     fn bears(&self, _: &Head) -> Option<u32> {
         Some(0)
     }

@@ -35,6 +35,12 @@ impl Measure for Measures {
         }
     }
 
+    fn nothing(&self, word: &str) -> Option<&'static str> {
+        let is_of_keys = matches!(word, "moved" | "moved-keys" | "balance" | "spread" | "hottest");
+        let none = self.finding.as_deref().is_some_and(|finding| finding.keys == 0);
+        (is_of_keys && none).then_some("no key was placed")
+    }
+
     // Its nodes are names.
     fn of_name(&self, word: &str, name: &str) -> Option<Number> {
         let finding = self.finding.as_deref()?;

@@ -1,6 +1,7 @@
 //! What a screen may know of keys on paper: a survey at a moment, a table of several, and where one
 //! key goes by every strategy and by every product.
 
+use super::finding::Finding;
 use super::measure::evenness;
 use super::survey::Survey;
 use super::tell::change_text;
@@ -137,15 +138,21 @@ fn survey(site: Site<'_, Survey>) -> Option<&Survey> {
     site.nodes().find_map(|node| site.machine(node))
 }
 
+/// Who gave how many keys to whom in the last change.
+#[must_use]
+pub fn pairs(finding: &Finding) -> Vec<(String, String, u32)> {
+    let name = |at: u32| {
+        let holding = finding.nodes.get(at as usize).map(|holding| &holding.name);
+        holding.or(finding.left.as_ref()).map_or_else(String::new, ToString::to_string)
+    };
+    finding.pairs.iter().map(|(from, to, count)| (name(*from), name(*to), *count)).collect()
+}
+
 /// The facts of a survey; nothing if the party is none.
 #[must_use]
 pub fn survey_of(site: Site<'_, Survey>) -> Option<SurveyFact> {
     let survey = survey(site)?;
     let finding = survey.finding()?;
-    let name = |at: u32| {
-        let holding = finding.nodes.get(at as usize).map(|holding| &holding.name);
-        holding.or(finding.left.as_ref()).map_or_else(String::new, ToString::to_string)
-    };
     let circle = circle(survey.placed());
     let keys = survey.keys();
     // Where the strategy has a hash of its own, keys lie elsewhere than by ours.
@@ -199,11 +206,7 @@ pub fn survey_of(site: Site<'_, Survey>) -> Option<SurveyFact> {
         moved_all: finding.moved_all,
         expected_all: finding.expected_all,
         change: change_text(finding),
-        pairs: finding
-            .pairs
-            .iter()
-            .map(|(from, to, count)| (name(*from), name(*to), *count))
-            .collect(),
+        pairs: pairs(finding),
         fan_out: finding.asked(),
         bytes: finding.bytes,
         points: survey.placed().points().to_vec(),

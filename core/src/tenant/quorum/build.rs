@@ -140,6 +140,10 @@ impl Setup for Spec {
     }
 
     /// Nobody keeps the map: the first node stands for all.
+    fn in_line(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.in_line() } else { 0 }
+    }
+
     fn desk(built: &Built) -> NodeId {
         built.layout.nodes().next().unwrap_or(NodeId::WORLD)
     }

@@ -99,8 +99,13 @@ impl Setup for Spec {
         (self.leases_too_long() && !shown).then(|| Flaw::LeaseLong.words())
     }
 
-    fn strained(&self, clocks: (i32, i32)) -> Option<String> {
-        self.outlived(clocks)
+    fn strained(
+        &self,
+        clocks: (i32, i32),
+        ways: &mut dyn Iterator<Item = ReadMode>,
+    ) -> Option<String> {
+        let leases = ways.chain([self.reading]).any(|way| way == ReadMode::Lease);
+        self.outlived(clocks).filter(|_| leases)
     }
 
     fn chapters() -> Vec<Chapter> {
@@ -153,6 +158,10 @@ impl Setup for Spec {
             builder.install(node, Config::Replica(config.clone()).into());
         }
         built
+    }
+
+    fn in_line(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.in_line() } else { 0 }
     }
 
     fn desk(built: &Built) -> NodeId {

@@ -191,7 +191,7 @@ impl Spec {
     /// time: a leader may trust its lease for longer than the others wait for it.
     #[must_use]
     pub fn outlived(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
-        let lease = self.lease.filter(|_| self.reading == ReadMode::Lease)?;
+        let lease = self.lease?;
         let wait = self.election.0;
         let truly = |span: Span, rate: i32| {
             Span(span.0.saturating_mul(1_000_000) / (1_000_000 + i64::from(rate)).max(1) as u64)

@@ -139,6 +139,10 @@ impl Setup for Spec {
         built
     }
 
+    fn in_line(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.in_line() } else { 0 }
+    }
+
     fn desk(built: &Built) -> NodeId {
         built.controller
     }

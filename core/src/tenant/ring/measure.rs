@@ -3,9 +3,11 @@
 use super::map::Task;
 use super::message::Note;
 use crate::base::number::Number;
+use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Time};
 use crate::metric::Common;
 use crate::tenant::Measure;
+use alloc::sync::Arc;
 
 /// The numbers of one map.
 #[derive(Clone, Debug, Default)]
@@ -16,6 +18,8 @@ pub struct Measures {
     pub leaves: u64,
     /// Splits, merges and moves of the table.
     pub edits: u64,
+    /// How many keys each node has streamed to each other one.
+    pub streamed: Arc<VecMap<(NodeId, NodeId), u32>>,
     task: Option<Task>,
 }
 
@@ -32,6 +36,8 @@ impl Measure for Measures {
                 for item in &batch.items {
                     common.ledger.pass(batch.from, node, item, counts, at);
                 }
+                *Arc::make_mut(&mut self.streamed).of((batch.from, node)) +=
+                    batch.items.len() as u32;
                 common.series.at(at).moved_bytes += batch.bytes();
             }
             Note::Dropped(keys) => {

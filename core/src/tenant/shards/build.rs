@@ -112,6 +112,15 @@ impl Setup for Spec {
         Some((self.replicas.min(self.controllers) - 1) / 2)
     }
 
+    fn elects(&self) -> bool {
+        true
+    }
+
+    fn leads(process: &Process) -> Option<u32> {
+        let Process::Server(server) = process else { return None };
+        Some(server.groups_led()).filter(|count| *count > 0)
+    }
+
     fn heals(&self) -> Option<Span> {
         Some(READMITTED)
     }
@@ -130,6 +139,10 @@ impl Setup for Spec {
             builder.install(*node, Config::Server(Arc::new(config)).into());
         }
         built
+    }
+
+    fn in_line(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.in_line() } else { 0 }
     }
 
     fn desk(built: &Built) -> NodeId {

@@ -262,6 +262,12 @@ impl Server {
         }
     }
 
+    /// How many of the groups that hold shards it leads.
+    pub(super) fn groups_led(&self) -> u32 {
+        let groups = self.host.members().map(|(group, _)| group);
+        groups.filter(|group| *group != CONTROLLER && self.led(*group).is_some()).count() as u32
+    }
+
     /// The replica of a group here, if it leads.
     fn led(&self, group: GroupId) -> Option<&Member<Shards>> {
         self.host.member(group).filter(|it| it.node().role() == Role::Leader)

@@ -388,8 +388,13 @@ macro_rules! setups {
             /// What goes wrong where the slowest and the fastest clock of its nodes run so fast, in millionths beside
             /// true time.
             #[must_use]
-            pub fn strained(&self, clocks: (i32, i32)) -> Option<String> {
-                match self { $(Self::$Name(spec) => spec.strained(clocks),)* }
+            pub fn strained(&self, clocks: (i32, i32), ways: &[Way]) -> Option<String> {
+                match self {
+                    $(Self::$Name(spec) => {
+                        let own = |way: &Way| if let Way::$Name(own) = way { Some(*own) } else { None };
+                        spec.strained(clocks, &mut ways.iter().filter_map(own))
+                    })*
+                }
             }
 
             /// True if a write can be acknowledged without nodes that are away.
@@ -512,10 +517,16 @@ macro_rules! setups {
                 true
             }
 
-            /// In which term it leads, if it does.
+            /// In which term it leads, or how many groups, if it does.
             #[must_use]
             pub fn leads(&self) -> Option<u32> {
                 match self { $(Self::$Name(process) => <$folder::Spec as Setup>::leads(process),)* }
+            }
+
+            /// How many operations wait in its line, if it is a client.
+            #[must_use]
+            pub fn in_line(&self) -> u64 {
+                match self { $(Self::$Name(process) => <$folder::Spec as Setup>::in_line(process),)* }
             }
 
             /// What it is about that a screen should show at its node, in two or three words each.

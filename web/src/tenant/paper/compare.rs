@@ -12,7 +12,7 @@ use crate::player::fact::tenant::paper::screen::{COLUMNS, STRATEGIES};
 use crate::player::fact::{Edit, csv};
 use crate::views::chart::Tables;
 use crate::widgets::button::Button;
-use crate::worker::{hire, object};
+use crate::worker::{hire_with, object};
 
 /// One row, as the worker gives it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -94,7 +94,9 @@ impl Comparison {
         self.total.set(0);
         self.placed.set(0);
         self.told.set(String::new());
-        let Some((worker, load)) = hire() else {
+        let Some((worker, load)) =
+            hire_with(&self.player.read(crate::player::fact::Session::files))
+        else {
             self.told.set(
                 "This browser gives no worker, so nothing can be measured in a worker.".to_owned(),
             );
@@ -107,15 +109,9 @@ impl Comparison {
         let heard = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
             let said = event.data();
             if field(&said, "ready").is_truthy() {
-                let files = js_sys::Array::new();
-                for (name, bytes) in self.player.read(crate::player::fact::Session::files) {
-                    let bytes = js_sys::Uint8Array::from(&bytes[..]);
-                    files.push(&js_sys::Array::of2(&name.into(), &bytes));
-                }
                 let table = object(&[
                     ("text", JsValue::from_str(&text)),
                     ("at", JsValue::from_f64(at as f64)),
-                    ("files", files.into()),
                 ]);
                 let _ = asked.post_message(&object(&[("table", table)]));
             }

@@ -52,7 +52,7 @@ pub const BENCH: Bench = Bench {
         }
         _ => None,
     },
-    charts: |player| view! { {sorted_load(player)}<moves::Moves player=player /> },
+    charts: |player| view! { {sorted_load(player)}{moves::at_last(player)} },
     places: true,
     first: "place a: jump, 10 nodes",
     ..Bench::PLAIN

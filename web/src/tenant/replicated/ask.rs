@@ -77,7 +77,7 @@ pub fn Ask(
             <Show when=move || is(&["cas"])>{field("If it holds", "ask-expected", expected)}</Show>
             <Show when=move || is(&["put", "cas", "append"])>{field("Value", "ask-value", value)}</Show>
             <Show when=move || is(&["get"])>{choice("By", "ask-reading", readings, Signal::from(reading), reading)}</Show>
-            <button type="submit" class="button small main" data-role="ask-send">"Ask"</button>
+            <button type="submit" class="button small main" data-role="ask-send">"Send"</button>
         </form>
         <Show when=move || !answers.with(Vec::is_empty)>
             <div class="ask-answers" data-role="ask-answers">

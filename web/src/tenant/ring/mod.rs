@@ -19,6 +19,7 @@ use crate::player::Player;
 use crate::player::fact::tenant::ring;
 use crate::player::fact::{Form, Session};
 use crate::tenant::{Bench, Ground, Layers};
+use crate::views::matrix;
 use glow::Glow;
 use plan::{LOW, Plan};
 
@@ -31,12 +32,28 @@ pub const BENCH: Bench = Bench {
     stage,
     word: Some("Ring"),
     legend: &LEGEND,
+    charts: streamed,
     courses: &COURSES,
     until: &["joined", "crash", "lost", "left", "suspected", "replaced"],
     places: true,
     first: "ring 4 nodes, 100 vnodes",
     ..Bench::PLAIN
 };
+
+/// Who has streamed how many keys to whom in the whole run.
+fn streamed(player: Player) -> View {
+    matrix::matrices(player.watch_slowly(|session| {
+        let all = session.final_views::<ring::Process>().filter_map(|view| {
+            let name = |node| view.site.table().get(node).map_or("", |it| &*it.short);
+            let pairs = view.counts()?.streamed.iter();
+            let pairs =
+                pairs.map(|((from, to), keys)| (name(*from).into(), name(*to).into(), *keys));
+            let order: Vec<&str> = view.site.nodes().map(name).collect();
+            matrix::of(view.site.name(), &pairs.collect::<Vec<_>>(), &order)
+        });
+        all.collect()
+    }))
+}
 
 /// What messages of such a store carry.
 const LEGEND: [(Form, &str); 5] = [

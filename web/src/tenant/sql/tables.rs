@@ -109,7 +109,7 @@ fn table(fact: &TableFact, shards: &[ShardFact], rekey: View) -> View {
         <figure>
             <figcaption><b>{fact.name.clone()}</b>{format!(" ({})", fact.columns)}</figcaption>
             <p>{format!("{}, {}", unit::rows(fact.count), fact.spread)}{skew}</p>
-            <p data-role="sql-bytes">{format!("{} in all, {} on the fullest node", bytes(fact.bytes.iter().sum()), bytes(fact.bytes.iter().copied().max().unwrap_or(0)))}</p>
+            <p data-role="sql-bytes">{format!("{} in all, {} at most on one node", bytes(fact.bytes.iter().sum()), bytes(fact.bytes.iter().copied().max().unwrap_or(0)))}</p>
             <svg viewBox=format!("0 0 {width} {height}") width=width role="img" aria-label=label>{bars.collect_view()}</svg>
             {(!fact.keys.is_empty()).then_some(rekey)}
         </figure>

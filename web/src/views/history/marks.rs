@@ -5,7 +5,7 @@ use wasm_bindgen::JsCast;
 use web_sys::KeyboardEvent;
 
 use super::Look;
-use crate::layout::history::{BAR, Bar, Place, Story, cut, lay};
+use crate::layout::history::{BAR, Bar, Place, RADIUS, Story, cut, lay};
 use crate::layout::point::short;
 use crate::layout::timeline::ticks;
 use crate::widgets::measure::size_of;
@@ -143,7 +143,7 @@ fn number(place: &Place, bar: &Bar) -> Option<View> {
     let middle = format!("translate({},{})", short(NAMES + point), short(place.y + BAR / 2.0));
     Some(view! {
         <g class="operation-number" aria-hidden="true" transform=middle>
-            <circle r="9"></circle>
+            <circle r=short(RADIUS)></circle>
             <text y="3.5" text-anchor="middle">{number.to_string()}</text>
         </g>
     })

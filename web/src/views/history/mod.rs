@@ -32,6 +32,8 @@ struct Look {
     smallest: RwSignal<bool>,
     /// The bar that has the focus.
     bar: RwSignal<Option<Bar>>,
+    /// Somebody has come to bring a history: that of the run keeps out of the way.
+    brings: RwSignal<bool>,
 }
 
 impl Look {
@@ -51,6 +53,7 @@ impl Look {
 
     fn back(self) {
         self.case.close();
+        self.brings.set(false);
         self.turn(None, true);
     }
 }
@@ -70,7 +73,9 @@ pub fn HistoryView(
         key: RwSignal::new(None),
         smallest: RwSignal::new(true),
         bar: RwSignal::new(None),
+        brings: RwSignal::new(store::recall(INTAKE).as_deref() == Some("open")),
     };
+    store::remember(INTAKE, "closed");
     on_cleanup(move || look.case.cancel());
     let clusters = player.watch_slowly(|session| {
         let scenario = session.scenario();
@@ -94,6 +99,9 @@ pub fn HistoryView(
     let shown = Signal::memo(move || {
         if look.of_file() {
             return look.case.story.get();
+        }
+        if look.brings.get() {
+            return None;
         }
         player.slow.track();
         let (key, smallest) = (look.key.get(), look.smallest.get());
@@ -140,7 +148,7 @@ pub fn HistoryView(
                 </div>
             </Show>
             {move || shown.get().map(|story| bars(look, story))}
-            <Show when=move || shown.with(Option::is_none) && !look.of_file()>
+            <Show when=move || shown.with(Option::is_none) && !look.of_file() && !look.brings.get()>
                 <p class="quiet history-empty" data-role="history-empty">{move || if ended.get() {
                     "No client has asked anything in this run. Write a line such as traffic, or c1: put \"x\" 1; or judge a history of your own."
                 } else {
@@ -260,9 +268,6 @@ pub const INTAKE: &str = "history.intake";
 #[component]
 fn Intake(look: Look) -> View {
     let pasted = NodeRef::<web_sys::HtmlTextAreaElement>::new();
-    // Who comes from the gallery to bring a history need not look for the place.
-    let wanted = store::recall(INTAKE).as_deref() == Some("open");
-    store::remember(INTAKE, "closed");
     let judge = move |()| {
         let Some(field) = pasted.get_untracked() else { return };
         let words = field.unchecked_into::<HtmlTextAreaElement>().value();
@@ -270,8 +275,8 @@ fn Intake(look: Look) -> View {
         look.case.judge("The pasted history".to_owned(), words.into_bytes());
     };
     view! {
-        <details class="history-intake" data-role="history-intake" open=wanted>
-            <summary>"Judge a history of your own"</summary>
+        <details class="history-intake" data-role="history-intake" open=look.brings.get_untracked()>
+            <summary on:click=move |_| look.brings.set(false)>"Judge a history of your own"</summary>
             <p class="quiet">"A log of Jepsen, EDN of Porcupine or Knossos, JSON of Jepsen or Elle, whose transactions are judged for their isolation. It is read here and nowhere else."</p>
             <div class="button-row">
                 <label class="button small">"Choose a file"<input class="hidden-words" type="file" data-role="history-input"

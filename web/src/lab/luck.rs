@@ -1,0 +1,105 @@
+//! Whether a difference is luck: the same text with other seeds. Bars and tables mark by the same ones.
+
+use shardlab_view::prelude::*;
+
+use crate::layout::beside::{Figure, keep_sure};
+use crate::layout::survey::order;
+use crate::player::Player;
+use crate::player::fact::Session;
+use crate::widgets::button::Button;
+use crate::worker::{Family, Member};
+
+/// Seeds that say how much of a difference is luck.
+const SEEDS: u32 = 10;
+
+/// The least, the median and the most of a figure over seeds, each with its run.
+pub type Reach<'m> = [(f64, &'m Member); 3];
+
+/// The other seeds of a run.
+#[derive(Clone, Copy)]
+pub struct Luck {
+    player: Player,
+    /// Those that somebody has asked for.
+    pub seeds: Family,
+    /// Whether chance has a part: keys that are only placed lie the same way with every seed.
+    pub matters: Signal<bool>,
+}
+
+impl Luck {
+    /// None has been run.
+    #[must_use]
+    pub fn new(player: Player) -> Self {
+        let seeds = Family::default();
+        on_cleanup(move || seeds.cancel());
+        effect(move || {
+            // Seeds of another text say nothing of this one.
+            player.text.track();
+            seeds.cancel();
+            seeds.members.set(Vec::new());
+            seeds.total.set(0);
+        });
+        let matters = player.watch_text(|session| {
+            session.scenario().asked().any(|spec| spec.kind.has_machines() || spec.kind.is_busy())
+        });
+        Self { player, seeds, matters }
+    }
+
+    /// Figures of a whole run without the marks that may be luck: all of them, until every seed has run.
+    #[must_use]
+    pub fn sure(self, mut figures: Vec<Figure>, names: &[String]) -> Vec<Figure> {
+        for figure in figures.iter_mut().filter(|_| self.matters.get()) {
+            let spans: Vec<_> = self.seeds.members.with(|seeds| {
+                let all = if seeds.len() < SEEDS as usize { &[] } else { &seeds[..] };
+                let ends = |reach: Reach<'_>| (reach[0].0, reach[2].0);
+                reaches(figure, names, all).into_iter().map(|it| it.map(ends)).collect()
+            });
+            keep_sure(&mut figure.cells, &spans);
+        }
+        figures
+    }
+}
+
+/// How far a figure of each party reaches over seeds.
+#[must_use]
+pub fn reaches<'m>(
+    figure: &Figure,
+    names: &[String],
+    seeds: &'m [Member],
+) -> Vec<Option<Reach<'m>>> {
+    let over = |name: &String| {
+        let name = format!("{}({name})", figure.word);
+        let values = seeds.iter().filter_map(move |seed| Some((seed.figure(&name)?.1, seed)));
+        let mut values: Vec<(f64, &Member)> = values.collect();
+        order(&mut values, |one, other| one.0 < other.0);
+        Some([*values.first()?, values[values.len() / 2], *values.last()?])
+    };
+    names.iter().map(over).collect()
+}
+
+/// The button that runs the seeds, where chance has a part.
+#[component]
+pub fn TryLuck(
+    /// The seeds.
+    luck: Luck,
+    /// What tests find it by.
+    role_name: &'static str,
+    /// What is said once there are some.
+    told: &'static str,
+) -> View {
+    let seeds = luck.seeds;
+    let start = move |()| {
+        seeds.start(&luck.player.text.get_untracked(), &luck.player.read(Session::files), SEEDS);
+    };
+    let label = Signal::memo(move || match seeds.total.get() {
+        0 => format!("Best, or lucky? Run {SEEDS} seeds"),
+        total => format!("{} of {total} seeds", seeds.members.with(Vec::len)),
+    });
+    view! {
+        <Show when=move || luck.matters.get()>
+            <div class="button-row luck">
+                <Button label=label class="small" role_name=role_name disabled=Signal::memo(move || seeds.left() > 0) on_press=start />
+                <Show when=move || !seeds.members.with(Vec::is_empty)><span class="quiet">{told}</span></Show>
+            </div>
+        </Show>
+    }
+}
