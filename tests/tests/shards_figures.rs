@@ -111,6 +111,22 @@ fn the_heat_map_has_all_the_time_that_machines_worked() {
 }
 
 #[test]
+fn a_read_of_the_past_is_not_stale_and_one_that_is_refused_has_failed() {
+    let store = "network latency 1ms..3ms\nshards 3 machines, 2 groups, 2 regions, balance off, versions 3s\n\
+                 at 1s c1: put a 10\nat 2s c1: put a 40\nend 9s\n";
+    held(&format!(
+        "{store}at 3500ms c2: get a by snapshot 2s ago\nat 3600ms c2: scan a 5 by snapshot 2s ago\nat 4s c2: get a\n\
+         expect true-past\nexpect wrong = 0\nexpect linearizable\nexpect staleness-max > 1s\n"
+    ));
+    held(&format!(
+        "{store}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
+         expect failed = 2\nexpect available = 50%\n"
+    ));
+    // Who means the present, and has a clock that is behind, does miss a write.
+    held(&format!("{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect wrong = 1\n"));
+}
+
+#[test]
 fn a_scan_of_a_snapshot_finds_one_moment_in_two_groups() {
     let text = include_str!("../../static/scenarios/region-versions.lab");
     let session = held(text);

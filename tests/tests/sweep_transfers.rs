@@ -119,7 +119,12 @@ fn day(seed: u64, bank: &str, more: &str) -> String {
     let mix = MIXES[(mix.unwrap_or(seed / 9) % 4) as usize];
     let weather = WEATHERS[(seed / 36 % 3) as usize];
     let (falls, day) = (falls(seed, bank), DAY.replace("MIX", mix).replace("WEATHER", weather));
-    format!("seed {seed}\n{bank}\n{more}{day}{falls}")
+    // Audits are among the transactions, and only those with a timestamp see one state.
+    let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
+    let has_snapshots = has(&["snapshot-reads", "20ms"]) || !has(&["auditors"]);
+    let is_serial = has_snapshots && !has(&["saga", "queued"]);
+    let serial = if is_serial { "expect serializable-transfers\n" } else { "" };
+    format!("seed {seed}\n{bank}\n{more}{day}{serial}{falls}")
 }
 
 /// The text of a day with audits. Clocks are set back and forth within their bound; a mix of faults sets them far beyond it, and

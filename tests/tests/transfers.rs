@@ -157,6 +157,64 @@ pub(crate) fn wrong(text: &str) -> Vec<String> {
     broken(&run(&format!("{network}{}\nend 6s\n{LAWS}", lines.join("\n"))))
 }
 
+/// Why transfers are not serializable; nothing if they are.
+fn anomaly(text: &str) -> Option<String> {
+    let session = run(&format!("{text}\nexpect serializable-transfers\n"));
+    let verdict = session.verdicts().pop().expect("it is expected");
+    assert!(!verdict.is_untested(), "{}\n{text}", verdict.reason);
+    (verdict.holds != Some(true)).then_some(verdict.reason)
+}
+
+#[test]
+fn locks_and_an_order_make_transfers_serializable_and_sagas_do_not() {
+    for protocol in PROTOCOLS {
+        let bank = format!("transfers 3 shards, 6 accounts = 1000, 8 clients, {protocol}");
+        let found = anomaly(&format!("network latency 1ms..9ms\n{bank}\nend 3s"));
+        let is_saga = ["saga", "queued"].contains(&protocol);
+        assert_eq!(
+            found.as_ref().map(|it| it.contains("G1c")),
+            is_saga.then_some(true),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
+fn each_anomaly_across_shards_is_named() {
+    let bank = "network latency 2ms\nend 1s\ntransfers 4 shards, 8 accounts = 100";
+    for (more, words) in [
+        (
+            "two-phase\nbug unlock-at-prepare\nat 100ms pay 8 from 1 to 2\nat 101ms pay 8 from 1 to 3",
+            "account 1 that transfer 1.1 had replaced (lost update)",
+        ),
+        (
+            "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 102ms pay 5 from 1 to 3",
+            "that was taken back (G1a)",
+        ),
+        (
+            "two-phase\nlink c n2 latency 60ms\nat 100ms audit\nat 110ms pay 30 from 1 to 2",
+            "audit 1.1 found 830 in place of 800",
+        ),
+    ] {
+        let found = anomaly(&format!("{bank}, {more}")).unwrap_or_default();
+        assert!(found.contains(words), "{found}\n{more}");
+    }
+    // A saga that is taken back unseen leaves no trace.
+    let unseen = "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 500ms pay 5 from 1 to 3";
+    assert_eq!(anomaly(&format!("{bank}, {unseen}")), None);
+    let hints = Session::open("transfers 3 shards\nexpect serializable\n").diagnostics();
+    assert!(hints[0].message.ends_with("Here there is serializable-transfers."), "{hints:?}");
+}
+
+#[test]
+fn money_that_doubles_with_each_move_does_not_outgrow_its_numbers() {
+    for bug in ["move-locked", "unlock-at-prepare"] {
+        let session =
+            run(&format!("transfers 4 movers, 4 clients\nbug {bug}\nend 20s\nexpect bank-total\n"));
+        assert_eq!(broken(&session).len(), 1);
+    }
+}
+
 /// n2 answers late, so its step is undone. The coordinator falls before all is, and then hears that old answer.
 #[test]
 fn a_saga_that_has_turned_back_never_goes_on() {

@@ -99,15 +99,26 @@ pub fn App() -> View {
         if wall() - began < OPEN_MS {
             page.set(lab);
         } else {
-            page.set(Page::Coming);
             let link = address.link.clone();
             // Who has gone on in the meantime is not called back.
-            let show = move || {
-                if url::present().link == link && player.clock.try_get_untracked().is_some() {
-                    page.set(lab);
+            let is_meant =
+                move || url::present().link == link && player.clock.try_get_untracked().is_some();
+            let leave = move || {
+                if is_meant() {
+                    page.set(Page::Coming);
+                    let show = move || {
+                        if is_meant() {
+                            page.set(lab);
+                        }
+                    };
+                    set_timeout(show, Duration::ZERO);
                 }
             };
-            set_timeout(show, Duration::ZERO);
+            // To give up the start page with all its runs is a task of its own.
+            match page.get_untracked() {
+                Page::Start => set_timeout(leave, Duration::ZERO),
+                _ => leave(),
+            }
         }
         scroll(0.0, 0);
         if let Some(before) = before {

@@ -88,6 +88,8 @@ pub struct Around<'a> {
 
 /// Room for a line above or under a drawing.
 const LINE: f64 = 28.0;
+/// A letter of such a line is no wider on average.
+const LETTER: f64 = 7.5;
 const SVG: &str = "http://www.w3.org/2000/svg";
 
 /// What the stage shows as a picture.
@@ -105,7 +107,7 @@ pub fn picture() -> Option<Picture> {
     let legend = document().query_selector(".lab .legend").ok()?.filter(|_| chart.is_none());
     let room = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
     let mut picture =
-        Picture::of(&source, Around { title: &title, foot: &foot, link: &link }, room)?;
+        Picture::of(&source, Around { title: &title, foot: &foot, link: &link }, (room, ""))?;
     // The logs of a group and the legend are no part of the drawing.
     let mut marks = source.closest(".stage").ok()?.map_or_else(String::new, |it| boxes::marks(&it));
     let top = source.get_bounding_client_rect().height();
@@ -115,9 +117,9 @@ pub fn picture() -> Option<Picture> {
 }
 
 impl Picture {
-    /// That of a drawing, with its colors written in, and so much room under it.
+    /// That of a drawing, with its colors written in, and under it so much room and these words.
     #[must_use]
-    pub fn of(source: &Element, around: Around<'_>, room: f64) -> Option<Self> {
+    pub fn of(source: &Element, around: Around<'_>, (room, words): (f64, &str)) -> Option<Self> {
         let copy: Element = source.clone_node_with_deep(true).ok()?.unchecked_into();
         write_styles(source, &copy);
         let bounds = source.get_bounding_client_rect();
@@ -141,6 +143,16 @@ impl Picture {
             line.set_attribute("y", &format!("{}", y as i64)).ok()?;
             Some(line.into())
         };
+        let mut rest = words;
+        while !rest.is_empty() {
+            let room =
+                rest.char_indices().nth((width / LETTER) as usize).map(|(at, _)| &rest[..at]);
+            let cut =
+                room.map_or(rest.len(), |room| room.rfind(' ').map_or(rest.len(), |at| at + 1));
+            height += 18.0;
+            copy.append_child(&line(&rest[..cut], height - 4.0, 400)?).ok()?;
+            rest = &rest[cut..];
+        }
         let link = document().create_element_ns(Some(SVG), "a").ok()?;
         link.set_attribute("href", around.link).ok()?;
         link.append_child(&line(around.foot, height + 18.0, 400)?).ok()?;
@@ -179,15 +191,24 @@ fn write_styles(source: &Element, copy: &Element) {
     }
 }
 
-/// Offers a picture as an SVG file.
-pub fn svg(picture: Option<&Picture>) {
+/// The name of a file about something, without its ending.
+#[must_use]
+pub fn named(about: &str) -> String {
+    let words =
+        about.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
+    words.take(6).fold("shardlab".to_owned(), |name, word| name + "-" + &word.to_ascii_lowercase())
+}
+
+/// Offers a picture about something as an SVG file.
+pub fn svg(picture: Option<&Picture>, about: &str) {
     if let Some(picture) = picture {
-        file("shardlab.svg", "image/svg+xml", &picture.text);
+        file(&(named(about) + ".svg"), "image/svg+xml", &picture.text);
     }
 }
 
 /// Offers a picture as a PNG file, twice as fine as on the screen.
-pub fn png(picture: Option<&Picture>) {
+pub fn png(picture: Option<&Picture>, about: &str) {
+    let name = named(about) + ".png";
     let Some(Picture { text, width, height }) = picture.cloned() else { return };
     let parts = js_sys::Array::of1(&JsValue::from_str(&text));
     let Some(url) = address_of(&parts, "image/svg+xml;charset=utf-8") else { return };
@@ -214,7 +235,7 @@ pub fn png(picture: Option<&Picture>) {
             height * 2.0,
         );
         if let Ok(data) = canvas.to_data_url_with_type("image/png") {
-            offer("shardlab.png", &data);
+            offer(&name, &data);
         }
     });
     image.set_onload(Some(loaded.unchecked_ref()));

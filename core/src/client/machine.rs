@@ -218,7 +218,8 @@ impl<R: Reach> Client<R> {
         let mut number = op;
         for part in ops.as_ref() {
             let Op { verb, key, value, expected } = part.clone();
-            let asked = Asked { op: number, verb, key, value, expected, waited };
+            let is_of_past = verb.reads() && self.reach.is_of_past(way.as_ref());
+            let asked = Asked { op: number, verb, key, value, expected, waited, is_of_past };
             turn.note(Noted::Client(Note::Asked(Box::new(asked))));
             number = number.wrapping_add(1);
         }

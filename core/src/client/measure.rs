@@ -19,6 +19,8 @@ struct Open {
     verb: Verb,
     /// It takes the value away.
     deletes: bool,
+    /// It reads an earlier moment.
+    is_of_past: bool,
     key: Key,
     /// What was acknowledged of its key when it began.
     newest: Option<Newest>,
@@ -42,7 +44,7 @@ pub struct Ended {
 pub struct Measures {
     /// How long answered operations took.
     pub latency: Histogram,
-    /// Operations that got no answer in time.
+    /// Operations that got no answer in time, and reads that were refused.
     pub failed: u64,
     /// Operations that could not be begun, as too many of their client's own were open.
     pub not_begun: u64,
@@ -87,7 +89,7 @@ impl Measures {
     ) -> Option<Ended> {
         match note {
             Note::Asked(asked) => {
-                let Asked { op, verb, key, value, waited, .. } = &**asked;
+                let Asked { op, verb, key, value, waited, is_of_past, .. } = &**asked;
                 let (verb, newest) = (*verb, common.ledger.newest(key));
                 self.began.get_or_insert(at);
                 self.writes += u64::from(!verb.reads());
@@ -95,8 +97,8 @@ impl Measures {
                 if deletes {
                     self.absence.begin(key);
                 }
-                let key = key.clone();
-                let open = Open { at, waited: *waited, verb, deletes, key, newest };
+                let (key, is_of_past) = (key.clone(), *is_of_past);
+                let open = Open { at, waited: *waited, verb, deletes, is_of_past, key, newest };
                 self.open.insert((node, *op), open);
             }
             Note::Answered { op, outcome } => {
@@ -154,14 +156,15 @@ impl Measures {
         }
         let mut missed = None;
         let found = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
-        self.checked += u64::from(open.verb == Verb::Get && open.newest.is_some() && found);
+        let is_checked = open.verb == Verb::Get && open.newest.is_some() && !open.is_of_past;
+        self.checked += u64::from(is_checked && found);
+        if outcome.fails(open.verb) {
+            self.failed += 1;
+            self.failed_at.get_or_insert(seq);
+            common.series.at(now).bad += 1;
+            return Some(Ended { key: open.key, verb: open.verb, took, is_answered: false });
+        }
         match outcome {
-            Outcome::Unknown => {
-                self.failed += 1;
-                self.failed_at.get_or_insert(seq);
-                common.series.at(now).bad += 1;
-                return Some(Ended { key: open.key, verb: open.verb, took, is_answered: false });
-            }
             Outcome::Written(item) => self.acknowledge(item, (open.at, now), common),
             Outcome::Found(item) => {
                 missed = self.missed(&open.key, Some(item), open.newest, open.at);
@@ -170,14 +173,15 @@ impl Measures {
                 missed = self.missed(&open.key, None, open.newest, open.at);
             }
             Outcome::Rows(rows) => missed = self.scanned(&open, rows, common),
-            Outcome::Absent | Outcome::Differs(_) | Outcome::Refused => {}
+            Outcome::Absent | Outcome::Differs(_) | Outcome::Refused | Outcome::Unknown => {}
         }
-        let bad = missed.is_some();
+        // Of a read of the past only the age is told.
+        let bad = missed.is_some() && !open.is_of_past;
         if bad {
             self.wrong += 1;
             self.wrong_at.get_or_insert(seq);
         }
-        if open.verb.reads() && *outcome != Outcome::Refused {
+        if open.verb.reads() {
             let old = missed.map_or(Span::ZERO, |since| open.at.since(since));
             // How a way to read fares: what else the client had to do before is not its fault.
             self.read_latency.add(now.since(open.at));
@@ -219,7 +223,8 @@ impl Measures {
         let Verb::Scan(wanted) = open.verb else { return None };
         let mut keys = common.ledger.keys_from(&open.key, &|key| rows.reaches(wanted, key));
         keys.retain(|key| !self.overwritten.is_written_since(key, open.at));
-        self.checked += u64::from(keys.iter().any(|key| common.ledger.newest(key).is_some()));
+        let is_known = |key| common.ledger.newest(key).is_some();
+        self.checked += u64::from(!open.is_of_past && keys.iter().any(is_known));
         let missed = |key| self.missed(key, rows.get(key), common.ledger.newest(key), open.at);
         keys.iter().filter_map(missed).min()
     }

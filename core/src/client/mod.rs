@@ -86,11 +86,13 @@ pub struct Asked {
     pub expected: Option<Value>,
     /// How long it had to wait in the client's line before.
     pub waited: Span,
+    /// It reads an earlier moment, so that newer writes are not missed. The call says so, too; here no digest counts it.
+    pub is_of_past: bool,
 }
 
 impl Hash for Asked {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { op, verb, key, value, expected, waited } = self;
+        let Self { op, verb, key, value, expected, waited, is_of_past: _ } = self;
         (op, verb, key, value, expected).hash(state);
         // Where nobody waits, the digest is that of traces from before the line was told.
         if *waited > Span::ZERO {
@@ -167,6 +169,12 @@ carried!(hashed Outcome {
 });
 
 impl Outcome {
+    /// True if an operation that ends so has failed: no answer came, or a read was refused. A write that is refused has its answer.
+    #[must_use]
+    pub fn fails(&self, verb: Verb) -> bool {
+        *self == Self::Unknown || *self == Self::Refused && verb.reads()
+    }
+
     /// How many bytes it takes on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {

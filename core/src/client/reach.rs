@@ -139,6 +139,11 @@ pub trait Reach: Clone + Debug + Sized {
     /// Nobody has answered in time: the operation is about to be sent again.
     fn retry(&mut self, operation: &mut Operation<Self>, turn: &mut ReachTurn<'_, Self>);
 
+    /// True if a read in that way asks for an earlier moment, and not for what is there now.
+    fn is_of_past(&self, _way: Option<&Self::Way>) -> bool {
+        false
+    }
+
     /// True if this is not to be tried now, as it is bound to fail.
     fn spares(&self, _ops: &Self::Ops, _now: Time) -> bool {
         false

@@ -8,7 +8,7 @@ pub const EVENTS: &[Entry] = &[("failed", "an operation got no answer in time")]
 /// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("operations", "operations that ended; each key of a batch is one"),
-    ("failed", "operations that got no answer in time"),
+    ("failed", "operations that got no answer in time, and reads that were refused"),
     ("not-begun", "operations that a client could not begin: too many of its own were open"),
     (
         "available",

@@ -370,9 +370,14 @@ fn foreign(
         Some(of) => {
             format!("A law is about a whole cluster, and {of} is none, so this cannot hold.")
         }
-        None => format!(
-            "The law {law} is one of another kind of cluster than what runs here, so this cannot hold."
-        ),
+        None => {
+            let mut own = scenario.clusters.iter().flat_map(|it| it.kind.laws());
+            let like = own.find(|(word, _)| word.starts_with(law));
+            let like = like.map_or_else(String::new, |(word, _)| format!(" Here there is {word}."));
+            format!(
+                "The law {law} is one of another kind of cluster than what runs here, so this cannot hold.{like}"
+            )
+        }
     };
     let line = lines.iter().rfind(|line| line.start <= start).map_or(1, |line| line.number);
     say(problems, Diagnostic { line, start, end, message, suggestion: None, mild: true });

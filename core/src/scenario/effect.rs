@@ -76,7 +76,14 @@ fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
             Command::Get(..) | Command::Put(..) | Command::Delete(..) | Command::Traffic(_)
         )
     {
-        return Some(format!("Clients do nothing here: {}", no_store(scenario)));
+        let is_sql = scenario.clusters.iter().any(|it| it.kind.word(&it.head) == "sql");
+        let instead = match command {
+            Command::Traffic(_) if is_sql => {
+                ". YCSB and TPC-C run on SQL by: cargo lab workload ycsb-a"
+            }
+            _ => "",
+        };
+        return Some(format!("Clients do nothing here: {}{instead}", no_store(scenario)));
     }
     if let Command::Get(client, ..)
     | Command::Put(client, ..)

@@ -386,6 +386,8 @@ pub struct LatencyFact {
     pub answered: Vec<u32>,
     /// For each stretch the operations that nobody answered.
     pub failed: Vec<u32>,
+    /// The operations that have waited for longer than the timeout and still do, with those in line behind them.
+    pub overdue: u64,
     /// How many answers took no longer than a time, time by time.
     pub steps: Vec<(Span, u64)>,
     /// How long clients wait for an answer, if that is what the time of 99 % of the answers tells.

@@ -9,7 +9,7 @@ use super::run::Run;
 use super::trouble::Trouble;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
-use crate::client::{Note as Told, Outcome};
+use crate::client::{Note as Told, Verb};
 use crate::metric::Histogram;
 use crate::metric::peaks::STRETCHES;
 use crate::scenario::Command;
@@ -24,6 +24,8 @@ pub(super) struct Study {
     /// The next event to read.
     next: u32,
     stretch: u64,
+    /// How many stretches are read to their ends.
+    whole: usize,
     pub(super) parties: Vec<Party>,
     /// What each node had to do, stretch by stretch.
     loads: Vec<Vec<LoadCell>>,
@@ -35,7 +37,7 @@ pub(super) struct Study {
 pub(super) struct Party {
     /// Since when they are under way: since they were due, not since the client got to them; and whether the client
     /// has tried again.
-    open: VecMap<(NodeId, u32), (Time, bool)>,
+    open: VecMap<(NodeId, u32), (Time, Verb, bool)>,
     all: Histogram,
     /// Answers that came only after a further try.
     again: u64,
@@ -51,6 +53,12 @@ fn at<T: Clone + Default>(list: &mut Vec<T>, place: usize) -> &mut T {
         list.resize(place + 1, T::default());
     }
     &mut list[place]
+}
+
+/// A list of so many stretches at least: that nothing came in the last ones is news, too.
+fn filled<T: Clone + Default>(mut list: Vec<T>, stretches: usize) -> Vec<T> {
+    list.resize(list.len().max(stretches), T::default());
+    list
 }
 
 impl Study {
@@ -90,6 +98,8 @@ impl Study {
             }
         }
         self.next = last;
+        let until = trace.get(last).map_or(run.ended.unwrap_or(run.now()), |next| next.at);
+        self.whole = (until.0 / self.stretch) as usize;
         last == trace.len()
     }
 }
@@ -117,21 +127,21 @@ impl Party {
         match note {
             Told::Asked(asked) => {
                 let due = Time(now.0.saturating_sub(asked.waited.0));
-                self.open.insert((client, asked.op), (due, false));
+                self.open.insert((client, asked.op), (due, asked.verb, false));
                 None
             }
             Told::Answered { op, outcome } => {
-                let (due, again) = self.open.remove(&(client, *op))?;
-                let tried = match outcome {
-                    Outcome::Unknown => Tried::Failed,
-                    _ => Tried::Done(now.since(due)),
+                let (due, verb, again) = self.open.remove(&(client, *op))?;
+                let tried = match outcome.fails(verb) {
+                    true => Tried::Failed,
+                    false => Tried::Done(now.since(due)),
                 };
                 self.again += u64::from(again && matches!(tried, Tried::Done(_)));
                 self.count(now, place, tried)
             }
             Told::NotBegun { .. } => self.count(now, place, Tried::Failed),
             Told::Retried { op } => {
-                if let Some((_, again)) = self.open.get_mut(&(client, *op)) {
+                if let Some((.., again)) = self.open.get_mut(&(client, *op)) {
                     *again = true;
                 }
                 None
@@ -181,13 +191,20 @@ impl Session {
         let parties = names.zip(&self.study.parties).enumerate();
         let timeout = |party| self.script.scenario.party(party).map(|spec| spec.head.timeout.0);
         let asked = parties.filter(|(_, (_, it))| it.all.total() > 0 || !it.failed.is_empty());
+        let (front, whole) = (self.timeline.front(), self.study.whole);
+        let overdue = |party: usize| {
+            let in_line = |client| front.world.machine(client).map_or(0, Process::in_line);
+            let clients = &front.measures.clusters().get(party)?.client;
+            Some(clients.overdue(front.now(), timeout(party)?, &in_line))
+        };
         let fact = |(party, (name, it)): (usize, (&str, &Party))| LatencyFact {
             party,
             name: name.to_string(),
             stretch: Span(self.study.stretch),
-            times: it.stretches.iter().map(times).collect(),
-            answered: it.stretches.iter().map(|stretch| stretch.total() as u32).collect(),
-            failed: it.failed.clone(),
+            times: filled(it.stretches.iter().map(times).collect(), whole),
+            answered: filled(it.stretches.iter().map(|it| it.total() as u32).collect(), whole),
+            failed: filled(it.failed.clone(), whole),
+            overdue: overdue(party).unwrap_or(0),
             steps: it.all.steps().collect(),
             waited: timeout(party).and_then(|timeout| it.waited(timeout)),
             closed: self.script.scenario.is_closed_loop(name),
@@ -280,6 +297,21 @@ at 1s    crash a.n2
             // A figure of a time is in seconds.
             assert_eq!(p99.map(|it| it.0 as i64), Some(figure(alloc::format!("p99({name})"))));
         }
+    }
+
+    #[test]
+    fn a_stall_that_lasts_to_the_end_is_in_the_charts_and_counts_as_in_available() {
+        let text =
+            "raft 3 nodes\nat 1s traffic c: 100/s, 4 clients\nat 3s pause n1 n2 n3\nend 9s\n";
+        let session = studied(text, 999);
+        let fact = &session.latencies()[0];
+        let lengths = [fact.times.len(), fact.answered.len(), fact.failed.len()];
+        assert_eq!((lengths, fact.answered.last()), ([STRETCHES as usize; 3], Some(&0)));
+        let sum = |counts: &[u32]| counts.iter().map(|it| u64::from(*it)).sum::<u64>();
+        let (answered, figures) = (sum(&fact.answered), session.final_metrics());
+        let share = answered * 1_000_000 / (answered + sum(&fact.failed) + fact.overdue);
+        let available = figures.iter().find(|it| it.name == "available").map_or(0, |it| it.value);
+        assert!(fact.overdue > 100 && available.abs_diff(share as i64) <= 1, "{share} {available}");
     }
 
     #[test]

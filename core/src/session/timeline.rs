@@ -54,11 +54,19 @@ struct Marks {
 /// Between two checkpoints lie at least so many events, or as much work on paper.
 const SPACING: u64 = 8_192;
 const CHECKPOINTS_MAX: usize = 36;
+/// Where events take long there are more, as a seek plays all from the last one on.
+const CLOSE_MAX: usize = 64;
 /// After so much work on paper there are fewer: each may hold a table and the places of a million keys.
 const HEAVY: u64 = 200_000_000;
 const HEAVY_MAX: usize = 12;
 /// A lane has at most so many marks; more could not be told apart.
 const MARKS_MAX: usize = 4_000;
+
+/// How many checkpoints a long run has.
+fn checkpoints(script: &Script) -> usize {
+    let is_slow = script.scenario.clusters.iter().any(|it| it.kind.has_heavy_events());
+    if is_slow { CLOSE_MAX } else { CHECKPOINTS_MAX }
+}
 
 impl Timeline {
     /// The start of a run.
@@ -150,7 +158,7 @@ impl Timeline {
         self.record();
         if !self.front.is_working() && self.wants_checkpoint(script) {
             self.checkpoints.push(self.front.clone());
-            let most = if self.front.work() < HEAVY { CHECKPOINTS_MAX } else { HEAVY_MAX };
+            let most = if self.front.work() < HEAVY { checkpoints(script) } else { HEAVY_MAX };
             while self.checkpoints.len() > most {
                 self.forget_a_checkpoint();
             }
@@ -171,7 +179,7 @@ impl Timeline {
         let to_come = events.saturating_mul(left.0) / took.0.max(1);
         let all =
             front.progress() + to_come.min(EVENTS_MAX.saturating_sub(front.world.seq()).into());
-        gap * (CHECKPOINTS_MAX as u64 - 1) >= all
+        gap * (checkpoints(script) as u64 - 1) >= all
     }
 
     /// Gives up the checkpoint that is missed least: the one with the shortest way from the one before it
@@ -403,17 +411,22 @@ impl Marks {
 
 #[cfg(test)]
 mod tests {
-    use super::{CHECKPOINTS_MAX, Run};
+    use super::{CHECKPOINTS_MAX, CLOSE_MAX, Run};
     use crate::session::measure::computed;
     use alloc::vec::Vec;
 
     #[test]
-    fn checkpoints_lie_evenly_over_a_long_run() {
-        let session = computed("ring 4 nodes\ntraffic c: 2000/s\nend 30s\n", u32::MAX);
-        let all = u64::from(session.event_count());
-        let places = session.timeline.checkpoints.iter().map(Run::progress).chain([all]);
-        let places: Vec<u64> = places.collect();
-        let longest = places.windows(2).map(|two| two[1] - two[0]).max().unwrap_or(all);
-        assert!(all > 400_000 && longest * 10 < all / CHECKPOINTS_MAX as u64 * 12, "{places:?}");
+    fn checkpoints_lie_evenly_over_a_long_run_and_closer_where_events_take_long() {
+        for (text, most) in [
+            ("ring 4 nodes\ntraffic c: 2000/s\nend 30s\n", CHECKPOINTS_MAX),
+            ("shards 3 machines\ntraffic c: 1000/s, 20 clients\nend 22s\n", CLOSE_MAX),
+        ] {
+            let session = computed(text, u32::MAX);
+            let all = u64::from(session.event_count());
+            let places = session.timeline.checkpoints.iter().map(Run::progress).chain([all]);
+            let places: Vec<u64> = places.collect();
+            let longest = places.windows(2).map(|two| two[1] - two[0]).max().unwrap_or(all);
+            assert!(all > 400_000 && longest * 10 < all / most as u64 * 12, "{places:?}");
+        }
     }
 }

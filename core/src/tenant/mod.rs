@@ -142,7 +142,15 @@ mod tests {
         let at_end = words.filter(|word| Law::named(word).is_some_and(Law::is_at_end));
         assert_eq!(
             at_end.collect::<Vec<_>>(),
-            ["replicated", "linearizable", "converged", "settled", "bank-total", "no-lock-left"]
+            [
+                "replicated",
+                "linearizable",
+                "converged",
+                "settled",
+                "bank-total",
+                "no-lock-left",
+                "serializable-transfers"
+            ]
         );
     }
 }

@@ -241,6 +241,8 @@ pub trait Setup: Sized {
     const READS_WALL: bool = true;
     /// Nodes can come to it.
     const GROWS: bool = true;
+    /// One event is a step of many groups, and takes several times as long as others do.
+    const HAS_HEAVY_EVENTS: bool = false;
     /// Its nodes that have names of their own, beside n1, n2 and so on.
     const NAMED: &[&str] = &[];
 

@@ -67,9 +67,11 @@ pub(super) fn answers(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
     // Bars leave as lines and as a picture, with the link.
     lab.0.window.run(CATCH, &[])?;
-    for (kind, wanted) in
-        [("csv", "\n\"near\","), ("csv", ",\"Side by side, with"), ("svg", ">near</text>")]
-    {
+    for (kind, wanted) in [
+        ("csv", "\n\"p99\",\"near\",\"0."),
+        ("csv", ",\"Side by side, with"),
+        ("svg", ">near</text>"),
+    ] {
         lab.0.window.click(".results [data-role='tables-head'] button")?;
         lab.0
             .window
@@ -122,9 +124,9 @@ pub(super) fn lays_seeds(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.run(CATCH, &[])?;
     lab.0.window.click("figure.chart .chart-head button")?;
     lab.0.window.click("figure.chart [data-role='chart-svg']")?;
-    lab.0
-        .window
-        .wait_until("['Latency, p99', '>near<', '#1.'].every(it => window.left?.includes(it))")?;
+    lab.0.window.wait_until(
+        "['Latency, p99', '>near<', 'expected of a', '#1.'].every(it => window.left?.includes(it))",
+    )?;
     lab.0.window.key("Escape")?;
     reach::clean_in_both(lab.0)
 }

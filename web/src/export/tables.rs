@@ -30,6 +30,28 @@ pub fn lines(within: &Element) -> Vec<Vec<String>> {
     all(within, ROWS).iter().map(cells).collect()
 }
 
+/// The bars within an element as numbers, a line each: times in seconds, shares as parts of one. Nothing if there are none.
+#[must_use]
+pub fn numbers(within: &Element) -> Option<Vec<Vec<String>>> {
+    let head = ["figure", "cluster", "value", "shown", "least – median – most over seeds"];
+    let mut found = vec![head.map(String::from).to_vec()];
+    for table in all(within, ".bar-table[data-metric]") {
+        for (row, cells) in
+            all(&table, "tr[data-value]").iter().zip(lines(&table).into_iter().skip(1))
+        {
+            let (name, shown) = cells.split_first()?;
+            let mut line = vec![
+                table.get_attribute("data-metric")?,
+                name.clone(),
+                row.get_attribute("data-value")?,
+            ];
+            line.extend_from_slice(shown);
+            found.push(line);
+        }
+    }
+    (found.len() > 1).then_some(found)
+}
+
 fn escaped(words: &str) -> String {
     words.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }

@@ -381,7 +381,7 @@ fn answered(fact: &LatencyFact, wrong: u64) -> Answered {
     Answered {
         name: fact.name.clone(),
         answered: fact.steps.last().map_or(0, |step| step.1),
-        failed: fact.failed.iter().map(|count| u64::from(*count)).sum(),
+        failed: fact.failed.iter().map(|count| u64::from(*count)).sum::<u64>() + fact.overdue,
         wrong,
         p50: within(fact, 500),
         p99: within(fact, 990),
@@ -516,7 +516,7 @@ fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> View {
             view! { <td class="bar-ends">{ends}</td> }
         });
         view! {
-            <tr class=class data-cluster=name.clone()>
+            <tr class=class data-cluster=name.clone() data-value=number(cell).to_string()>
                 <th scope="row">{name.clone()}</th>
                 <td class="bar-room"><span class="bar-fill" style:width=wide(number(cell))></span><span class="bar-mean" style:left=wide(mean)></span>{whisker}</td>
                 <td><span class="rank" aria-hidden="true">{sign}</span>{cell.shown.clone()}<span class="hidden-words">{said}</span></td>
@@ -525,16 +525,9 @@ fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> View {
         }
     };
     let rows = names.iter().zip(&figure.cells).zip(&spans).map(bar).collect_view();
-    // Of reads alone, a quantile may stand beside that of all operations.
-    let by_word = figure.head.is_empty() || figure.word.starts_with("read-p");
-    let title = if by_word {
-        figure.word.replace('-', " ").replace("p999", "p99.9")
-    } else {
-        figure.head.to_owned()
-    };
     view! {
         <table class="bar-table" data-metric=figure.word.clone()>
-            <caption><Term word=title means=figure.means /></caption>
+            <caption><Term word=figure.title() means=figure.means /></caption>
             <tbody>{rows}</tbody>
         </table>
     }

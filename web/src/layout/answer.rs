@@ -118,6 +118,9 @@ fn compared(heard: &[&Answered]) -> String {
     let slow = heard.iter().max_by(by);
     let (Some(fast), Some(slow)) = (fast, slow) else { return String::new() };
     let ratio = slow.p99 / fast.p99.max(1.0);
+    if slow.p99 == 0.0 {
+        return "They answer alike: 99 % of the requests without any wait.".to_owned();
+    }
     if ratio < ALIKE {
         return format!("They answer alike: 99 % of the requests within {}.", unit::time(slow.p99));
     }
@@ -258,8 +261,7 @@ pub fn of_expected(heads: &[Figure], names: &[String], wanted: &[String]) -> Str
         if least.0.shown == most.0.shown {
             return None;
         }
-        let word = figure.word.replace('-', " ");
-        let what = if figure.head.is_empty() { &word } else { figure.head };
+        let what = figure.title();
         let with = |(cell, name): &(&Cell, &String)| format!("{} with {name}", cell.shown);
         let said = if cells.len() > ROOM {
             format!("from {} to {}", with(least), with(most))

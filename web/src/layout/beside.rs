@@ -192,6 +192,23 @@ pub fn side_by_side<'m>(
     (figures(heads), figures(rest))
 }
 
+impl Figure {
+    /// What it is called where it stands alone. The head of a column may leave out that it is about reads.
+    #[must_use]
+    pub fn title(&self) -> String {
+        match self.head.is_empty()
+            || self.word.starts_with("read-p")
+            || self.word.ends_with("-per-read")
+        {
+            true => self.word.replace('-', " ").replace("p999", "p99.9"),
+            false => self.head.to_owned(),
+        }
+    }
+}
+
+/// A node that happens to get too few keys moves fewer than it should: within this part of the least, none is better.
+const NEARLY: i64 = 10;
+
 /// The fullest node of a placement that is lopsided has more than so many times the mean, in millionths.
 const LOPSIDED: i64 = 2_000_000;
 
@@ -201,8 +218,12 @@ fn mark_among_balanced(cells: &mut [Cell], values: &[Option<i64>], balance: &[Op
     let values: Vec<Option<i64>> = values.iter().zip(balance).map(counts).collect();
     let mut ranked: Vec<Cell> = cells.iter().map(|it| Cell { mark: None, ..it.clone() }).collect();
     compare(&mut ranked, &values, false);
-    for ((cell, ranked), value) in cells.iter_mut().zip(ranked).zip(values) {
-        cell.mark = value.and(ranked.mark);
+    let least = values.iter().flatten().min().copied().unwrap_or(0);
+    let is_near = |value: &i64| *value <= least + least / NEARLY;
+    let differ = !values.iter().flatten().all(is_near);
+    for ((cell, ranked), value) in cells.iter_mut().zip(ranked).zip(&values) {
+        let mark = if value.as_ref().is_some_and(is_near) { Some(Mark::Best) } else { ranked.mark };
+        cell.mark = value.and(mark).filter(|_| differ);
     }
 }
 
@@ -291,6 +312,27 @@ mod tests {
         let moved = heads.iter().find(|it| it.word == "moved").expect("it is asked first");
         let marks: Vec<_> = moved.cells.iter().map(|it| it.mark).collect();
         assert_eq!(marks, [None, Some(Mark::Best), Some(Mark::Worst)]);
+    }
+
+    #[test]
+    fn who_moves_a_little_less_is_no_better() {
+        let marks = |values: [i64; 3]| {
+            let names = ["a", "b", "c"].map(String::from);
+            let words =
+                names.each_ref().map(|name| [format!("moved({name})"), format!("balance({name})")]);
+            let shown = values.map(|it| it.to_string());
+            let metrics = (0..3).flat_map(|at| {
+                [
+                    (&*words[at][0], &*shown[at], values[at], ""),
+                    (&*words[at][1], "1", 1_000_000, ""),
+                ]
+            });
+            let (heads, _) = side_by_side(metrics, &names, By::Places, &[]);
+            let moved = heads.iter().find(|it| it.word == "moved").expect("it is asked first");
+            moved.cells.iter().map(|it| it.mark).collect::<Vec<_>>()
+        };
+        assert_eq!(marks([106, 111, 890]), [Some(Mark::Best), Some(Mark::Best), Some(Mark::Worst)]);
+        assert_eq!(marks([106, 111, 112]), [None; 3]);
     }
 
     const NAMES: [&str; 3] = ["log", "lease", "local"];

@@ -138,6 +138,20 @@ impl Measure {
             _ => unit::amount(value, self.unit),
         }
     }
+
+    /// The head of its column in a file.
+    fn head(self) -> String {
+        match self.unit {
+            "" => self.title.to_owned(),
+            unit => format!("{} ({unit})", self.title),
+        }
+    }
+
+    /// An amount in that column, to the millionth of its unit.
+    fn cell(self, value: f64) -> String {
+        let by = if self.unit == "%" { 1e8 } else { 1e6 };
+        ((value * by).round() / 1e6).to_string()
+    }
 }
 
 /// A line of a chart.
@@ -275,12 +289,21 @@ impl Plot {
         format!("{}: {}", self.across.told(at), lines.collect::<Vec<_>>().join(", "))
     }
 
-    /// The points as a table: a line for each place, a column for each line.
+    /// The points as a table: a line for each place and a column for each line, empty where that has no point there. Of a
+    /// cloud, a line for each point.
     #[must_use]
     pub fn table(&self) -> Vec<Vec<String>> {
-        let mut head = vec![format!("{} ({})", self.across.title, self.across.unit)];
-        let of = |line: &Line| format!("{}: {} ({})", line.name, self.up.title, self.up.unit);
-        head.extend(self.lines.iter().map(of));
+        let (across, up) = (self.across, self.up);
+        let cell = |y: Option<f64>| y.map_or_else(String::new, |y| up.cell(y));
+        if self.is_cloud() {
+            let row = |line: &Line| {
+                vec![line.name.clone(), across.cell(line.points[0].0), cell(line.points[0].1)]
+            };
+            let head = vec!["name".to_owned(), across.head(), up.head()];
+            return core::iter::once(head).chain(self.lines.iter().map(row)).collect();
+        }
+        let mut head = vec![across.head()];
+        head.extend(self.lines.iter().map(|line| format!("{}: {}", line.name, up.head())));
         let mut places: Vec<f64> = Vec::new();
         for line in &self.lines {
             for (x, _) in &line.points {
@@ -290,8 +313,9 @@ impl Plot {
             }
         }
         let row = |x: f64| {
-            let cell = |line: &Line| line.value_at(x).map_or_else(String::new, |y| format!("{y}"));
-            core::iter::once(format!("{x}")).chain(self.lines.iter().map(cell)).collect()
+            let own =
+                |line: &Line| cell(line.points.iter().rfind(|it| it.0 == x).and_then(|it| it.1));
+            core::iter::once(across.cell(x)).chain(self.lines.iter().map(own)).collect()
         };
         core::iter::once(head).chain(places.into_iter().map(row)).collect()
     }
@@ -530,7 +554,23 @@ mod tests {
         assert_eq!(plot.read(2.0), "2 µs: a –, b 7 µs");
         let table = plot.table();
         assert_eq!(table[0], ["time (us)", "a: p99 (us)", "b: p99 (us)"]);
-        assert_eq!(table[2], ["1", "1.5", "7"]);
-        assert_eq!((table.len(), table[3][1].as_str()), (4, ""));
+        assert_eq!(
+            table[1..],
+            [["0", "1.5", ""], ["1", "", "7"], ["2", "", ""]],
+            "nothing is made up"
+        );
+        let cloud = Plot {
+            across: Measure { title: "keys moved", unit: "%", log: false },
+            up: Measure { title: "load", unit: "", log: false },
+            lines: vec![
+                line("ring", vec![(0.10558, Some(1.1))]),
+                line("modulo", vec![(0.89, Some(1.0))]),
+            ],
+            ..plot
+        };
+        assert_eq!(
+            cloud.table(),
+            [["name", "keys moved (%)", "load"], ["ring", "10.558", "1.1"], ["modulo", "89", "1"]]
+        );
     }
 }

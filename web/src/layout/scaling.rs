@@ -39,9 +39,28 @@ fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
 const FLAT: f64 = 1.05;
 /// A law that misses what was measured by more than this share does not fit.
 const MISS: f64 = 0.35;
+/// One that misses by more than this is said to be rough.
+const ROUGH: f64 = 0.1;
+/// One that misses by no more than this meets it.
+const CLOSE: f64 = 0.01;
 
 fn is_flat(points: &[(f64, f64)]) -> bool {
     points.iter().all(|one| points.iter().all(|other| one.1 <= other.1 * FLAT))
+}
+
+/// True if the greatest amount brings clearly less than another one.
+fn falls(points: &[(f64, f64)]) -> bool {
+    let last = points.iter().max_by(|one, other| one.0.total_cmp(&other.0));
+    last.is_some_and(|last| points.iter().any(|other| other.1 > last.1 * FLAT))
+}
+
+/// From which amount on more bring the same, if two at least do.
+fn level(points: &[(f64, f64)]) -> Option<f64> {
+    let is_level = |from: &f64| {
+        let rest: Vec<_> = points.iter().copied().filter(|point| point.0 >= *from).collect();
+        rest.len() > 1 && is_flat(&rest)
+    };
+    points.iter().map(|point| point.0).filter(is_level).reduce(f64::min)
 }
 
 /// The law with only these of its parts whose relative errors are the least; nothing if one would be negative.
@@ -70,10 +89,13 @@ pub fn fit(points: &[(f64, f64)]) -> Option<Scaling> {
     if known.len() < 3 || is_flat(&known) {
         return None;
     }
-    let miss =
-        |law: &Scaling| known.iter().map(|(n, x)| (law.at(*n) / x - 1.0).abs()).fold(0.0, f64::max);
+    let miss = |law: &Scaling| law.miss(&known);
     let parts = [[true, false, false], [true, true, false], [true, false, true], [true; 3]];
     let laws = parts.into_iter().filter_map(|parts| with_parts(&known, parts));
+    // What has not been seen to fall has no peak among what was run, unless the law meets all of it.
+    let is_within = |peak: f64| known.iter().any(|point| point.0 >= peak);
+    let laws = laws
+        .filter(|law| falls(&known) || miss(law) <= CLOSE || !law.peak().is_some_and(is_within));
     // Of two that are as good, the simpler one.
     let best = laws.reduce(|best, law| if miss(&law) < miss(&best) - 1e-9 { law } else { best });
     best.filter(|law| miss(law) <= MISS)
@@ -86,8 +108,18 @@ pub fn told(points: &[(f64, f64)], varied: &str) -> Option<String> {
     let best = best.filter(|best| points.len() >= 3 && best.1 > 0.0)?;
     if is_flat(points) {
         let rate = unit::amount(best.1, "/s");
+        let limit =
+            if varied == "clients" { "a node that is always busy" } else { "what clients ask for" };
         return Some(format!(
-            "Throughput stays at {rate} with any number of {varied}: something else is its limit, such as what clients ask for."
+            "Throughput stays at {rate} with any number of {varied}: something else is its limit, such as {limit}."
+        ));
+    }
+    if let Some(from) = level(points).filter(|_| !falls(points)) {
+        let (rate, from) = (unit::amount(best.1, "/s"), unit::count(from));
+        let law = fit(points)
+            .map_or_else(String::new, |law| format!(" {}{}", law.told(), law.doubt(points)));
+        return Some(format!(
+            "Throughput levels off at {rate}: more than {from} {varied} bring nothing.{law}"
         ));
     }
     // Where two bring less than one, the parts of the law are no shares of anything.
@@ -107,14 +139,32 @@ pub fn told(points: &[(f64, f64)], varied: &str) -> Option<String> {
         Some(peak) => format!("the most comes of {} {varied}", unit::count(peak)),
         None => "more always brings more".to_owned(),
     };
-    Some(format!(
-        "Universal scalability: {} of the work waits in line, each pair costs {}; {most}.",
-        unit::percent(law.sigma),
-        unit::percent(law.kappa),
-    ))
+    Some(format!("{}; {most}{}", law.told(), law.doubt(points)))
 }
 
 impl Scaling {
+    /// The greatest share by which it misses what was measured.
+    fn miss(self, points: &[(f64, f64)]) -> f64 {
+        let known = points.iter().filter(|point| point.1 > 0.0);
+        known.map(|(n, x)| (self.at(*n) / x - 1.0).abs()).fold(0.0, f64::max)
+    }
+
+    /// Its parts, as the beginning of a sentence.
+    fn told(self) -> String {
+        let (sigma, kappa) = (unit::percent(self.sigma), unit::percent(self.kappa));
+        format!("Universal scalability: {sigma} of the work waits in line, each pair costs {kappa}")
+    }
+
+    /// The end of that sentence, which says so if it fits badly.
+    fn doubt(self, points: &[(f64, f64)]) -> String {
+        match self.miss(points) {
+            miss if miss > ROUGH => {
+                format!(". That is a rough fit, off by up to {}.", unit::percent(miss))
+            }
+            _ => ".".to_owned(),
+        }
+    }
+
     /// What so many bring.
     #[must_use]
     pub fn at(self, n: f64) -> f64 {
@@ -155,6 +205,22 @@ mod tests {
         assert!(
             words(&[(1.0, 10.0), (2.0, 19.0), (4.0, 33.0)]).starts_with("Universal scalability")
         );
+    }
+
+    #[test]
+    fn what_was_not_seen_to_fall_has_no_peak_among_what_was_run() {
+        let levels = [(1.0, 990.0), (2.0, 1480.0), (4.0, 1480.0), (8.0, 1480.0), (16.0, 1480.0)];
+        let words = told(&levels, "nodes").unwrap_or_default();
+        assert!(
+            words.contains("more than 2 nodes bring nothing.") && words.contains("a rough fit"),
+            "{words}"
+        );
+        let rises = [(1.0, 990.0), (2.0, 1900.0), (4.0, 3300.0), (8.0, 4498.0), (16.0, 4945.0)];
+        for points in [levels, rises] {
+            assert!(fit(&points).is_some_and(|law| law.peak().is_none_or(|peak| peak > 16.0)));
+        }
+        let peaks = [(1.0, 100.0), (2.0, 180.0), (4.0, 270.0), (8.0, 290.0), (16.0, 215.0)];
+        assert!(told(&peaks, "nodes").is_some_and(|it| it.contains("the most comes of")));
     }
 
     #[test]

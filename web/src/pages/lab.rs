@@ -360,8 +360,8 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> View {
             let trace = player.read(crate::api::trace_json);
             export::file("trace.json", "application/json", &trace);
         } />
-        <Button label="Picture as SVG" on_press=move |()| export::svg(export::picture().as_ref()) />
-        <Button label="Picture as PNG" on_press=move |()| export::png(export::picture().as_ref()) />
+        <Button label="Picture as SVG" on_press=move |()| export::svg(export::picture().as_ref(), "") />
+        <Button label="Picture as PNG" on_press=move |()| export::png(export::picture().as_ref(), "") />
         <Button label="Code to embed it" on_press=move |()| {
             let address = url::whole(&address_of(player, true));
             let code = format!("<iframe src=\"{address}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");

@@ -56,18 +56,16 @@ fn Along(
     };
     let picture = move || {
         let drawing = drawing.get_untracked()?;
-        let (mut title, foot, link) = (title.get_untracked(), document().title(), link());
+        let (title, foot, link) = (title.get_untracked(), document().title(), link());
         let Some(chart) = drawing.query_selector(".chart-drawing svg").ok()? else {
             return Some(Picture::of_tables(
                 &drawing,
                 Around { title: &title, foot: &foot, link: &link },
             ));
         };
-        // What stands above a heat map is its legend.
-        if chart.query_selector(".heat-5").ok()?.is_some() {
-            title = format!("{title}. {}", drawing.previous_element_sibling()?.text_content()?);
-        }
-        Picture::of(&chart, Around { title: &title, foot: &foot, link: &link }, 0.0)
+        // What stands above a chart is its legend.
+        let legend = drawing.previous_element_sibling()?.text_content()?;
+        Picture::of(&chart, Around { title: &title, foot: &foot, link: &link }, (0.0, &legend))
     };
     let lines = move |()| {
         let mut lines = table.run(());
@@ -85,13 +83,17 @@ fn Along(
         }
         let mut text = Vec::new();
         lines.iter().for_each(|line| csv::push_row(&mut text, line));
-        export::file("shardlab.csv", "text/csv", &String::from_utf8_lossy(&text));
+        export::file(
+            &(export::named(&title.get_untracked()) + ".csv"),
+            "text/csv",
+            &String::from_utf8_lossy(&text),
+        );
     };
     view! {
         <Menu label="Export this chart" icon="export">
             <Button label="Export CSV" role_name="chart-csv" on_press=lines />
-            <Button label="Export SVG" role_name="chart-svg" on_press=move |()| export::svg(picture().as_ref()) />
-            <Button label="Export PNG" role_name="chart-png" on_press=move |()| export::png(picture().map(|it| it.above(&link())).as_ref()) />
+            <Button label="Export SVG" role_name="chart-svg" on_press=move |()| export::svg(picture().as_ref(), &title.get_untracked()) />
+            <Button label="Export PNG" role_name="chart-png" on_press=move |()| export::png(picture().map(|it| it.above(&link())).as_ref(), &title.get_untracked()) />
         </Menu>
     }
 }
@@ -111,8 +113,11 @@ pub fn Tables(
 /// The same of tables that are made once.
 pub fn tables(title: Signal<String>, tables: View) -> View {
     let node = NodeRef::<web_sys::HtmlElement>::new();
-    let table =
-        move |()| node.get_untracked().map_or_else(Vec::new, |it| export::tables::lines(&it));
+    let table = move |()| {
+        node.get_untracked().map_or_else(Vec::new, |it| {
+            export::tables::numbers(&it).unwrap_or_else(|| export::tables::lines(&it))
+        })
+    };
     view! {
         <div class="chart-head" data-role="tables-head"><h3>{move || title.get()}</h3><Along title=title drawing=node table=table /></div>
         <div node_ref=node>{tables}</div>

@@ -104,13 +104,17 @@ impl<A: App> Host<A> {
             self.outbox.send(from, group, gone, true);
             return;
         }
-        if self.is_stale(from, group, message) {
+        let quiet = self.member(group).filter(|member| member.quiet);
+        let is_quiet = quiet.is_some();
+        if quiet.is_some_and(|member| member.node().has_no_news(from, message)) {
             return;
         }
         if matches!(message.body, Body::ReadIndex { .. }) {
             self.wake(group, Waking::Asked, turn);
         }
-        self.wake(group, Waking::Told, turn);
+        if is_quiet {
+            self.wake(group, Waking::Told, turn);
+        }
         self.run(group, turn, |node, inner| node.receive(from, message.clone(), inner));
     }
 

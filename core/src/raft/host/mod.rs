@@ -224,7 +224,7 @@ impl<A: App> Host<A> {
             last: EntryId::default(),
         };
         self.members.insert(group, Box::new(member));
-        self.take(group, effects, turn);
+        self.take((group, self.births), effects, turn);
         self.run(group, turn, |_, _| {});
     }
 
@@ -262,7 +262,8 @@ impl<A: App> Host<A> {
     ) -> Option<T> {
         let member = self.members.get_mut(&group)?;
         let mut effects = core::mem::take(&mut self.room);
-        let Member { replica, rng, .. } = &mut **member;
+        let Member { replica, rng, birth, .. } = &mut **member;
+        let birth = *birth;
         let mut inner = Turn::new(turn.id, turn.now, rng, &mut effects);
         (inner.wall, inner.landed) = (turn.wall, turn.landed);
         // One write for what is done and what comes of it.
@@ -278,19 +279,18 @@ impl<A: App> Host<A> {
             let reply = Reply::Group(index.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
             self.outbox.reply(RequestId(asked as u32), reply);
         }
-        self.take(group, effects, turn);
+        self.take((group, birth), effects, turn);
         Some(result)
     }
 
-    /// Collects what a replica says. What it says after a write leaves after the merged one.
+    /// Collects what the replica of that group and birth says. What it says after a write leaves after the merged one.
     fn take(
         &mut self,
-        group: GroupId,
+        (group, birth): (GroupId, u32),
         mut effects: Vec<Effect<Node<A>>>,
         turn: &mut HostTurn<'_, A>,
     ) {
         let mut behind = false;
-        let birth = self.members.get(&group).map_or(0, |member| member.birth);
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send { to, message } => {

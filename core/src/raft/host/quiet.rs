@@ -192,20 +192,6 @@ impl<A: App> Host<A> {
         }
     }
 
-    /// Whether a message has no news for a quiet group: an answer that was under way when its leader fell
-    /// quiet.
-    pub(super) fn is_stale(&self, from: NodeId, group: GroupId, message: &Message<A>) -> bool {
-        let Some(member) = self.members.get(&group).filter(|member| member.quiet) else {
-            return false;
-        };
-        let answer = matches!(message.body, Body::HeartbeatReply { .. } | Body::Appended { .. });
-        let node = member.node();
-        let known = node.progress().iter().find(|(peer, _)| *peer == from);
-        answer
-            && message.term == node.term
-            && known.is_some_and(|(_, progress)| progress.replica == message.replica)
-    }
-
     // --- Pulses ----------------------------------------------------------------------------------
 
     /// An envelope has come from a peer.
@@ -285,6 +271,15 @@ impl<A: App> Host<A> {
 }
 
 impl<P: Payload> Node<P> {
+    /// Whether a message has no news for it while it is quiet: an answer that was under way when it fell so.
+    pub(super) fn has_no_news(&self, from: NodeId, message: &Message<P>) -> bool {
+        let answer = matches!(message.body, Body::HeartbeatReply { .. } | Body::Appended { .. });
+        let known = self.progress().iter().find(|(peer, _)| *peer == from);
+        answer
+            && message.term == self.term
+            && known.is_some_and(|(_, progress)| progress.replica == message.replica)
+    }
+
     /// Nothing waits for the disk, and nothing else is under way.
     fn is_settled(&self) -> bool {
         let disk = &self.disk;

@@ -93,7 +93,8 @@ impl Reader {
         }
         let Note::Client(note) = note else { return };
         match note {
-            client::Note::Asked(asked) if actor.role == Role::Client => {
+            // A read of the past has a judge of its own.
+            client::Note::Asked(asked) if actor.role == Role::Client && !asked.is_of_past => {
                 let client::Asked { op, verb, key, value, expected, .. } = &**asked;
                 if scans && !verb.reads() {
                     page.know(key);

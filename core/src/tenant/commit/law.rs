@@ -4,10 +4,11 @@ use super::judge::Judge;
 use super::ledger::{Keeper, Ledger};
 use super::measure::Measures;
 use super::message::{End, Leg, Note, Txn, What};
+use super::serial::Serial;
 use super::{Process, words};
 use crate::base::number::many;
 use crate::base::vec_map::VecMap;
-use crate::base::{NodeTable, Span, Time};
+use crate::base::{NodeId, NodeTable, Span, Time};
 use crate::metric::Common;
 use crate::tenant::{Known, Moment, Seen, Site, Watched};
 use alloc::boxed::Box;
@@ -52,6 +53,11 @@ pub struct Laws {
     lied: First,
     overdrawn: First,
     audits: Box<Judge>,
+    order: Box<Serial>,
+    /// An account lies in shares, which no order of transfers is about.
+    has_shares: bool,
+    /// The newest leader of each group, behind its term.
+    leaders: VecMap<NodeId, (u32, NodeId)>,
 }
 
 /// So many tries of a client are remembered, and all that are open.
@@ -108,6 +114,32 @@ impl Laws {
         self.judge(seq, note.txn, &fate, ledger) || is_first
     }
 
+    /// Follows the order in which shards do their parts. Sagas do not promise one, so `when broken` does not wait for it.
+    fn order(&mut self, moment: Moment, note: &Note, ledger: &Ledger<'_>) {
+        let setting = ledger.setting;
+        self.has_shares = setting.protocol.has_shares();
+        let is_of_shard = matches!(
+            note.what,
+            What::Prepared | What::Applied(..) | What::Dropped | What::Undone(..)
+        );
+        let shard = setting.group(moment.node);
+        if let What::Leads(takeover) = &note.what {
+            let newest = self.leaders.at(shard, || (0, shard));
+            *newest = (takeover.term, moment.node).max(*newest);
+        }
+        // A leader that was replaced may tell of what it did long after its successor has gone on.
+        let is_late = self.leaders.get(&shard).is_some_and(|newest| newest.1 != moment.node);
+        if !is_of_shard || self.has_shares || is_late {
+            return;
+        }
+        let legs = self.fate(note.txn, ledger).legs.clone();
+        let own: Vec<Leg> =
+            legs.iter().filter(|leg| setting.shard_of(leg) == shard).copied().collect();
+        if !own.is_empty() {
+            self.order.read(moment.seq, note, own, legs.len());
+        }
+    }
+
     /// Looks at what has become of a transfer; true if that breaks a law.
     fn judge(&mut self, seq: u32, txn: Txn, fate: &Fate, ledger: &Ledger<'_>) -> bool {
         let steps = ledger.steps(txn, &fate.legs);
@@ -158,6 +190,9 @@ impl Laws {
             }
             Seen::Landed | Seen::Client(_) => false,
         };
+        if let Seen::Own(note) = seen {
+            self.order(moment, note, ledger);
+        }
         let now = (ledger.total(), ledger.accounts());
         let first = *self.total.get_or_insert(now);
         let off = (now.0 - first.0, now.1 - first.1);
@@ -190,10 +225,20 @@ pub enum Law {
     Snapshot,
     /// That state is not older than the audit.
     Fresh,
+    /// Transfers and audits are as if they ran one after the other.
+    Serializable,
 }
 
-const ALL: [Law; 7] =
-    [Law::Total, Law::Atomic, Law::True, Law::Covered, Law::Unlocked, Law::Snapshot, Law::Fresh];
+const ALL: [Law; 8] = [
+    Law::Total,
+    Law::Atomic,
+    Law::True,
+    Law::Covered,
+    Law::Unlocked,
+    Law::Snapshot,
+    Law::Fresh,
+    Law::Serializable,
+];
 
 type Of<'p> = Known<'p, Laws, Measures>;
 
@@ -207,7 +252,7 @@ impl Law {
     /// True if only the end of a run counts.
     #[must_use]
     pub fn is_at_end(self) -> bool {
-        matches!(self, Self::Total | Self::Unlocked)
+        matches!(self, Self::Total | Self::Unlocked | Self::Serializable)
     }
 
     fn first(self, of: Of<'_>) -> Option<(u32, String)> {
@@ -228,9 +273,14 @@ impl Law {
             Self::Covered => laws.overdrawn.clone(),
             Self::Snapshot => laws.audits.fractured.clone(),
             Self::Fresh => laws.audits.stale.clone(),
+            Self::Serializable => {
+                let all = [&laws.order.anomaly, &laws.torn, &laws.audits.fractured];
+                // No order of transfers changes the total.
+                all.into_iter().flatten().min().cloned().or_else(|| Self::Total.first(of))
+            }
             Self::Unlocked => {
                 let held = laws.held.0.map(|since| of.now.since(since)).filter(|it| *it > LONG)?;
-                Some((laws.held.1, format!("a lock is held since {held}")))
+                Some((laws.held.1, format!("a lock has been held for {held}")))
             }
         }
     }
@@ -256,6 +306,15 @@ impl Law {
                 (laws.audits.beside == 0).then_some("no audit ended after a transfer had begun")
             }
             Self::Fresh => (laws.audits.after == 0).then_some("no audit came after a commit"),
+            Self::Serializable if laws.has_shares => {
+                Some("an account in shares has no one balance")
+            }
+            Self::Serializable if laws.order.whole == 0 => Some("no transfer was done everywhere"),
+            Self::Serializable if laws.order.gave_up => {
+                Some("too many transfers were half done at once to tell")
+            }
+            Self::Serializable => (laws.order.whole + laws.audits.beside < 2)
+                .then_some("fewer than two transactions ended"),
         }
     }
 
@@ -278,6 +337,12 @@ impl Law {
             Self::Unlocked => many(sum(|laws| laws.promised), "lock"),
             Self::Snapshot => many(sum(|laws| laws.audits.beside), "audit"),
             Self::Fresh => many(sum(|laws| laws.audits.after), "audit"),
+            Self::Serializable => {
+                format!(
+                    "{} in order",
+                    many(sum(|laws| laws.order.whole + laws.audits.beside), "transaction")
+                )
+            }
         }
     }
 

@@ -53,6 +53,7 @@ pub mod price;
 mod routes;
 mod saga;
 pub mod sequencer;
+mod serial;
 pub mod setting;
 mod shard;
 pub mod show;

@@ -17,6 +17,10 @@ use crate::base::NodeId;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+/// No move carries more, and no right bank has as much. Where locks are not heeded each move can double the money, which must
+/// not outgrow its numbers.
+const CARRIED_MAX: i64 = 1 << 32;
+
 /// Where the account of a leg lies as far as its client knows, or that it moves. A shard is named by its index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Place {
@@ -101,7 +105,10 @@ impl Books {
     pub(super) fn filled(&self, work: &Arc<Work>) -> Arc<Work> {
         let leaves = work.legs.first().filter(|leg| leg.goes_to().is_some());
         let account = leaves.and_then(|leg| self.accounts.get(&leg.account));
-        account.map_or_else(|| work.clone(), |account| carrying(work, -account.balance))
+        account.map_or_else(
+            || work.clone(),
+            |account| carrying(work, -account.balance.clamp(-CARRIED_MAX, CARRIED_MAX)),
+        )
     }
 
     /// How many accounts it has, once those of its promises are kept that are committed.

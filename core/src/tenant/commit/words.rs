@@ -104,6 +104,10 @@ pub const LAWS: &[Entry] = &[
     ("no-lock-left", "in the end no shard that runs has held a lock for longer than a second"),
     ("one-snapshot", "every audit sees all of a transfer or nothing of it"),
     ("fresh-audits", "every audit sees the transfers that were committed before it began"),
+    (
+        "serializable-transfers",
+        "transfers find what they would one after the other, and audits the right sum",
+    ),
 ];
 
 /// What one may expect at first.

@@ -5,7 +5,7 @@
 
 use super::app::State;
 use super::bugs::{Bug, Bugs};
-use super::configuration::{CONTROLLER, Configuration, Group, Reason};
+use super::configuration::{CONTROLLER, Configuration, Group, Reason, ShardId};
 use super::controller::{Order as Wanted, Which};
 use super::data::Data;
 use super::estate::{Estate, Zones};
@@ -74,6 +74,7 @@ impl Setup for Spec {
     const CLAIM: &str = words::CLAIM;
     const HOLDS_KEYS: bool = true;
     const HAS_CLIENTS: bool = true;
+    const HAS_HEAVY_EVENTS: bool = true;
     const WAYS: &[Entry] = words::WAYS;
     const READS: &[Entry] = words::WAYS;
     const ORDERS: &[Entry] = words::ORDERS;
@@ -357,12 +358,16 @@ impl Spec {
         }
         // One of them tells what is there at the start.
         let (teller, manner) = (Self::desk(built), self.manner());
-        let shards: Vec<_> = items.iter().map(|item| first.shard(&item.key)).collect();
+        let mut of_shard = alloc::vec![Vec::new(); first.owners.len()];
+        for item in items {
+            if let Some(own) = of_shard.get_mut(usize::from(first.shard(&item.key).0)) {
+                own.push(item);
+            }
+        }
         let founding = |group: &Group| {
             let owned = first.shards().filter(|shard| first.owner(*shard) == Some(group.id));
-            let data = |shard| {
-                let own =
-                    items.iter().zip(&shards).filter(|(_, it)| **it == shard).map(|(item, _)| item);
+            let data = |shard: ShardId| {
+                let own = of_shard[usize::from(shard.0)].iter().copied();
                 (shard, Arc::new(Data::loaded(own)))
             };
             let shards = owned.map(data).collect();

@@ -212,6 +212,10 @@ impl Reach for ByConfiguration {
         }
     }
 
+    fn is_of_past(&self, ago: Option<&Span>) -> bool {
+        ago.copied().or(self.store.reads).is_some_and(|ago| ago > Span::ZERO)
+    }
+
     fn send(&mut self, op: u32, operation: &mut Operation<Self>, turn: &mut ProcessTurn<'_>) {
         let at = operation.call.call.at;
         if let Sent { scan: Some(scan), silent, .. } = &mut operation.call {

@@ -210,6 +210,12 @@ macro_rules! setups {
                 match self { $(Self::$Name(_) => <$folder::Spec as Setup>::HOLDS_KEYS,)* }
             }
 
+            /// True if its events take several times as long as others do.
+            #[must_use]
+            pub fn has_heavy_events(&self) -> bool {
+                match self { $(Self::$Name(_) => <$folder::Spec as Setup>::HAS_HEAVY_EVENTS,)* }
+            }
+
             /// Refuses what is too much together with others of its kind in the same scenario.
             pub fn check<'s>(
                 &'s self,
