@@ -37,6 +37,57 @@ fn by_catching_up_a_shard_is_dark_for_two_round_trips_and_a_sync_at_most() {
     }
 }
 
+/// Clients learn of the second move when the first one is over, long before its old owner stops.
+#[test]
+fn a_shard_is_reached_where_it_is_served_while_its_move_is_still_under_way() {
+    let seconds = ["move s2 to g3", "move s0 to g3", "leave g2"];
+    for way in ["catch-up", "dual-write", "atomic-slot", "on-demand", "catch-up, forward"] {
+        for (second, asks) in seconds.into_iter().zip(["40% put", "30% put 10% scan", "40% put"]) {
+            // On demand a scan has to wait for all keys.
+            let asks = if way == "on-demand" { "40% put" } else { asks };
+            held(&format!(
+                "network latency 1ms..3ms, bandwidth 2MB/s\n\
+                 shards 9 machines, 3 groups, 6 shards, snapshot every 10MB, moves {way}\nload 600 keys, values 1kB\n\
+                 at 500ms traffic t: 40/s, 60% get {asks}, keys uniform of 100, 4 clients\n\
+                 at 900ms throttle-moves 60kB/s\nat 1s move s0 to g2\nat 1500ms {second}\nend 10s\n\
+                 expect linearizable\nexpect shard-moves >= 2\nexpect failed = 0\nexpect p999 < 400ms\n"
+            ));
+        }
+    }
+}
+
+#[test]
+fn a_shard_is_reached_halfway_to_an_owner_that_lags_and_after_its_old_owner_was_silent() {
+    let store = "network latency 1ms..3ms\nload 100 keys \"k{n2}\", values 1kB\n\
+                 shards 4 machines, 4 groups, 4 regions, 1 replica, balance off";
+    for way in ["catch-up", "catch-up, forward"] {
+        held(&format!(
+            "{store}, moves {way}\nat 900ms pause-move s2\nat 1s move s2 to g4\nat 1500ms move s0 to g2\nat 1510ms move s0 to g3\n\
+             at 2s traffic t: 10/s, 100% get, keys uniform of 10, 2 clients\nend 5s\nexpect shard-moves = 1\nexpect available = 100%\n"
+        ));
+    }
+    held(&format!(
+        "seed 3\n{store}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
+         at 1s move s0 to g2\nwhen shard-sent crash n1\nat 1700ms restart n1\nend 6s\nexpect shard-moves = 1\nexpect available > 90%\n"
+    ));
+}
+
+#[test]
+fn a_copy_in_the_dark_keeps_to_its_limit_and_stands_still_when_told() {
+    let moved = |orders: &str, dark: &str| {
+        held(&format!(
+            "network latency 1ms, bandwidth 2MB/s\nshards 6 machines, 2 groups, 2 shards, snapshot every 10MB, moves stop-copy\n\
+             load 200 keys, values 2kB\nat 1s move s0 to g2\n{orders}end 5s\nexpect shard-moves = 1\nexpect dark-time {dark}\n"
+        ));
+    };
+    moved("", "< 500ms");
+    moved("at 500ms throttle-moves 100kB/s\n", "in 1500ms..3s");
+    moved(
+        "at 500ms throttle-moves 100kB/s\nat 1500ms pause-move s0\nat 4500ms throttle-moves off\nat 4500ms resume-move s0\n",
+        "> 3s",
+    );
+}
+
 #[test]
 fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
     let mut all = 0;
@@ -122,6 +173,9 @@ fn a_read_of_the_past_is_not_stale_and_one_that_is_refused_has_failed() {
         "{store}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
          expect failed = 2\nexpect available = 50%\n"
     ));
+    let session =
+        held(&format!("{store}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"));
+    assert!(session.verdicts()[0].reason.contains("leaves out 1 read of the past"));
     // Who means the present, and has a clock that is behind, does miss a write.
     held(&format!("{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect wrong = 1\n"));
 }

@@ -197,10 +197,13 @@ fn each_mistake_is_found() {
         "cut-stream",
     ];
     for mistake in mistakes {
-        let bug = format!("bug {mistake}\n");
+        // What clients were told matters only where an answer is lost just before a move: on one day in a hundred otherwise.
+        let weather = if mistake == "lose-dedup" { "network loss 5%\n" } else { "\n" };
+        let bug = format!("bug {mistake}\n{weather}");
         let found = (1..=120).find(|seed| !play(*seed, &bug).1.is_empty());
         println!("{mistake}: found with seed {found:?}");
         let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 120 days"));
+        assert_eq!(play(seed, weather).1, Vec::<String>::new(), "the day fails without {mistake}");
         crate::bugs::becomes_short_if_asked(mistake, &day(seed, &bug));
     }
 }

@@ -39,6 +39,23 @@ impl<K: Ord, V> VecMap<K, V> {
         Some(&mut self.0[at].1)
     }
 
+    /// Where a key stands among all.
+    #[must_use]
+    pub fn place(&self, key: &K) -> Option<usize> {
+        self.find(key).ok()
+    }
+
+    /// The entry at a place.
+    #[must_use]
+    pub fn nth(&self, at: usize) -> Option<(&K, &V)> {
+        self.0.as_slice().get(at).map(|(key, value)| (key, value))
+    }
+
+    /// The value at a place that there is, to be changed.
+    pub fn value_mut(&mut self, at: usize) -> &mut V {
+        &mut self.0.as_mut_slice()[at].1
+    }
+
     /// True if the key has a value.
     #[must_use]
     pub fn contains_key(&self, key: &K) -> bool {

@@ -6,16 +6,23 @@ use super::workload::Workload;
 use super::{Op, Outcome, TEXT_MAX, Verb};
 use crate::base::Rng;
 use crate::base::layered::Layered;
+use crate::base::shelf::Shelf;
 use crate::store::{Key, Value};
 use alloc::format;
 use alloc::string::String;
 
 /// What keys hold, by their places, as far as the client knows.
 #[derive(Clone, Debug, Default)]
-pub struct Belief(Layered<u64, Value, 32>);
+pub struct Belief {
+    known: Layered<u64, Value, 32>,
+    /// What it has heard since it last had to know: most clients never compare and swap.
+    heard: Shelf<(u64, Value)>,
+}
 
 /// It remembers what so many keys hold.
 const BELIEF_MAX: usize = 1_000;
+/// It takes in what it has heard after so many answers at the latest.
+const HEARD_MAX: usize = 1_024;
 /// Values of at most so many bytes are texts that can be read; larger ones only have a size. Where no size
 /// is stated a text is as short as it can be.
 const SMALL: u32 = 100;
@@ -37,7 +44,7 @@ fn sized(name: &str, work: &Workload, rng: &mut Rng) -> Value {
 impl Belief {
     /// The next operation on a key; `made` counts what the client has written.
     pub fn compose(
-        &self,
+        &mut self,
         (verb, key): (Verb, Key),
         work: &Workload,
         made: &mut u64,
@@ -51,7 +58,8 @@ impl Belief {
             Verb::Put if work.value_bytes <= SMALL => (Some(Value::Text(name.into())), None),
             Verb::Put => (Some(work.filler(rng)), None),
             Verb::Cas => {
-                let known = self.0.get(&key.position()).cloned();
+                self.take_in();
+                let known = self.known.get(&key.position()).cloned();
                 let value = match work.sized {
                     true => sized(&name, work, rng),
                     false => Value::Text(name.into()),
@@ -76,10 +84,19 @@ impl Belief {
             Outcome::Absent => Value::Gone,
             Outcome::Refused | Outcome::Unknown | Outcome::Rows(_) => return,
         };
-        let place = op.key.position();
-        if self.0.len() < BELIEF_MAX || self.0.get(&place).is_some() {
-            self.0.insert(place, value);
+        self.heard.push((op.key.position(), value));
+        if self.heard.len() >= HEARD_MAX {
+            self.take_in();
         }
+    }
+
+    fn take_in(&mut self) {
+        for (place, value) in self.heard.from(0) {
+            if self.known.len() < BELIEF_MAX || self.known.get(place).is_some() {
+                self.known.insert(*place, value.clone());
+            }
+        }
+        self.heard.truncate(0);
     }
 }
 
@@ -106,7 +123,7 @@ mod tests {
             turn: (0, 1),
         };
         let mut rng = Rng::derive(1, 1);
-        let belief = Belief::default();
+        let mut belief = Belief::default();
         let mut made = 8;
         [(); 3].map(|()| {
             let op = belief.compose((verb, Key::new("k")), &work, &mut made, &mut rng);

@@ -98,7 +98,7 @@ pub trait Reach: Clone + Debug + Sized {
 
     /// Makes an operation of a workload; `made` counts the values that were made.
     fn compose(
-        &self,
+        &mut self,
         (verb, key): (Verb, Key),
         work: &Workload,
         made: &mut u64,

@@ -26,7 +26,7 @@ pub fn outcome_text(outcome: &Outcome) -> String {
         Outcome::Absent => String::from("null"),
         Outcome::Written(item) => format!("{} is written", item.key.text()),
         Outcome::Differs(value) => format!("it holds {}, nothing is written", value.shown()),
-        Outcome::Refused => String::from("refused, nothing is written"),
+        Outcome::Refused => String::from("refused, and not done"),
         Outcome::Unknown => String::from("no answer in time"),
     }
 }

@@ -49,6 +49,10 @@ pub fn reached(voters: &[NodeId], number: impl Fn(NodeId) -> u64) -> u64 {
     if voters.is_empty() {
         return u64::MAX;
     }
+    if let [one, two, three] = *voters {
+        let (one, two) = (number(one), number(two));
+        return number(three).clamp(one.min(two), one.max(two));
+    }
     let needed = majority(voters.len());
     let mut best = 0;
     for voter in voters {

@@ -76,12 +76,10 @@ fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
             Command::Get(..) | Command::Put(..) | Command::Delete(..) | Command::Traffic(_)
         )
     {
-        let is_sql = scenario.clusters.iter().any(|it| it.kind.word(&it.head) == "sql");
-        let instead = match command {
-            Command::Traffic(_) if is_sql => {
-                ". YCSB and TPC-C run on SQL by: cargo lab workload ycsb-a"
-            }
-            _ => "",
+        let instead = scenario.clusters.iter().find_map(|it| it.kind.for_traffic());
+        let instead = match (command, instead) {
+            (Command::Traffic(_), Some(words)) => format!(". {words}"),
+            _ => String::new(),
         };
         return Some(format!("Clients do nothing here: {}{instead}", no_store(scenario)));
     }

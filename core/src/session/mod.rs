@@ -55,7 +55,7 @@ use crate::scenario::plain_link_of;
 pub use crate::scenario::word::EVENTS;
 pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, link_of};
 pub use crate::tenant;
-pub use crate::text::{BookEntry, Chapter, csv};
+pub use crate::text::{BookEntry, Chapter, csv, quoted, spelled};
 pub use crate::unique::{
     Kind as IdKind, Part as IdPart, Reading as IdReading, Unreadable as IdUnreadable,
     civil::text as moment_of, decode as decode_id,

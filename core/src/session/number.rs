@@ -150,13 +150,16 @@ impl Source<'_> {
             }
             _ => {}
         }
-        let overdue = || {
-            let in_line = |client| self.world.machine(client).map_or(0, Process::in_line);
-            let parties = clusters.clone().filter_map(|at| self.scenario.party(at)).zip(each);
-            parties.map(|(it, m)| m.client.overdue(self.now, it.head.timeout.0, &in_line)).sum()
-        };
+        let overdue = || clusters.clone().map(|party| self.overdue(party)).sum();
         client::measure::number(word, &each.iter().map(|m| &m.client), self.now, overdue)
             .or_else(|| self.of_keys(word, clusters, each))
+    }
+
+    /// How many operations of a party have waited for longer than its timeout, with those in line behind them.
+    pub(super) fn overdue(&self, party: usize) -> u64 {
+        let in_line = |client| self.world.machine(client).map_or(0, Process::in_line);
+        let both = self.scenario.party(party).zip(self.measures.clusters().get(party));
+        both.map_or(0, |(it, of)| of.client.overdue(self.now, it.head.timeout.0, &in_line))
     }
 
     /// A number of the keys and the messages of clusters.

@@ -462,7 +462,10 @@ impl Run {
             Kind::Fault(fault) if *fault != Fault::Started => self.judge.fault(now),
             _ => {}
         }
-        let mut fired = self.triggered(script, event.at, happening(event));
+        let mut fired = match script.triggers.is_empty() {
+            true => Vec::new(),
+            false => self.triggered(script, event.at, happening(event)),
+        };
         if broken {
             fired.extend(self.triggered(script, event.at, Some(("broken", node))));
         }
@@ -518,9 +521,6 @@ impl Run {
         happened: Option<(&'static str, NodeId)>,
     ) -> Vec<Pending> {
         let mut fired = Vec::new();
-        if script.triggers.is_empty() {
-            return fired;
-        }
         let Some((word, about)) = happened else { return fired };
         for (trigger, number) in (0..).zip(&script.triggers) {
             let Some(statement) = script.statement(*number) else { continue };

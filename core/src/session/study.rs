@@ -192,11 +192,7 @@ impl Session {
         let timeout = |party| self.script.scenario.party(party).map(|spec| spec.head.timeout.0);
         let asked = parties.filter(|(_, (_, it))| it.all.total() > 0 || !it.failed.is_empty());
         let (front, whole) = (self.timeline.front(), self.study.whole);
-        let overdue = |party: usize| {
-            let in_line = |client| front.world.machine(client).map_or(0, Process::in_line);
-            let clients = &front.measures.clusters().get(party)?.client;
-            Some(clients.overdue(front.now(), timeout(party)?, &in_line))
-        };
+        let source = self.source(front);
         let fact = |(party, (name, it)): (usize, (&str, &Party))| LatencyFact {
             party,
             name: name.to_string(),
@@ -204,7 +200,7 @@ impl Session {
             times: filled(it.stretches.iter().map(times).collect(), whole),
             answered: filled(it.stretches.iter().map(|it| it.total() as u32).collect(), whole),
             failed: filled(it.failed.clone(), whole),
-            overdue: overdue(party).unwrap_or(0),
+            overdue: source.overdue(party),
             steps: it.all.steps().collect(),
             waited: timeout(party).and_then(|timeout| it.waited(timeout)),
             closed: self.script.scenario.is_closed_loop(name),

@@ -30,7 +30,7 @@ pub struct CowMap<T> {
 
 /// The top bits of a position choose the bucket, so buckets are in the order of positions. Small
 /// shelves have few buckets; a bucket holds about so many things before there are more of them.
-const BITS: core::ops::RangeInclusive<u32> = 5..=15;
+const BITS: core::ops::RangeInclusive<u32> = 1..=15;
 const FILL: u64 = 4;
 
 impl<T: Keyed + Carry> Carry for CowMap<T> {

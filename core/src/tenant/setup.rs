@@ -243,6 +243,8 @@ pub trait Setup: Sized {
     const GROWS: bool = true;
     /// One event is a step of many groups, and takes several times as long as others do.
     const HAS_HEAVY_EVENTS: bool = false;
+    /// What to do in the place of `traffic`, if it has no clients; a sentence.
+    const FOR_TRAFFIC: Option<&str> = None;
     /// Its nodes that have names of their own, beside n1, n2 and so on.
     const NAMED: &[&str] = &[];
 

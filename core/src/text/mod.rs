@@ -14,7 +14,7 @@ pub mod word;
 pub use chapter::{BookEntry, Chapter};
 pub use quantity::{Quantity, Unit, quantity};
 pub use reader::{Read, Reader, Refused, range};
-pub use token::{Line, Token, TokenKind, lines};
+pub use token::{Line, Token, TokenKind, lines, quoted, spelled};
 pub use word::{Entry, nearest};
 
 use alloc::string::String;

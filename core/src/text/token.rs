@@ -150,6 +150,21 @@ fn scan(whole: &str, at: u32) -> Line<'_> {
     line
 }
 
+/// Any words as one token. Nothing if they have a quotation mark, for which the language has no way.
+#[must_use]
+pub fn quoted(words: &str) -> Option<String> {
+    (!words.contains(['"', '\n'])).then(|| alloc::format!("\"{words}\""))
+}
+
+/// The same without quotation marks where a word needs none.
+#[must_use]
+pub fn spelled(words: &str) -> Option<String> {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "._:/-".contains(letter);
+    let is_word = words.chars().all(is_plain)
+        && matches!(&lines(words)[..], [line] if matches!(line.tokens[..], [it] if it.kind == TokenKind::Word && it.raw == words));
+    if is_word { Some(String::from(words)) } else { quoted(words) }
+}
+
 /// True if a colon before this text stands alone: no word goes on behind it.
 fn ends_word(rest: &str) -> bool {
     rest.chars().next().is_none_or(|next| next.is_whitespace() || next == '"')
@@ -177,6 +192,18 @@ fn word_len(text: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn what_is_spelled_is_read_as_one_token_that_says_the_same() {
+        for words in ["x", "user:1", "a:", "a->b", "1..2", "a b", "#", "", "a,b", "שלום"] {
+            let text = alloc::format!("put {} x", spelled(words).expect("it can be said"));
+            let lines = lines(&text);
+            let [_, token, _] = lines[0].tokens[..] else { panic!("{text}") };
+            assert_eq!(token.said(), words);
+        }
+        assert_eq!(spelled("").as_deref(), Some("\"\""));
+        assert_eq!((spelled("user:1").as_deref(), spelled("a\"b")), (Some("user:1"), None));
+    }
 
     #[test]
     fn words_marks_and_texts_come_apart() {

@@ -1,8 +1,7 @@
 //! The alarms of all groups, behind one alarm of the machine.
 
-use super::{App, GroupId, HostTurn, Timer};
+use super::{App, ByGroup, GroupId, HostTurn, Timer};
 use crate::base::paged::PagedSet;
-use crate::base::vec_map::VecMap;
 use crate::base::{Span, Time};
 use crate::raft::Timer as RaftTimer;
 
@@ -10,7 +9,7 @@ use crate::raft::Timer as RaftTimer;
 #[derive(Clone, Debug)]
 pub(super) struct Alarms {
     due: PagedSet<(Time, GroupId, RaftTimer)>,
-    of: VecMap<GroupId, [Option<Time>; 4]>,
+    of: ByGroup<[Option<Time>; 4]>,
     /// What the machine's alarm is set for.
     set: Option<Time>,
     /// The time of this turn. An alarm that a fast clock rings a little early counts as in time.
@@ -34,7 +33,7 @@ impl Alarms {
     pub(super) fn new(beat: Span) -> Self {
         Self {
             due: PagedSet::new(),
-            of: VecMap::new(),
+            of: ByGroup::default(),
             set: None,
             now: Time::ZERO,
             beat: Span(beat.0.max(1)),
@@ -117,7 +116,7 @@ impl Alarms {
     pub(super) fn first(&mut self, stands: impl Fn(GroupId) -> Option<Time>) -> Option<Time> {
         loop {
             let (due, group, timer) = *self.due.first()?;
-            match stands(group).filter(|_| timer == RaftTimer::Election) {
+            match (timer == RaftTimer::Election).then(|| stands(group)).flatten() {
                 Some(later) if later > due => self.put(group, timer, Some(later)),
                 _ => return Some(due),
             }

@@ -1,6 +1,6 @@
 //! One disk for all groups of a machine.
 
-use super::GroupId;
+use super::{ByGroup, GroupId};
 use crate::base::Rng;
 use crate::base::vec_map::VecMap;
 use crate::raft::entry::Payload;
@@ -32,14 +32,14 @@ pub struct Durable<P: Payload> {
     /// The name that the machine's owner gave the disk, if it did.
     pub name: Option<u64>,
     /// The groups that have written something.
-    pub groups: VecMap<GroupId, Kept<P>>,
+    pub groups: ByGroup<Kept<P>>,
     /// The groups whose replica was destroyed.
     pub tombstones: VecMap<GroupId, Tombstone>,
 }
 
 impl<P: Payload> Default for Durable<P> {
     fn default() -> Self {
-        Self { emptied: false, name: None, groups: VecMap::new(), tombstones: VecMap::new() }
+        Self { emptied: false, name: None, groups: ByGroup::default(), tombstones: VecMap::new() }
     }
 }
 
@@ -123,9 +123,13 @@ impl<P: Payload> Write<P> {
                     if durable.tombstones.contains_key(&group) {
                         continue;
                     }
-                    let fresh = durable.fresh();
-                    let kept = durable.groups.at(group, || Kept { members: None, disk: fresh });
-                    write.settle(&mut kept.disk);
+                    if let Some(kept) = durable.groups.get_mut(&group) {
+                        write.settle(&mut kept.disk);
+                    } else {
+                        let mut disk = durable.fresh();
+                        write.settle(&mut disk);
+                        durable.groups.insert(group, Kept { members: None, disk });
+                    }
                 }
                 Change::Create(members, replica) => {
                     durable.tombstones.remove(&group);

@@ -147,7 +147,7 @@ impl<A: App> Host<A> {
     }
 
     fn on_stored(&mut self, number: u32, turn: &mut HostTurn<'_, A>) {
-        for (group, birth, number) in self.outbox.landed(number) {
+        while let Some((group, birth, number)) = self.outbox.landed(number) {
             if self.members.get(&group).is_some_and(|member| member.birth == birth) {
                 let timer = crate::raft::Timer::Stored(number);
                 self.run(group, turn, |node, inner| node.ring(timer, inner));

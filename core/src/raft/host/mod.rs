@@ -38,6 +38,7 @@
 //! come up to one interval early and quorum checks up to one interval late.
 
 mod alarm;
+mod by_group;
 mod disk;
 mod machine;
 mod message;
@@ -46,6 +47,7 @@ mod quiet;
 #[cfg(test)]
 mod tests;
 
+pub use by_group::ByGroup;
 pub use disk::{Change, Durable, Tombstone, Write};
 pub use message::{Envelope, Item, Note, Pulse, Reply, Request, Timer, Waking};
 
@@ -64,6 +66,7 @@ use crate::base::{NodeId, Rng, Span, Time};
 use crate::machine::{Effect, RequestId, Turn};
 use alarm::Alarms;
 use alloc::boxed::Box;
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use outbox::Outbox;
@@ -146,7 +149,7 @@ pub struct Host<A: App> {
     config: Arc<Config>,
     /// Tells this start of the host from any other.
     life: u64,
-    members: VecMap<GroupId, Box<Member<A>>>,
+    members: ByGroup<Box<Member<A>>>,
     tombstones: VecMap<GroupId, Tombstone>,
     /// The disk was lost: a group that is not on it may have been there.
     emptied: bool,
@@ -156,7 +159,7 @@ pub struct Host<A: App> {
     peers: Peers,
     outbox: Outbox<A>,
     /// What the groups have applied in this turn, in order.
-    applied: Vec<(GroupId, EntryId, A::Output)>,
+    applied: VecDeque<(GroupId, EntryId, A::Output)>,
     /// Room for what a node says, kept from turn to turn.
     room: Vec<Effect<Node<A>>>,
 }
@@ -170,14 +173,14 @@ impl<A: App> Host<A> {
         let mut host = Self {
             config: config.clone(),
             life,
-            members: VecMap::new(),
+            members: ByGroup::default(),
             tombstones: durable.tombstones.clone(),
             emptied: durable.emptied,
             births: 0,
             alarms: Alarms::new(config.raft.heartbeat),
             peers: Peers::default(),
             outbox: Outbox::default(),
-            applied: Vec::new(),
+            applied: VecDeque::new(),
             room: Vec::new(),
         };
         host.alarms.begin(turn.now);
@@ -245,9 +248,9 @@ impl<A: App> Host<A> {
         self.members.iter().map(|(group, member)| (*group, &**member))
     }
 
-    /// What the commands came to that the groups have applied in the last turn: where each stood, in order.
-    pub fn take_applied(&mut self) -> Vec<(GroupId, EntryId, A::Output)> {
-        core::mem::take(&mut self.applied)
+    /// What the next command came to that a group has applied in the last turn, and where it stood.
+    pub fn take_applied(&mut self) -> Option<(GroupId, EntryId, A::Output)> {
+        self.applied.pop_front()
     }
 
     // --- One group's part of a turn --------------------------------------------------------------
@@ -271,7 +274,9 @@ impl<A: App> Host<A> {
         let result = act(replica.node_mut(), &mut inner);
         replica.restore();
         while let Some((mark, output)) = replica.apply() {
-            self.applied.extend(output.map(|output| (group, mark, output)));
+            if let Some(output) = output {
+                self.applied.push_back((group, mark, output));
+            }
         }
         replica.compact_beyond(self.config.log_bytes, &mut inner);
         replica.node_mut().release(&mut inner);
@@ -291,7 +296,8 @@ impl<A: App> Host<A> {
         turn: &mut HostTurn<'_, A>,
     ) {
         let mut behind = false;
-        for effect in effects.drain(..) {
+        effects.reverse();
+        while let Some(effect) = effects.pop() {
             match effect {
                 Effect::Send { to, message } => {
                     self.outbox.send(to, group, Item::Raft(message), behind);

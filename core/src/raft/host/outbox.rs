@@ -11,14 +11,10 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 struct Letter<A: App> {
     pulse: Option<Pulse>,
-    items: Vec<(GroupId, Item<A>)>,
+    items: Items<A>,
 }
 
-impl<A: App> Default for Letter<A> {
-    fn default() -> Self {
-        Self { pulse: None, items: Vec::new() }
-    }
-}
+type Items<A> = Vec<(GroupId, Item<A>)>;
 
 /// A node's own write of which group and birth, by the number that the node gave it.
 type Landed = (GroupId, u32, u32);
@@ -30,16 +26,16 @@ pub(super) struct Outbox<A: App> {
     now: VecMap<NodeId, Letter<A>>,
     /// The groups' writes.
     writes: Vec<(GroupId, Change<A>)>,
-    /// Which of the nodes' own writes these are.
-    landing: Vec<Landed>,
     /// What leaves once that has landed.
     later: VecMap<NodeId, Letter<A>>,
     /// It rests on a write that is under way.
     pub fence: bool,
-    notes: Vec<Note<A>>,
-    replies: Vec<(RequestId, Reply)>,
-    /// Merged writes under way, oldest first.
-    under_way: VecDeque<(u32, Vec<Landed>)>,
+    notes: VecDeque<Note<A>>,
+    replies: VecDeque<(RequestId, Reply)>,
+    /// The nodes' own writes that have not landed, oldest first, each behind the number of its merged write.
+    under_way: VecDeque<(u32, Landed)>,
+    /// Lists of letters that have left, for their room.
+    spare: Vec<Items<A>>,
     count: u32,
     /// The alarm that lets all this go is set.
     lingers: bool,
@@ -54,12 +50,12 @@ impl<A: App> Default for Outbox<A> {
         Self {
             now: VecMap::new(),
             writes: Vec::new(),
-            landing: Vec::new(),
             later: VecMap::new(),
             fence: false,
-            notes: Vec::new(),
-            replies: Vec::new(),
+            notes: VecDeque::new(),
+            replies: VecDeque::new(),
             under_way: VecDeque::new(),
+            spare: Vec::new(),
             count: 0,
             lingers: false,
             due: false,
@@ -71,13 +67,17 @@ impl<A: App> Default for Outbox<A> {
 impl<A: App> Outbox<A> {
     /// Something for a peer; `behind` if it leaves only once the writes of the turn have landed.
     pub(super) fn send(&mut self, to: NodeId, group: GroupId, item: Item<A>, behind: bool) {
+        self.letter(to, behind).items.push((group, item));
+    }
+
+    fn letter(&mut self, to: NodeId, behind: bool) -> &mut Letter<A> {
         let side = if behind { &mut self.later } else { &mut self.now };
-        side.at(to, Letter::default).items.push((group, item));
+        side.at(to, || Letter { pulse: None, items: self.spare.pop().unwrap_or_default() })
     }
 
     /// Vouches for quiet groups to a peer.
     pub(super) fn pulse(&mut self, to: NodeId, pulse: Pulse) {
-        self.now.at(to, Letter::default).pulse = Some(pulse);
+        self.letter(to, false).pulse = Some(pulse);
     }
 
     pub(super) fn write(&mut self, group: GroupId, change: Change<A>) {
@@ -86,15 +86,15 @@ impl<A: App> Outbox<A> {
 
     /// With the writes of this turn the node's write of that number lands.
     pub(super) fn stored(&mut self, group: GroupId, birth: u32, number: u32) {
-        self.landing.push((group, birth, number));
+        self.under_way.push_back((self.count.wrapping_add(1), (group, birth, number)));
     }
 
     pub(super) fn note(&mut self, note: Note<A>) {
-        self.notes.push(note);
+        self.notes.push_back(note);
     }
 
     pub(super) fn reply(&mut self, id: RequestId, reply: Reply) {
-        self.replies.push((id, reply));
+        self.replies.push_back((id, reply));
     }
 
     /// A replica is destroyed: what it would have promised, it cannot keep.
@@ -127,46 +127,42 @@ impl<A: App> Outbox<A> {
 
     /// Says it all.
     pub(super) fn release(&mut self, life: u64, turn: &mut HostTurn<'_, A>) {
-        post(&mut self.now, life, turn);
+        self.post(false, life, turn);
         if !self.writes.is_empty() {
             self.count = self.count.wrapping_add(1);
             turn.save(Write { parts: core::mem::take(&mut self.writes) });
             turn.arm(Timer::Stored(self.count), Span::ZERO);
-            self.under_way.push_back((self.count, core::mem::take(&mut self.landing)));
         } else if self.fence {
             turn.fence();
         }
         self.fence = false;
-        for note in self.notes.drain(..) {
+        while let Some(note) = self.notes.pop_front() {
             turn.note(note);
         }
-        for (id, reply) in self.replies.drain(..) {
+        while let Some((id, reply)) = self.replies.pop_front() {
             turn.reply(id, reply);
         }
-        post(&mut self.later, life, turn);
+        self.post(true, life, turn);
         if self.halts {
             turn.halt();
         }
     }
 
-    /// The merged write of that number has landed, and with it all before it.
-    pub(super) fn landed(&mut self, number: u32) -> Vec<Landed> {
-        let mut landed = Vec::new();
-        while let Some((_, writes)) =
-            self.under_way.pop_front_if(|(at, _)| at.wrapping_sub(number) as i32 <= 0)
-        {
-            landed.extend(writes);
-        }
-        landed
+    /// The merged write of that number has landed, and with it all before it: the next of their parts.
+    pub(super) fn landed(&mut self, number: u32) -> Option<Landed> {
+        let landed = self.under_way.pop_front_if(|(at, _)| at.wrapping_sub(number) as i32 <= 0);
+        landed.map(|(_, landed)| landed)
     }
-}
 
-fn post<A: App>(letters: &mut VecMap<NodeId, Letter<A>>, life: u64, turn: &mut HostTurn<'_, A>) {
-    for (to, letter) in letters.iter_mut() {
-        let (pulse, items) = (letter.pulse, core::mem::take(&mut letter.items));
-        if pulse.is_some() || !items.is_empty() {
-            turn.send(*to, Envelope { life, pulse, items: items.into() });
+    fn post(&mut self, behind: bool, life: u64, turn: &mut HostTurn<'_, A>) {
+        let letters = if behind { &mut self.later } else { &mut self.now };
+        for (to, letter) in letters.iter_mut() {
+            let (pulse, mut items) = (letter.pulse, core::mem::take(&mut letter.items));
+            if pulse.is_some() || !items.is_empty() {
+                turn.send(*to, Envelope { life, pulse, items: items.drain(..).collect() });
+            }
+            self.spare.push(items);
         }
+        letters.clear();
     }
-    letters.clear();
 }

@@ -59,6 +59,13 @@ impl<P: Payload> Default for Disk<P> {
     }
 }
 
+impl<P: Payload> Disk<P> {
+    /// True if a turn has left nothing to write or to say, as most heartbeats do.
+    fn is_idle(&self) -> bool {
+        !self.dirty && self.writes.is_empty() && self.promises.is_empty() && self.vows.is_empty()
+    }
+}
+
 impl<P: Payload> Node<P> {
     pub(in crate::raft) fn hard(&self) -> Hard {
         let vote = self.vote.filter(|_| !self.makes(Bug::ForgetVote));
@@ -153,10 +160,14 @@ impl<P: Payload> Node<P> {
     /// Ends a turn: one write for all that must be kept, then what was promised. Several writes in a
     /// turn would let a later turn's write overtake the second of them. What rests on earlier writes
     /// alone waits for those and costs no sync of its own.
+    #[inline]
     pub(in crate::raft) fn finish(&mut self, turn: &mut NodeTurn<'_, P>) {
-        if self.disk.held || self.disk.seal == Some(self.disk.issued) {
-            return;
+        if !(self.disk.held || self.disk.is_idle() || self.disk.seal == Some(self.disk.issued)) {
+            self.order_and_promise(turn);
         }
+    }
+
+    fn order_and_promise(&mut self, turn: &mut NodeTurn<'_, P>) {
         // What was written in an earlier turn, or earlier in this one, may carry an older term.
         if let Some(hard) = self.hard_if_dirty() {
             self.disk.writes.push(Write::Hard(hard));

@@ -29,6 +29,8 @@ struct Page {
     scans: PagedMap<(NodeId, u32), (u16, u32)>,
     /// Where somebody scans: the keys that were loaded, with their values until somebody writes them, and all that were written.
     keys: CowMap<Item>,
+    /// How many reads of the past were left out.
+    of_past: u64,
 }
 
 /// The histories of all clusters, while a trace is read.
@@ -71,10 +73,11 @@ impl Reader {
         self.scans == Some(true)
     }
 
-    /// Gives up the history of the last cluster that still has one, with its place.
-    pub(super) fn pop(&mut self) -> Option<(usize, History)> {
-        let history = self.pages.pop()?.done();
-        Some((self.pages.len(), history))
+    /// Gives up the history of the last cluster that still has one, with its place and how many reads of the past it leaves out.
+    pub(super) fn pop(&mut self) -> Option<(usize, History, u64)> {
+        let page = self.pages.pop()?;
+        let of_past = page.of_past;
+        Some((self.pages.len(), page.done(), of_past))
     }
 
     fn take(&mut self, event: &Event<Process>, run: &Run, scans: bool) {
@@ -94,7 +97,8 @@ impl Reader {
         let Note::Client(note) = note else { return };
         match note {
             // A read of the past has a judge of its own.
-            client::Note::Asked(asked) if actor.role == Role::Client && !asked.is_of_past => {
+            client::Note::Asked(asked) if asked.is_of_past => page.of_past += 1,
+            client::Note::Asked(asked) if actor.role == Role::Client => {
                 let client::Asked { op, verb, key, value, expected, .. } = &**asked;
                 if scans && !verb.reads() {
                     page.know(key);

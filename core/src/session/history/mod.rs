@@ -34,6 +34,8 @@ pub struct Judged {
     judgement: Judgement,
     /// Somebody in the run has scanned.
     scans: bool,
+    /// So many reads of the past are not in it.
+    of_past: u64,
 }
 
 /// To read an event takes as long as so many looks at operations, at worst.
@@ -65,13 +67,13 @@ impl Judging {
         if !self.reader.read(trace, run, events) {
             return None;
         }
-        while let Some((cluster, history)) = self.reader.pop() {
+        while let Some((cluster, history, of_past)) = self.reader.pop() {
             work = work.saturating_sub(history.operations.len() as u64 * LOOKS_AN_EVENT);
             if scenario.clusters[cluster].kind.has_clients()
                 && let Ok(judgement) = Judgement::new(history.into(), Object::Store, BUDGET)
             {
-                self.judged
-                    .insert(0, Judged { cluster, judgement, scans: self.reader.has_scans() });
+                let scans = self.reader.has_scans();
+                self.judged.insert(0, Judged { cluster, judgement, scans, of_past });
             }
             if work == 0 {
                 return None;
@@ -124,6 +126,15 @@ impl Judged {
     }
 
     fn reason(&self, trace: &Trace<Process>) -> String {
+        let reason = self.reason_of_present(trace);
+        if self.of_past == 0 {
+            return reason;
+        }
+        let reads = crate::base::number::many(self.of_past, "read");
+        format!("{reason} This leaves out {reads} of the past, which true-past judges.")
+    }
+
+    fn reason_of_present(&self, trace: &Trace<Process>) -> String {
         match (self.holds(), self.judgement.violation()) {
             (_, Some(violation)) => reason::of(self.history(), violation, trace),
             (Some(true), None) if self.scans => format!(

@@ -102,7 +102,10 @@ pub const LAWS: &[Entry] = &[
     ),
     ("never-overdrawn", "no account has less than nothing"),
     ("no-lock-left", "in the end no shard that runs has held a lock for longer than a second"),
-    ("one-snapshot", "every audit sees all of a transfer or nothing of it"),
+    (
+        "one-snapshot",
+        "every audit finds the bank's total, and agrees with the last one on the order of transfers",
+    ),
     ("fresh-audits", "every audit sees the transfers that were committed before it began"),
     (
         "serializable-transfers",

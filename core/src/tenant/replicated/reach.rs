@@ -120,7 +120,7 @@ impl Reach for ByLeader {
     }
 
     fn compose(
-        &self,
+        &mut self,
         (verb, key): (Verb, Key),
         work: &Workload,
         made: &mut u64,

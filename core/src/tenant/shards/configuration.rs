@@ -164,7 +164,9 @@ impl Configuration {
     /// A group that takes part.
     #[must_use]
     pub fn group(&self, id: GroupId) -> Option<&Group> {
-        self.groups.iter().find(|group| group.id == id)
+        // As long as none has left, its number is its place.
+        let guess = self.groups.get((id.0 as usize).wrapping_sub(1));
+        guess.into_iter().chain(&*self.groups).find(|group| group.id == id)
     }
 
     /// The shard of a key.

@@ -25,7 +25,7 @@ use crate::base::{NodeId, Span, Time};
 use crate::client::Outcome;
 use crate::client::measure::Ended;
 use crate::metric::Common;
-use crate::raft::host::GroupId;
+use crate::raft::host::{ByGroup, GroupId};
 use crate::raft::{Index, Term};
 use crate::store::Key;
 use crate::tenant::{Alert, Measure};
@@ -78,7 +78,7 @@ impl Move {
 
 /// Up to where a group's log was read.
 #[derive(Clone, Debug, Default)]
-pub struct Applied(VecMap<GroupId, Index>);
+pub struct Applied(ByGroup<Index>);
 
 impl Applied {
     /// True for the first replica of a group that applies an entry.

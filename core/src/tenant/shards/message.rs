@@ -8,6 +8,7 @@ use super::data::Call;
 use super::region::apart::Ground;
 use super::region::balance::Step;
 use super::region::plan::{Opinion, Report};
+use super::whereabouts::Whereabouts;
 use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::base::{Form, NodeId, Span};
@@ -18,9 +19,10 @@ use crate::raft::{self, Index, Role, Term};
 use crate::store::Key;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
+use core::hash::{Hash, Hasher};
 
 /// A client's call that a machine passes on.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug)]
 pub struct Forward {
     /// Whose it is.
     pub client: NodeId,
@@ -32,15 +34,29 @@ pub struct Forward {
     pub number: u32,
     /// A machine that does not lead the group may pass it on to the leader.
     pub is_first: bool,
+    /// The group that passes it on, or at which it waits meanwhile.
+    pub by: GroupId,
+    /// Where it waits meanwhile: so many groups are asked at most whether they still serve its shard.
+    pub seeks: Option<u32>,
 }
 
-carried!(struct Forward { client, group, call, number, is_first });
+carried!(struct Forward { client, group, call, number, is_first, by, seeks });
+
+/// Who passes it on, a digest has from the event that led to it.
+impl Hash for Forward {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.client, self.group, &self.call, self.number, self.is_first).hash(state);
+        if let Some(seeks) = self.seeks {
+            seeks.hash(state);
+        }
+    }
+}
 
 /// What travels between nodes.
 #[derive(Clone, Debug)]
 pub enum Message {
     /// Machine to machine: what the logs of groups agree by.
-    Groups(Box<Envelope<Shards>>),
+    Groups(Arc<Envelope<Shards>>),
     /// Client to machine: let that group do this.
     Call(GroupId, Arc<Call>),
     /// Machine to client: it is done.
@@ -65,6 +81,8 @@ pub enum Message {
         op: u32,
         /// The configuration that the group goes by.
         number: u32,
+        /// Who has the shard by that.
+        whereabouts: Arc<Whereabouts>,
     },
     /// To a controller: which configurations are there behind that number? Or only the last one.
     Ask {
@@ -172,7 +190,7 @@ carried!(hashed Message {
     1 Call(a, b),
     2 Answer { op, outcome },
     3 NotLeader { op, group, leader },
-    4 NotServed { op, number },
+    4 NotServed { op, number, whereabouts },
     5 Ask { after, last },
     6 Configurations(a),
     7 Piece(a),

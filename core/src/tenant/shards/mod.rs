@@ -52,6 +52,7 @@ pub mod store;
 pub mod stream;
 pub mod tell;
 pub mod way;
+pub mod whereabouts;
 pub mod words;
 
 pub use app::{Command, Happened, Shards, State};

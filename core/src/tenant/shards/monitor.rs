@@ -8,7 +8,7 @@ use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
 use crate::metric::Histogram;
 use crate::raft::Index;
-use crate::raft::host::GroupId;
+use crate::raft::host::{ByGroup, GroupId};
 use crate::tenant::Alert;
 use alloc::format;
 use alloc::sync::Arc;
@@ -110,7 +110,7 @@ pub struct Monitor {
     /// One for each second that is over.
     pub readings: Arc<Vec<Reading>>,
     second: Second,
-    groups: VecMap<GroupId, Watched>,
+    groups: ByGroup<Watched>,
     /// Operations of all seconds that are over.
     operations: u64,
 }

@@ -11,7 +11,7 @@ use alloc::sync::Arc;
 /// An order about moves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Deed {
-    /// The copy of a shard stands still, as long as somebody serves it.
+    /// The copy of a shard stands still.
     Pause(Arc<str>),
     /// It goes on.
     Resume(Arc<str>),

@@ -2,13 +2,14 @@
 //!
 //! It goes by the last configuration that it has heard of. A group that does not serve the shard refuses, and
 //! the client asks a controller and tries again, under the same number: so what it wants happens once,
-//! wherever the shard is by then.
+//! wherever the shard is by then. Where an earlier owner still serves it, the client goes there (`whereabouts`).
 
 use super::breaker::Breaker;
-use super::configuration::{Configuration, ShardId};
+use super::configuration::{Configuration, Group, ShardId};
 use super::data::{Call, ClientId, Stamp};
 use super::machine::{Process, ProcessTurn};
 use super::message::{Message, Note, Request, Timer};
+use super::whereabouts::{Refusals, Whereabouts};
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Rng, Span, Time};
 use crate::client::workload::Workload;
@@ -41,6 +42,8 @@ pub struct ByConfiguration {
     client: ClientId,
     configuration: Arc<Configuration>,
     leaders: VecMap<GroupId, NodeId>,
+    /// Shards that it asks for at an earlier owner.
+    detours: VecMap<ShardId, Group>,
     /// How often it has asked a controller.
     asked: usize,
     belief: Belief,
@@ -58,6 +61,8 @@ pub struct Sent {
     scan: Option<Box<Scan>>,
     /// The groups that a scan has asked, and that have not said anything.
     silent: VecMap<GroupId, ()>,
+    /// Who has refused it, for each shard that it is about.
+    refusals: VecMap<ShardId, Refusals>,
 }
 
 /// Sent to other leaders so often without a pause, it takes one.
@@ -83,9 +88,48 @@ impl ByConfiguration {
         turn.send(to, Message::Ask { after, last: true });
     }
 
-    /// The group that owns a key, as far as it knows.
+    /// The group that serves a shard, as far as it knows.
+    fn server(&self, shard: ShardId) -> Option<GroupId> {
+        self.detours.get(&shard).map(|it| it.id).or_else(|| self.configuration.owner(shard))
+    }
+
+    /// The group that serves a key, as far as it knows.
     fn group(&self, key: &Key) -> Option<GroupId> {
-        self.configuration.owner(self.configuration.shard(key))
+        self.server(self.configuration.shard(key))
+    }
+
+    /// The machines of a group, which may have left and still serve.
+    fn machines(&self, group: GroupId) -> Option<Arc<[NodeId]>> {
+        let earlier = || self.detours.values().find(|it| it.id == group);
+        self.configuration.group(group).or_else(earlier).map(|it| it.machines.clone())
+    }
+
+    /// A group has refused an operation; true if there is an earlier owner to ask in its place.
+    fn is_led_on(
+        &mut self,
+        sent: &mut Sent,
+        (number, said): (u32, Arc<Whereabouts>),
+        now: Time,
+    ) -> bool {
+        let key = sent.scan.as_ref().map_or(&sent.call.what.key, |scan| &scan.from);
+        let (shard, refuser) = (self.region(key).unwrap_or(said.shard), said.group);
+        let holder = sent.refusals.of(shard).lead(number, said, self.configuration.number);
+        let holder = holder.filter(|it| self.breaker.open(now).all(|silent| silent != it.id));
+        match holder.filter(|it| Some(it.id) != self.configuration.owner(shard)) {
+            Some(holder) => {
+                self.detours.insert(shard, holder.clone());
+                holder.id != refuser
+            }
+            None => {
+                self.detours.remove(&shard);
+                false
+            }
+        }
+    }
+
+    /// A group does not answer: the owners will tell whether it still matters.
+    fn end_detours(&mut self, group: GroupId) {
+        self.detours.retain(|_, it| it.id != group);
     }
 
     /// The region of a key, as far as it knows; nothing if keys go by their hashes.
@@ -95,8 +139,7 @@ impl ByConfiguration {
 
     /// Sends to whom it takes for the leader of a group.
     fn call(&mut self, group: GroupId, call: Arc<Call>, turn: &mut ProcessTurn<'_>) {
-        let machines = self.configuration.group(group).map(|it| it.machines.clone());
-        let machines = machines.unwrap_or_default();
+        let machines = self.machines(group).unwrap_or_default();
         if machines.is_empty() {
             return self.ask(turn);
         }
@@ -111,14 +154,12 @@ impl ByConfiguration {
         let is_wanted =
             |shard: &ShardId| region.map_or(!scan.has(shard.0.into()), |it| it == *shard);
         let shards = self.configuration.shards().filter(is_wanted);
-        shards.filter_map(|shard| Some((self.configuration.owner(shard)?, shard))).collect()
+        shards.filter_map(|shard| Some((self.server(shard)?, shard))).collect()
     }
 
     /// Somebody else of a group may lead it.
     fn turn_to_next(&mut self, group: GroupId) {
-        let Some(machines) = self.configuration.group(group).map(|it| it.machines.clone()) else {
-            return;
-        };
+        let Some(machines) = self.machines(group) else { return };
         let now = self.leaders.get(&group);
         let at = machines.iter().position(|it| Some(it) == now).unwrap_or(0);
         if let Some(next) = machines.get((at + 1) % machines.len().max(1)) {
@@ -155,6 +196,7 @@ impl Reach for ByConfiguration {
             client: turn.rng.bits(),
             configuration: config.store.first.clone(),
             leaders: VecMap::new(),
+            detours: VecMap::new(),
             asked: 0,
             belief: Belief::default(),
             breaker: Breaker::new(config.store.breaker),
@@ -181,7 +223,7 @@ impl Reach for ByConfiguration {
     }
 
     fn compose(
-        &self,
+        &mut self,
         (verb, key): (Verb, Key),
         work: &Workload,
         made: &mut u64,
@@ -209,6 +251,7 @@ impl Reach for ByConfiguration {
             since: turn.now,
             scan,
             silent,
+            refusals: VecMap::new(),
         }
     }
 
@@ -254,7 +297,7 @@ impl Reach for ByConfiguration {
                 };
                 scan.hear(&rows)?;
                 let store = &self.configuration;
-                let owner = rows.parts.first().and_then(|it| store.owner(ShardId(*it as u16)));
+                let owner = rows.parts.first().and_then(|it| self.server(ShardId(*it as u16)));
                 owner.into_iter().for_each(|group| self.breaker.answer(group));
                 if store.regions.is_some() || store.shards().all(|shard| scan.has(shard.0.into())) {
                     silent.clear();
@@ -280,6 +323,7 @@ impl Reach for ByConfiguration {
                 if turn.now.since(sent.since) >= self.timeout {
                     sent.since = turn.now;
                     self.breaker.silence(group, turn.now);
+                    self.end_detours(group);
                 }
                 sent.silent.remove(&group);
                 match leader {
@@ -287,15 +331,19 @@ impl Reach for ByConfiguration {
                     None => self.turn_to_next(group),
                 }
                 let at_once = leader.is_some() && !sent.hops.is_multiple_of(HOPS_MAX);
+                if !at_once {
+                    self.end_detours(group);
+                }
                 Some((op, Heard::Elsewhere((!at_once).then_some(PAUSE))))
             }
-            Message::NotServed { op, .. } => {
-                open.get_mut(&op)?
-                    .call
-                    .silent
-                    .retain(|group, ()| self.leaders.get(group) != Some(&from));
+            Message::NotServed { op, number, whereabouts } => {
+                let sent = &mut open.get_mut(&op)?.call;
+                sent.silent.retain(|group, ()| self.leaders.get(group) != Some(&from));
                 self.ask(turn);
-                Some((op, Heard::Elsewhere(Some(PAUSE))))
+                let is_led_on = self.is_led_on(sent, (number, whereabouts), turn.now);
+                sent.hops += u32::from(is_led_on);
+                let at_once = is_led_on && !sent.hops.is_multiple_of(HOPS_MAX);
+                Some((op, Heard::Elsewhere((!at_once).then_some(PAUSE))))
             }
             Message::Configurations(list) => {
                 if let Some(last) = list.last()
@@ -339,6 +387,7 @@ impl Reach for ByConfiguration {
         for group in silent.keys() {
             self.breaker.silence(*group, turn.now);
             self.turn_to_next(*group);
+            self.end_detours(*group);
         }
         self.ask(turn);
     }

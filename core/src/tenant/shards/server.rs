@@ -38,7 +38,6 @@ use crate::raft::host::{self, Durable, GroupId, Host, Member};
 use crate::raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::raft::{self, EntryId, Role};
 use crate::store::Item;
-use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -228,7 +227,8 @@ impl Server {
     pub fn step(&mut self, input: Input<super::Process>, turn: &mut ProcessTurn<'_>) {
         match input {
             Input::Message { from, message: Message::Groups(message) } => {
-                return self.drive(Input::Message { from, message: *message }, None, turn);
+                let message = Arc::unwrap_or_clone(message);
+                return self.drive(Input::Message { from, message }, None, turn);
             }
             Input::Message { from, message: Message::Call(group, call) } => {
                 return self.call(from, group, &call, turn);
@@ -319,8 +319,8 @@ impl Server {
                 _ => {}
             }
         }
-        for (group, mark, what) in self.host.take_applied() {
-            if !led.contains(&group) {
+        while let Some((group, mark, what)) = self.host.take_applied() {
+            if self.led(group).is_some() && !led.contains(&group) {
                 led.push(group);
             }
             self.answer(group, mark, &what, turn);
@@ -402,12 +402,11 @@ impl Server {
                 }
             }
             Some(shard) if self.forwards(call) => {
-                return self.pass_on(client, (group, shard), call, 0, turn);
+                return self.pass_on(client, (group, shard), call, None, turn);
             }
             _ => {
-                let (op, number) = (call.op, store.number());
-                turn.send(client, Message::NotServed { op, number });
                 let (shard, key) = (shard.unwrap_or_default(), call.what.key.clone());
+                turn.send(client, self.not_served(call, group, shard));
                 turn.note(Note::TurnedAway { group, shard, key });
                 return;
             }
@@ -465,8 +464,7 @@ impl Server {
                 self.work.push_back(Work::Call(client, group, call));
             }
             Happened::NotServed(shard) => {
-                let number = self.host.member(group).map_or(0, |it| it.state().store.number());
-                turn.send(client, Message::NotServed { op, number });
+                turn.send(client, self.not_served(&call, group, *shard));
                 // Where calls are passed on, the entry alone does not tell that one was refused.
                 if self.config.manner.forwards {
                     turn.note(Note::TurnedAway {
@@ -554,7 +552,7 @@ impl Server {
 /// Says what a host says. Its notes and replies were read.
 fn say(effect: Effect<Host<Shards>>, turn: &mut ProcessTurn<'_>) {
     match effect {
-        Effect::Send { to, message } => turn.send(to, Message::Groups(Box::new(message))),
+        Effect::Send { to, message } => turn.send(to, Message::Groups(Arc::new(message))),
         Effect::Arm { timer, after } => turn.arm(Timer::Groups(timer), after),
         Effect::Disarm(timer) => turn.disarm(Timer::Groups(timer)),
         Effect::Fetch { timer, bytes } => turn.fetch(Timer::Groups(timer), bytes),

@@ -2,7 +2,7 @@
 
 use super::app::Happened;
 use super::configuration::{CONTROLLER, Configuration, Reason, ShardId};
-use super::controller::Order;
+use super::controller::{Order, Refusal, Which};
 use super::message::{Message, Note, Request, Timer};
 use super::region::apart::Ground;
 use super::region::plan::{Cause, Opinion, spread_words};
@@ -392,7 +392,13 @@ fn applied(id: GroupId, what: &Happened, nodes: &NodeTable) -> (Lane, &'static s
         Happened::Nothing => (Lane::Wire, "applied", format!("{}: nothing to do", group(id))),
         Happened::Configured(next) => (Lane::Note, "configured", configured(next, nodes)),
         Happened::Refused(order, why) => {
-            let text = format!("does not do \"{}\": {}", ordered(order), why.words());
+            let why = match (&**order, why) {
+                (Order::Leave(Which::Home(_)), Refusal::NoMember) => {
+                    "that machine has no group of its own. Name a group (leave g1), or drain the machine"
+                }
+                _ => why.words(),
+            };
+            let text = format!("does not do \"{}\": {why}", ordered(order));
             (Lane::Note, "refused", text)
         }
         Happened::Founded(_) => (Lane::Note, "founded", format!("{} begins", group(id))),

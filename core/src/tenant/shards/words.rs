@@ -57,13 +57,13 @@ pub const WAYS: &[Entry] =
 
 /// Orders about shards that move, and about machines.
 pub const ORDERS: &[Entry] = &[
-    ("pause-move", "the copy of a shard stands still while its old owner serves it: pause-move s3"),
+    (
+        "pause-move",
+        "the copy of a shard stands still; under stop-copy it is dark meanwhile, as are later ones for that group: pause-move s3",
+    ),
     ("resume-move", "the copy of a shard goes on: resume-move s3"),
     ("cancel-move", "a shard stays with the group that it was to leave: cancel-move s3"),
-    (
-        "throttle-moves",
-        "how many bytes a second copies may take while shards are served: throttle-moves 200kB/s",
-    ),
+    ("throttle-moves", "how many bytes a second copies may take: throttle-moves 200kB/s"),
     ("drain", "all leaders and replicas leave a machine, under balance apart: drain n2"),
     ("undrain", "a machine may have replicas again: undrain n2"),
 ];

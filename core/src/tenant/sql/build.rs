@@ -35,6 +35,8 @@ impl Setup for Spec {
     const MANY: (&str, usize) = ("gateways", 8);
     const HOLDS_KEYS: bool = false;
     const HAS_CLIENTS: bool = false;
+    const FOR_TRAFFIC: Option<&str> =
+        Some("YCSB and TPC-C run on SQL by: cargo lab workload ycsb-a");
     const GROWS: bool = false;
     const NAMED: &[&str] = &["gateway"];
     const READS_WALL: bool = false;

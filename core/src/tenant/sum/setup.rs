@@ -210,6 +210,12 @@ macro_rules! setups {
                 match self { $(Self::$Name(_) => <$folder::Spec as Setup>::HOLDS_KEYS,)* }
             }
 
+            /// What to do in the place of `traffic`, if it has no clients.
+            #[must_use]
+            pub fn for_traffic(&self) -> Option<&'static str> {
+                match self { $(Self::$Name(_) => <$folder::Spec as Setup>::FOR_TRAFFIC,)* }
+            }
+
             /// True if its events take several times as long as others do.
             #[must_use]
             pub fn has_heavy_events(&self) -> bool {

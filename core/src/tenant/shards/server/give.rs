@@ -148,8 +148,9 @@ impl Server {
             }
         }
         let is_behind = self.config.way == Way::OnDemand && copy.mark.round > 0;
-        let is_served = !stopped || is_behind;
-        let room = match is_served {
+        // The last piece of a copy that went ahead is never held up. One that begins in the dark is, and the dark lasts longer.
+        let is_paced = !stopped || is_behind || self.config.way == Way::StopCopy;
+        let room = match is_paced {
             true if self.pace.is_paused(parcel.shard) => None,
             true => self.room(copy.bytes, turn),
             false => Some(copy.bytes),
@@ -182,7 +183,7 @@ impl Server {
             copy.asked = asks.then_some(turn.now).or(copy.asked);
             (copy.sent, copy.to) = (Some((turn.now, bytes)), Some(to));
             self.copies.insert(key, copy);
-            if is_served {
+            if is_paced {
                 self.take_room(bytes, turn);
             }
             self.send_piece(to, piece, turn);
