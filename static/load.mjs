@@ -60,7 +60,12 @@ const fall = (message, happened = "The engine stopped on an error of its own.") 
   document.body.prepend(box);
 };
 
-globalThis.shardlabKeep = (text) => (kept.text = text);
+globalThis.shardlabKeep = (text) => {
+  kept.text = text;
+  // Where only a part has not come, the visitor may write on.
+  const shown = document.querySelector("#fallen textarea");
+  if (shown) shown.value = text;
+};
 globalThis.shardlabFall = (message) => fall(message);
 
 /** The text that the address carries, or as much of it as can be read: a link is worth something without an engine. */
@@ -97,6 +102,9 @@ const reason = (error) => {
   if (globalThis.origin === "null") {
     return "This page stands in a sandboxed frame without an origin, which may not load the engine. The frame needs “allow-same-origin”, or the host has to send “Access-Control-Allow-Origin: *”.";
   }
+  if (/unsafe-eval|content security|\bCSP\b/i.test(error.message)) {
+    return "The host’s Content-Security-Policy does not let WebAssembly run. It has to allow “wasm-unsafe-eval” among its scripts.";
+  }
   if (error instanceof WebAssembly.LinkError) {
     return "The script and the engine that came are of two builds: the page has just been renewed, or an old copy of a file lies on the way.";
   }
@@ -106,14 +114,21 @@ const reason = (error) => {
   return `The engine could not be loaded: ${error.message}.`;
 };
 
+/** Offers another try, and the link's text, below what is said. */
+const offer = async () => {
+  const place = document.getElementById("shell-said");
+  if (!place || place.dataset.offers) return;
+  place.dataset.offers = "made";
+  const text = await linked().catch(() => "");
+  place.parentElement.append(again("Try again"), ...(text ? [field(text)] : []));
+};
+
 const failed = async (error) => {
   console.error(error);
   dress();
-  const place = document.getElementById("shell-said");
-  if (!place) return fall(reason(error), "The engine did not come.");
+  if (!document.getElementById("shell-said")) return fall(reason(error), "The engine did not come.");
   said(reason(error), true);
-  const text = await linked().catch(() => "");
-  place.parentElement.append(again("Try again"), ...(text ? [field(text)] : []));
+  await offer();
 };
 
 /** Downloads that somebody waits for: how many bytes there will be, have come, and when the last one did. */
@@ -133,7 +148,9 @@ const tell = (bytes) => {
 const watch = () =>
   setInterval(() => {
     const still = performance.now() - progress.last;
-    if (still > STALLED) said(`Nothing has come for ${Math.round(still / 1000)} s. It goes on as soon as the connection does.`);
+    if (still <= STALLED) return;
+    said(`Nothing has come for ${Math.round(still / 1000)} s. It goes on as soon as the connection does.`);
+    offer();
   }, 1000);
 
 /** How much is unpacked at a time: some milliseconds' worth, so that the page goes on, once it is live. */
@@ -164,7 +181,9 @@ const gatherer = (packed) => {
     async plain() {
       if (!packed) return new Blob(portions).arrayBuffer();
       worker?.postMessage({ unpack: {} });
-      return (await told) ?? unpacked(portions);
+      // The worker's own script may be what does not come.
+      const late = new Promise((go) => setTimeout(go, STALLED / 2));
+      return (await Promise.race([told, late])) ?? unpacked(portions);
     },
     close: () => worker?.terminate(),
   };
@@ -305,7 +324,8 @@ const load = async () => {
   other?.catch(() => {});
   const script = import(new URL(address, document.baseURI));
   dress();
-  const [module, wasm] = await Promise.all([script, compiled]);
+  const watched = watch();
+  const [module, wasm] = await Promise.all([script, compiled]).finally(() => clearInterval(watched));
   lent = await module.default({ module_or_path: wasm });
   if (build && (module.build !== build || !(`build ${build}` in lent))) throw new WebAssembly.LinkError("two builds");
   if (other) await add(shared, await other);

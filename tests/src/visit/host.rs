@@ -103,6 +103,31 @@ pub(super) fn opens_a_lab_that_comes_late(visit: &mut Visit<'_>) -> Result<(), S
     lab.until_text_has("ring")
 }
 
+/// Who types the line of another lab has a page that answers while that comes, and keeps the text if it does not.
+pub(super) fn waits_for_the_lab_of_a_typed_text(visit: &mut Visit<'_>) -> Result<(), String> {
+    const TYPED: &str = "shards 3 machines, 2 groups, 4 shards\n";
+    for fault in ["late", "gone"] {
+        visit.open_bad(fault, "shards-", &format!("#{}", link_of(RING)))?;
+        let lab = Lab(visit);
+        lab.await_open()?;
+        lab.write(TYPED)?;
+        if fault == "late" {
+            lab.0.window.find("[data-role=shard-group]")?;
+        } else {
+            lab.0.window.find("#fallen")?;
+            let kept =
+                lab.0.window.run("return document.querySelector('#fallen textarea').value", &[])?;
+            ensure(kept == TYPED, format!("of what was typed there is {kept}"))?;
+        }
+        let held = "return performance.getEntriesByType('resource').some(it => it.initiatorType === 'xmlhttprequest')";
+        ensure(
+            lab.0.window.run(held, &[])? == false,
+            format!("{fault}: the page has stood still for it"),
+        )?;
+    }
+    Ok(())
+}
+
 /// The engine of a lab comes before its text is opened. What is missing then is fetched while the page stands still, and
 /// not at all without a connection.
 pub(super) fn needs_no_other_lab(visit: &mut Visit<'_>) -> Result<(), String> {
@@ -130,12 +155,13 @@ pub(super) fn tells_what_is_wrong(visit: &mut Visit<'_>) -> Result<(), String> {
         ("cut", "engine-", "incomplete or damaged"),
         ("other", "shardlab-", "of two builds"),
         ("stalled", "engine-", "Nothing has come for"),
+        ("late", "shardlab-", "Nothing has come for"),
     ];
     let link = link_of(RING);
     for (fault, files, words) in cases {
         visit.open_bad(fault, files, &format!("#{link}"))?;
         visit.is_said(words).map_err(|error| format!("{fault} {files}: {error}"))?;
-        if fault == "stalled" {
+        if matches!(fault, "stalled" | "late") {
             // It was only slow.
             Lab(visit).await_open()?;
             continue;

@@ -124,6 +124,7 @@ pub const OF_FINISHED: &[(&str, Make)] = &[
     ("the start page works while the lab has not come", host::starts_without_the_lab),
     ("the page starts without its worker", host::starts_without_its_worker),
     ("a lab that comes late opens", host::opens_a_lab_that_comes_late),
+    ("a typed text waits for its lab, and is kept", host::waits_for_the_lab_of_a_typed_text),
     ("a lab needs the engine of no other", host::needs_no_other_lab),
     ("what is wrong with the engine is told, and a link gives its text", host::tells_what_is_wrong),
     (

@@ -51,7 +51,7 @@ pub(super) fn works_zoomed(visit: &mut Visit<'_>) -> Result<(), String> {
     let open = "const frame = document.body.appendChild(document.createElement('iframe'));
         Object.assign(frame, { width: 320, height: 256, src: arguments[0] + '#gallery=raft-election&at=1000000' });";
     visit.window.run(open, &[visit.address.clone().into()])?;
-    visit.window.wait_until("['.editor-field', '[data-role=replica]'].every(it => frames[0].document.querySelector(it))")?;
+    visit.window.wait_until("['.editor-field', '[data-role=replica]', '[data-role=logs]'].every(it => frames[0].document.querySelector(it))")?;
     visit.alive = true;
     let look = "const page = frames[0].document;
         const roles = ['share', 'play', 'show-results', 'replica'].map(it => `[data-role=${it}]`);

@@ -97,6 +97,13 @@ pub(super) fn stays_text(visit: &mut Visit<'_>) -> Result<(), String> {
     let found = lab.0.window.run(ASTRAY, &[own])?;
     ensure(found[0].as_u64() > Some(3), format!("no words from right to left are seen: {found}"))?;
     ensure(found[1] == json!([]), format!("words are out of order: {}", found[1]))?;
+    // A mark that turns letters around is refused, in words that it does not turn.
+    lab.write("ring 3 nodes\nat 1s say \"a\u{202e}b\"\n")?;
+    let reads = "const words = document.querySelector('.bad .editor-said')?.firstChild;
+        if (!words) return false;
+        const left = (at) => { const range = new Range(); range.setStart(words, at); range.setEnd(words, at + 1); return range.getBoundingClientRect().left; };
+        return left(0) < left(1)";
+    lab.until("a warning from left to right", |lab| Ok(lab.0.window.run(reads, &[])? == true))?;
     // An address may hold anything, too.
     for state in ["#javascript:globalThis.hurt=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")] {
         lab.0.open(state)?;

@@ -47,7 +47,27 @@ pub(super) fn moves(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.pause()?;
     lab.key_on("[data-shard=s3]", "Enter")?;
     lab.key_on("[data-role=move-shard]", "Enter")?;
-    lab.until_text_has("move s3 to g1")
+    lab.until_text_has("move s3 to g1")?;
+    let lab = lab::open(
+        lab.0,
+        "shards a: 3 machines, 2 groups, 6 shards\nshards b: 3 machines\nend 4s\n",
+    )?;
+    lab.0.window.press(".lanes")?;
+    lab.0.window.key("End")?;
+    lab.shows("[data-role=shard-group]", "s0")?;
+    for (button, statement) in [
+        ("[data-role=add-machine]", "join a.n7"),
+        ("[data-role=throttle]", "a: throttle-moves 100kB/s"),
+        ("[aria-label='Let g1 leave']", "leave a.g1"),
+    ] {
+        lab.pause()?;
+        lab.key_on(button, "Enter")?;
+        lab.until_text_has(statement)?;
+    }
+    lab.0.window.press(".lanes")?;
+    lab.0.window.key("End")?;
+    lab.shows("[data-group=g3] [data-role=shard]", "s")?;
+    lab.shows("[data-role=throttle]", "Lift the limit")
 }
 
 /// A shard is killed once it was asked for its vote, so that the next messages to it are lost.

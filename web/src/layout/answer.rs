@@ -43,7 +43,7 @@ fn row(names: &[&str]) -> String {
 #[must_use]
 pub fn of_answers(parties: &[Answered]) -> String {
     let heard: Vec<&Answered> = parties.iter().filter(|party| party.answered > 0).collect();
-    // Where many were never answered, that comes first: the times of the others are no good news.
+    // Where many were not answered, that comes first: the times of the others are no good news.
     let many_lost = |one: &Answered| one.failed * 100 > one.answered;
     let mut words = match heard.as_slice() {
         [] if parties.iter().any(|party| party.failed > 0) => "No request was answered.".to_owned(),
@@ -55,7 +55,7 @@ pub fn of_answers(parties: &[Answered]) -> String {
         [one] if parties.len() == 1 && many_lost(one) => {
             let all = one.answered + one.failed;
             format!(
-                "{} % of {} requests were never answered; 99 % of the others were within {}, half of them within {}.",
+                "{} % of {} requests were not answered in time; 99 % of the others were within {}, half of them within {}.",
                 unit::digits((one.failed * 1000 / all) as f64 / 10.0),
                 unit::grouped(all),
                 unit::time(one.p99),
@@ -91,7 +91,7 @@ pub fn of_answers(parties: &[Answered]) -> String {
             String::new()
         };
         let were = if failed == 1 { "request was" } else { "requests were" };
-        words += &format!(" {} {were} never answered{whose}.", unit::grouped(failed));
+        words += &format!(" {} {were} not answered in time{whose}.", unit::grouped(failed));
     }
     words
 }
@@ -341,12 +341,12 @@ mod tests {
         let words = of_answers(&[party("a", 20_000.0, 0, 1)]);
         assert_eq!(
             words,
-            "99 % of 1,000 requests were answered within 20 ms, half of them within 1 ms. 1 request was never answered."
+            "99 % of 1,000 requests were answered within 20 ms, half of them within 1 ms. 1 request was not answered in time."
         );
         let lost = Answered { failed: 500, ..party("a", 20_000.0, 0, 0) };
         assert_eq!(
             of_answers(&[lost]),
-            "33.3 % of 1,500 requests were never answered; 99 % of the others were within 20 ms, half of them within 1 ms."
+            "33.3 % of 1,500 requests were not answered in time; 99 % of the others were within 20 ms, half of them within 1 ms."
         );
         assert_eq!(of_answers(&[]), "");
         let few = Answered { answered: 2, ..party("a", 20_000.0, 1, 0) };
@@ -365,7 +365,7 @@ mod tests {
         assert_eq!(
             of_answers(&parties),
             "The fastest of those that gave no stale read is lease: 99 % of the answers within 10 ms. The slowest, log, needs 40 ms, 4 times as \
-             long. Stale reads came from local. 2 requests were never answered by local."
+             long. Stale reads came from local. 2 requests were not answered in time by local."
         );
         let alike = [party("a", 10_000.0, 0, 0), party("b", 10_100.0, 0, 0)];
         assert_eq!(of_answers(&alike), "They answer alike: 99 % of the requests within 10.1 ms.");

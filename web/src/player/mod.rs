@@ -56,6 +56,8 @@ pub struct Player {
     pub lanes: Signal<Arc<Lanes>>,
     /// How far it is with the keys that are placed before the run goes.
     pub preparing: RwSignal<Option<Progress>>,
+    /// A text that is to run once the engines of its labs have come.
+    pub coming: RwSignal<Option<String>>,
     /// The key that is looked for, if one is.
     pub key: RwSignal<String>,
     /// Whether the verdicts may be seen: a story does not begin with how it ends.
@@ -104,6 +106,7 @@ impl Player {
         Self {
             shared: StoredValue::new_local(Shared { owner: Owner::new(), facts: Vec::new() }),
             preparing: RwSignal::new(preparing),
+            coming: RwSignal::new(None),
             key: RwSignal::new(String::new()),
             revealed: RwSignal::new(false),
             session,
@@ -241,6 +244,7 @@ impl Player {
     fn follow_text(self) {
         let text = self.read(|session| session.text().to_owned());
         crate::shell::keep_text(&text);
+        self.coming.set(None);
         if self.text.get_untracked() != text {
             self.text.set(text);
             // Also in a rush, no view has facts of the old text beside the new one.
@@ -251,8 +255,18 @@ impl Player {
         self.nudge();
     }
 
-    /// Puts another text in place of the one that runs; the moment stays.
+    /// Puts another text in place of the one that runs; the moment stays. If it speaks of a lab whose engine is not here, the
+    /// old one goes on until that has come.
     pub fn edit(self, text: &str) {
+        crate::shell::keep_text(text);
+        let later = move || {
+            if let Some(text) = self.coming.try_get_untracked().flatten() {
+                self.edit(&text);
+            }
+        };
+        if !crate::shell::has_labs(text, later) {
+            return self.coming.set(Some(text.to_owned()));
+        }
         self.change(|session| session.edit(text));
         self.follow_text();
     }

@@ -270,8 +270,13 @@ pub fn Keys(
     let place = move |()| {
         let Some(field) = list.get_untracked() else { return };
         let words = field.unchecked_into::<HtmlTextAreaElement>().value();
-        let keys: Vec<String> =
-            words.lines().map(str::trim).filter(|key| !key.is_empty()).map(quoted).collect();
+        let keys = words.lines().map(str::trim).filter(|key| !key.is_empty());
+        let Some(keys) = keys.map(crate::player::fact::quoted).collect::<Option<Vec<String>>>()
+        else {
+            let words =
+                "A key with a quotation mark cannot stand in the text: give the list as a file.";
+            return intake.tell(Tone::Fault, words.to_owned());
+        };
         let line = format!("these {}", keys.join(" "));
         if keys.is_empty() {
             intake
@@ -313,11 +318,6 @@ pub fn Keys(
             <div class="button-row"><Button label="Place these keys" class="small" role_name="place-these" on_press=place /></div>
         </div>
     }
-}
-
-/// A key as the text writes it.
-fn quoted(key: &str) -> String {
-    format!("\"{}\"", key.replace('"', ""))
 }
 
 /// Files that the run reads and that are not there, or not with the column that the text names by now: of a file that was

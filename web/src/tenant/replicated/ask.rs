@@ -41,8 +41,11 @@ pub fn Ask(
     let reading = RwSignal::new(String::new());
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        let fields = [&key, &expected, &value].map(|field| quoted(&field.get_untracked()));
-        let [key, expected, value] = fields;
+        // The browser refuses a field that is shown and cannot be spelled; the others are not used.
+        let spelled =
+            |field: RwSignal<String>| crate::player::fact::spelled(&field.get_untracked());
+        let [key, expected, value] =
+            [key, expected, value].map(|it| spelled(it).unwrap_or_default());
         let what = match verb.get_untracked().as_str() {
             "cas" => format!("cas {key} {expected} {value}"),
             verb @ ("put" | "append") => format!("{verb} {key} {value}"),
@@ -121,20 +124,12 @@ fn readings() -> Vec<String> {
     std::iter::once(String::new()).chain(words).collect()
 }
 
-/// A word as the language takes it.
-fn quoted(word: &str) -> String {
-    let plain = |letter: char| letter.is_alphanumeric() || "._:/-".contains(letter);
-    match word.chars().all(plain) && !word.is_empty() {
-        true => word.to_owned(),
-        false => format!("\"{}\"", word.replace('"', "'")),
-    }
-}
-
 fn field(label: &'static str, hook: &'static str, value: RwSignal<String>) -> View {
     view! {
         <label>
             {label}
             <input class="field" type="text" data-role=hook spellcheck="false" autocomplete="off"
+                pattern="[^\"]*" title="Anything but a quotation mark"
                 prop:value=move || value.get()
                 on:input=move |event: Event| value.set(event_target_value(&event))
                 on:keydown=|event| event.stop_propagation() />
@@ -171,13 +166,6 @@ fn choice(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn words_are_written_as_the_language_takes_them() {
-        assert_eq!(quoted("user:7"), "user:7");
-        assert_eq!(quoted("two words"), "\"two words\"");
-        assert_eq!(quoted(""), "\"\"");
-    }
 
     #[test]
     fn a_store_without_clients_gets_its_first() {

@@ -88,8 +88,7 @@ fn sheet(player: Player, party: usize, small: bool) -> View {
 fn one(player: Player, fact: &StoreFact, picked: Picked, small: bool) -> View {
     let (class, said) = word::state(fact);
     let move_to = |shard: &str, group: &str| {
-        let of = if fact.name.is_empty() { String::new() } else { format!("{}: ", fact.name) };
-        let order = format!("{of}move {shard} to {group}");
+        let order = word::to_store(fact, &format!("move {shard} to {group}"));
         move |_| {
             picked.set(None);
             player.act(&order);
@@ -104,12 +103,18 @@ fn one(player: Player, fact: &StoreFact, picked: Picked, small: bool) -> View {
             let order = move_to(&shard, &group.name);
             view! { <button type="button" class="button small" data-role="move-shard" on:click=order>{format!("Move {shard} here")}</button> }
         });
-        group_view(group, picked, button, small)
+        let leave = (!small && button.is_none() && word::may_leave(fact, group)).then(|| {
+            let order = format!("leave {}", word::of_store(fact, &group.name));
+            let said = format!("Let {} leave", group.name);
+            view! { <button type="button" class="button small" data-role="group-leave" aria-label=said on:click=move |_| player.act(&order)>"Leave"</button> }
+        });
+        group_view(group, picked, button.or(leave), small)
     });
     let machines = fact.machines.iter().map(|it| machine(player, it));
     view! {
         <h3>{word::title(fact)}</h3>
         <p class=format!("state {class}") data-role="shards-state">{said}</p>
+        {(!small).then(|| tools(player, fact))}
         {(!small && !fact.reasons.is_empty()).then(|| view! {
             <ul class="reasons" aria-label="Why the controller leaves things as they are" data-role="shards-reasons">
                 {fact.reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
@@ -125,10 +130,26 @@ fn one(player: Player, fact: &StoreFact, picked: Picked, small: bool) -> View {
     }
 }
 
+/// What can be done with a store as a whole.
+fn tools(player: Player, fact: &StoreFact) -> View {
+    let machines: Vec<String> = fact.machines.iter().map(|it| it.name.clone()).collect();
+    let add = move |_| {
+        let name = player.text.with_untracked(|text| word::next_machine(&machines, text));
+        player.act(&format!("join {name}"));
+    };
+    let (order, label) = word::throttle(fact);
+    view! {
+        <div class="button-row">
+            <button type="button" class="button small" data-role="add-machine" on:click=add>"Add a machine"</button>
+            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.act(&order)>{label}</button>
+        </div>
+    }
+}
+
 /// The shard that is to be moved.
 type Picked = RwSignal<Option<String>>;
 
-/// A group with its shards, and a button that moves another one here.
+/// A group with its shards, and a button: one that moves another shard here, or that lets the group leave.
 fn group_view(fact: &GroupFact, picked: Picked, button: Option<View>, small: bool) -> View {
     let tiles = fact.tiles.iter().map(|it| tile(it, picked, small));
     view! {

@@ -8,6 +8,7 @@ use crate::player::fact::tenant::shards::fact::{
     GroupFact, MachineFact, MoveFact, Moving, Phase, RegionFact, Stand, StoreFact, Tile,
 };
 use crate::player::fact::tenant::shards::way::Way;
+use crate::views::word::short_name;
 
 /// What its shards are called: those that are ranges of keys are regions.
 #[must_use]
@@ -156,6 +157,43 @@ pub fn progress(fact: &MoveFact) -> Option<String> {
             })
         }
     }
+}
+
+/// A statement that is for one store alone.
+#[must_use]
+pub fn to_store(fact: &StoreFact, statement: &str) -> String {
+    if fact.name.is_empty() { statement.to_owned() } else { format!("{}: {statement}", fact.name) }
+}
+
+/// The name by which a text knows a group of that store.
+#[must_use]
+pub fn of_store(fact: &StoreFact, group: &str) -> String {
+    if fact.name.is_empty() { group.to_owned() } else { format!("{}.{group}", fact.name) }
+}
+
+/// True if a group takes part, and is not the last one that does.
+#[must_use]
+pub fn may_leave(fact: &StoreFact, group: &GroupFact) -> bool {
+    group.takes_part && fact.groups.iter().any(|it| it.takes_part && it.name != group.name)
+}
+
+/// The name of one more machine. One that the text lets join later is taken.
+#[must_use]
+pub fn next_machine(machines: &[String], text: &str) -> String {
+    let of = machines.iter().find_map(|name| Some(&name[..=name.find('.')?])).unwrap_or("");
+    let names = machines.iter().map(String::as_str).chain(text.split_whitespace());
+    let number = |name: &str| short_name(name).strip_prefix('n')?.parse::<u32>().ok();
+    format!("{of}n{}", names.filter_map(number).max().unwrap_or(0).saturating_add(1))
+}
+
+/// The statement that puts a limit on copies or takes it off, and what stands on its button.
+#[must_use]
+pub fn throttle(fact: &StoreFact) -> (String, &'static str) {
+    let (rate, label) = match fact.limit {
+        None => ("100kB/s", "Limit moves to 100 kB/s"),
+        Some(_) => ("off", "Lift the limit on moves"),
+    };
+    (to_store(fact, &format!("throttle-moves {rate}")), label)
 }
 
 /// What can be done about a move now: the word of each order, and what stands on its button.
