@@ -60,12 +60,7 @@ const fall = (message, happened = "The engine stopped on an error of its own.") 
   document.body.prepend(box);
 };
 
-globalThis.shardlabKeep = (text) => {
-  kept.text = text;
-  // Where only a part has not come, the visitor may write on.
-  const shown = document.querySelector("#fallen textarea");
-  if (shown) shown.value = text;
-};
+globalThis.shardlabKeep = (text) => (kept.text = text);
 globalThis.shardlabFall = (message) => fall(message);
 
 /** The text that the address carries, or as much of it as can be read: a link is worth something without an engine. */
@@ -263,11 +258,37 @@ globalThis.shardlabWhole = (then, now) => {
   if (now && shared) fetched(shared).catch(failed);
 };
 
+/** What waits for a lab that did not come. */
+const lacking = [];
+
+/** Says so beside a page that goes on working, until the lab has come after all. */
+const lacks = (error, ask) => {
+  if (document.getElementById("shell-said")) return failed(error);
+  lacking.push(ask);
+  if (document.getElementById("lacking")) return;
+  const button = made("button", "Try again");
+  button.type = "button";
+  button.className = "button small";
+  button.onclick = () => {
+    box.remove();
+    lacking.splice(0).forEach((ask) => ask());
+  };
+  const box = made("p", `A lab did not come. ${reason(error)} What you wrote stays, and runs once it is here. `, [button]);
+  box.id = "lacking";
+  box.setAttribute("role", "alert");
+  document.body.prepend(box);
+};
+
 /** Whether the engines of all labs of which a text speaks are here; else they are fetched, and `then` is called. */
 globalThis.shardlabLabs = (text, then) => {
   const speaks = ({ word }) => word && new RegExp(`^[ \\t]*${word}\\b`, "m").test(text);
   const missing = parts.filter((it) => !it.joined && speaks(it));
-  if (missing.length) Promise.all(missing.map(fetched)).then(then, failed);
+  const come = () => {
+    document.getElementById("lacking")?.remove();
+    then();
+  };
+  const ask = () => Promise.all(missing.map(fetched)).then(come, (error) => lacks(error, ask));
+  if (missing.length) ask();
   return !missing.length;
 };
 

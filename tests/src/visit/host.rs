@@ -114,9 +114,8 @@ pub(super) fn waits_for_the_lab_of_a_typed_text(visit: &mut Visit<'_>) -> Result
         if fault == "late" {
             lab.0.window.find("[data-role=shard-group]")?;
         } else {
-            lab.0.window.find("#fallen")?;
-            let kept =
-                lab.0.window.run("return document.querySelector('#fallen textarea').value", &[])?;
+            lab.0.window.find("#lacking button")?;
+            let kept = lab.text()?;
             ensure(kept == TYPED, format!("of what was typed there is {kept}"))?;
         }
         let held = "return performance.getEntriesByType('resource').some(it => it.initiatorType === 'xmlhttprequest')";

@@ -244,7 +244,6 @@ impl Player {
     fn follow_text(self) {
         let text = self.read(|session| session.text().to_owned());
         crate::shell::keep_text(&text);
-        self.coming.set(None);
         if self.text.get_untracked() != text {
             self.text.set(text);
             // Also in a rush, no view has facts of the old text beside the new one.
@@ -267,6 +266,7 @@ impl Player {
         if !crate::shell::has_labs(text, later) {
             return self.coming.set(Some(text.to_owned()));
         }
+        self.coming.set(None);
         self.change(|session| session.edit(text));
         self.follow_text();
     }

@@ -140,7 +140,7 @@ fn tools(player: Player, fact: &StoreFact) -> View {
     let (order, label) = word::throttle(fact);
     view! {
         <div class="button-row">
-            <button type="button" class="button small" data-role="add-machine" on:click=add>"Add a machine"</button>
+            <button type="button" class="button small" data-role="add-machine" on:click=add>"Add a machine with a group"</button>
             <button type="button" class="button small" data-role="throttle" on:click=move |_| player.act(&order)>{label}</button>
         </div>
     }

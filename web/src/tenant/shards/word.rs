@@ -25,7 +25,8 @@ pub fn title(fact: &StoreFact) -> String {
     // One that moves has a tile at both groups.
     let shards = tiles.map(|it| (&it.shard, ())).collect::<PagedMap<_, _>>().len();
     let s = if shards == 1 { "" } else { "s" };
-    let size = format!("{shards} {}{s} on {groups} groups, moves {}", shard(fact), fact.way.word());
+    let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
+    let size = format!("{shards} {}{s} on {groups}, moves {}", shard(fact), fact.way.word());
     if fact.name.is_empty() { size } else { format!("{}: {size}", fact.name) }
 }
 
