@@ -283,12 +283,14 @@ const lacks = (error, ask) => {
 globalThis.shardlabLabs = (text, then) => {
   const speaks = ({ word }) => word && new RegExp(`^[ \\t]*${word}\\b`, "m").test(text);
   const missing = parts.filter((it) => !it.joined && speaks(it));
+  const over = () => document.getElementById("lacking")?.remove();
   const come = () => {
-    document.getElementById("lacking")?.remove();
+    over();
     then();
   };
   const ask = () => Promise.all(missing.map(fetched)).then(come, (error) => lacks(error, ask));
   if (missing.length) ask();
+  else over();
   return !missing.length;
 };
 
