@@ -122,7 +122,7 @@ fn day(seed: u64, bank: &str, more: &str) -> String {
     // Audits are among the transactions, and only those with a timestamp see one state.
     let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
     let has_snapshots = has(&["snapshot-reads", "20ms"]) || !has(&["auditors"]);
-    let is_serial = has_snapshots && !has(&["saga", "queued", "escrow", "counters"]);
+    let is_serial = has_snapshots && !has(&["saga", "queued"]);
     let serial = if is_serial { "expect serializable-transfers\n" } else { "" };
     format!("seed {seed}\n{bank}\n{more}{day}{serial}{falls}")
 }
@@ -195,8 +195,9 @@ fn play(text: &str) -> (u64, Vec<String>) {
     let done = metrics.iter().find(|metric| metric.name == "transferred");
     let done = done.map_or(0, |metric| (metric.value / 1_000_000).unsigned_abs());
     let verdicts = session.verdicts().into_iter();
-    // On a bad day a law may have nothing to go by. That of the order has, once transfers were done.
-    let is_owed = |text: &str| text.contains("serializable-transfers") && done > 10;
+    // On a bad day a law may have nothing to go by. That of the order has, once transfers were done, unless an account is in shares.
+    let has_order = done > 10 && !text.contains("escrow") && !text.contains("counters");
+    let is_owed = |law: &str| has_order && law.contains("serializable-transfers");
     let wrong =
         verdicts.filter(|it| it.holds != Some(true) && (!it.is_untested() || is_owed(&it.text)));
     let seed = text.lines().next().unwrap_or_default();
