@@ -66,6 +66,8 @@ fn a_shard_is_reached_halfway_to_an_owner_that_lags_and_after_its_old_owner_was_
              at 2s traffic t: 10/s, 100% get, keys uniform of 10, 2 clients\nend 5s\nexpect shard-moves = 1\nexpect available = 100%\n"
         ));
     }
+    // Here the client has the old owner's breaker open when the shard is served again.
+    let store = store.replace('4', "3");
     held(&format!(
         "seed 3\n{store}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
          at 1s move s0 to g2\nwhen shard-sent crash n1\nat 1700ms restart n1\nend 6s\nexpect shard-moves = 1\nexpect available > 90%\n"
