@@ -65,6 +65,11 @@ pub trait Migrate {
     /// content stays as it is.
     fn next(&self, from: Source<'_>, copy: &Mark, stopped: bool, bytes: u64) -> Option<Load>;
 
+    /// True if all of the copy goes while nobody serves the shard.
+    fn copies_in_the_dark(&self) -> bool {
+        false
+    }
+
     /// True if each write goes to the new owner at once, and is answered when that has it, too.
     fn doubles(&self) -> bool {
         false
@@ -113,6 +118,10 @@ fn all(data: &Data, copy: &Mark, stopped: bool, bytes: u64) -> Option<Load> {
 struct StopCopy;
 
 impl Migrate for StopCopy {
+    fn copies_in_the_dark(&self) -> bool {
+        true
+    }
+
     fn may_stop(&self, _: &Data, _: &Mark, _: bool) -> bool {
         true
     }

@@ -149,7 +149,7 @@ impl Server {
         }
         let is_behind = self.config.way == Way::OnDemand && copy.mark.round > 0;
         // The last piece of a copy that went ahead is never held up. One that begins in the dark is, and the dark lasts longer.
-        let is_paced = !stopped || is_behind || self.config.way == Way::StopCopy;
+        let is_paced = !stopped || is_behind || self.config.way.migration().copies_in_the_dark();
         let room = match is_paced {
             true if self.pace.is_paused(parcel.shard) => None,
             true => self.room(copy.bytes, turn),
