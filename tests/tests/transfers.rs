@@ -86,6 +86,13 @@ fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() 
         "two-phase, commit-wait 2ms",
         "parallel",
         "parallel, at-first",
+        "two-phase, hybrid 2ms",
+        "two-phase, snapshot-reads",
+        "two-phase, at-first, snapshot-reads",
+        "percolator",
+        "percolator, at-first",
+        "saga",
+        "saga, at-first",
     ];
     for (how, shards) in ways.into_iter().flat_map(|how| [(how, 2), (how, 5)]) {
         let session = run(&one(how, shards, "end 1s\n"));

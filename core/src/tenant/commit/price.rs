@@ -33,15 +33,23 @@ pub struct Price {
     pub times: [Span; 2],
 }
 
-/// Those of protocols that ask nobody for a timestamp.
+/// A timestamp of an oracle costs two messages, and a coordinator at a shard saves those to that one.
 fn formulas(spec: &Spec, n: u32) -> Option<[(&'static str, u32); 2]> {
-    let writes = ("2n + 1", 2 * n + 1);
-    Some(match spec.protocol {
-        _ if spec.has_oracle() => return None,
-        Protocol::TwoPhase if spec.at_first => [("4n − 4", 4 * n - 4), writes],
-        Protocol::TwoPhase => [("4n", 4 * n), writes],
-        Protocol::Parallel if spec.at_first => [("3n − 3", 3 * n - 3), ("n", n)],
-        Protocol::Parallel => [("3n", 3 * n), ("n", n)],
+    let (asks, at_first) = (spec.has_oracle(), spec.at_first);
+    let (twice, once) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
+    Some(match (spec.protocol, asks, at_first) {
+        (Protocol::TwoPhase, false, true) => [("4n − 4", 4 * n - 4), twice],
+        (Protocol::TwoPhase, false, false) => [("4n", 4 * n), twice],
+        (Protocol::TwoPhase, true, true) => [("4n − 2", 4 * n - 2), twice],
+        (Protocol::TwoPhase, true, false) => [("4n + 2", 4 * n + 2), twice],
+        (Protocol::Parallel, _, true) => [("3n − 3", 3 * n - 3), ("n", n)],
+        (Protocol::Parallel, _, false) => [("3n", 3 * n), ("n", n)],
+        // Two timestamps, a lock at each shard, the commit of the primary, and a word to the others.
+        (Protocol::Percolator, true, true) => [("3n + 1", 3 * n + 1), once],
+        (Protocol::Percolator, true, false) => [("3n + 5", 3 * n + 5), once],
+        (Protocol::Saga, _, true) => [("2n − 2", 2 * n - 2), once],
+        (Protocol::Saga, _, false) => [("2n", 2 * n), once],
+        // What Calvin's shards tell each other depends on how many of them pay.
         _ => return None,
     })
 }
