@@ -279,7 +279,7 @@ const lacks = (error, ask) => {
   document.body.prepend(box);
 };
 
-/** Whether the engines of all labs of which a text speaks are here; else they are fetched, and `then` is called. */
+/** Whether the engines of all labs of which a text speaks are here; if not and there is a `then`, they are fetched for it. */
 globalThis.shardlabLabs = (text, then) => {
   const speaks = ({ word }) => word && new RegExp(`^[ \\t]*${word}\\b`, "m").test(text);
   const missing = parts.filter((it) => !it.joined && speaks(it));
@@ -289,8 +289,8 @@ globalThis.shardlabLabs = (text, then) => {
     then();
   };
   const ask = () => Promise.all(missing.map(fetched)).then(come, (error) => lacks(error, ask));
-  if (missing.length) ask();
-  else over();
+  if (!missing.length) over();
+  else if (then) ask();
   return !missing.length;
 };
 

@@ -101,7 +101,8 @@ async function family({ job, family: { text, seeds } }) {
 }
 
 // { job, rehearse: { text, at, person, sql } } gives { job, rows, took } when the statement begins and while it goes on, and
-// { job, end, rows, took, answered, said } at last; nothing is said of one that could not be tried.
+// { job, end, rows, took, answered, said } at last; nothing is said of one that could not be tried. Without `sql` the whole
+// text is run, and the end has { said, held, all }: the first statement that ends from `at` on, and the expectations.
 function rehearse({ job, rehearse: { text, at, person, sql } }) {
   let [rows, began, told] = [0, undefined, -Infinity];
   const tell = (more) => {
@@ -112,6 +113,10 @@ function rehearse({ job, rehearse: { text, at, person, sql } }) {
     told = now;
     postMessage({ job, rows, took: now - began });
   };
+  if (sql === undefined) {
+    const [said, held, all] = engine.run_through(text, at, tell);
+    return postMessage({ job, end: true, rows, took: performance.now() - began, said, held, all });
+  }
   const [answered, said] = engine.rehearse(text, at, person, sql, tell) ?? [];
   postMessage({ job, end: true, rows, took: performance.now() - began, answered, said });
 }

@@ -135,3 +135,31 @@ fn a_page_room_that_knows_too_much_is_refused() {
     let up = only(house::page, "views/ring.rs", "use crate::pages::lab;");
     assert_eq!(up, "views (floor 3) may not know pages (floor 6)");
 }
+
+#[test]
+fn the_page_knows_no_number_of_a_tenant_outside_that_folder() {
+    let read = |path: &str| place::read(&place::root().join(path)).expect("it can be read");
+    let (_, tenants) = outside_tenants();
+    let lists = tenants.iter().map(|it| read(&format!("core/src/tenant/{}/words.rs", it.folder)));
+    let lists: Vec<String> = lists.collect();
+    let common = read("core/src/client/words.rs") + &read("core/src/scenario/word.rs");
+    let words = shardlab::scenario::word::METRICS.iter().map(|(word, _)| format!("\"{word}\""));
+    let is_own = |word: &String| {
+        !common.contains(word) && lists.iter().filter(|list| list.contains(word)).count() == 1
+    };
+    // A word without a hyphen may as well be a class or a unit.
+    let own: Vec<String> = words.filter(|word| word.contains('-') && is_own(word)).collect();
+    assert!(own.contains(&"\"wrong-time\"".to_owned()), "the lists are read: {own:?}");
+    let mut found = Vec::new();
+    for folder in ["lab", "layout", "player", "views"] {
+        let files = place::files(&place::root().join("web/src").join(folder));
+        // All that place keys by a map have the numbers of placements, whoever lists them.
+        for file in files.iter().filter(|file| !file.ends_with("layout/places.rs")) {
+            let source = place::read(file).expect("it can be read");
+            let code = source.split("#[cfg(test)]").next().unwrap_or_default();
+            let named = own.iter().filter(|word| code.contains(*word));
+            found.extend(named.map(|word| format!("{}: {word}", file.display())));
+        }
+    }
+    assert!(found.is_empty(), "these belong to the bench of their tenant:\n{}", found.join("\n"));
+}

@@ -30,6 +30,7 @@ mod sketches;
 mod sql;
 mod sql_data;
 mod sql_faults;
+mod sql_halts;
 mod sql_keys;
 mod sql_lab;
 mod sql_placement;

@@ -5,14 +5,14 @@
 use std::cell::Cell;
 use std::fmt::Write as _;
 
-use shardlab::base::Rng;
+use shardlab::base::{Patience, Rng, patience};
 use shardlab::session::Session;
 use shardlab::sql::{Cluster, Settings};
 use shardlab::tenant::sql::Process;
 use shardlab::tenant::sql::fact::{SqlFact, sql};
 use shardlab::tenant::sql::message::{Came, Outcome};
 use shardlab::tenant::sql::order;
-use shardlab::tenant::sql::rehearse::{Go, rehearse, said};
+use shardlab::tenant::sql::rehearse::{rehearse, said};
 use shardlab::tenant::sql::show::{Fate, StatementFact};
 
 use crate::sessions;
@@ -537,14 +537,14 @@ fn nobody_inherits_the_options_of_a_session_that_ended_with_its_gateway() {
 }
 
 thread_local! {
-    static WATCHED: Cell<u64> = const { Cell::new(0) };
+    static WATCHED: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Waits for a million rows.
-fn impatient(rows: u64) -> Go {
+/// Each row takes a microsecond.
+static IMPATIENT: Patience = Patience::new(|rows| {
     WATCHED.set(WATCHED.get() + rows);
-    if WATCHED.get() > 1_000_000 { Go::Stop } else { Go::On }
-}
+    WATCHED.get() / 1_000
+});
 
 #[test]
 fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
@@ -560,7 +560,10 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
         WATCHED.set(0);
         let session = if person == "bob" { &before } else { &session };
         let view = session.views::<Process>().next().expect("there is a gateway");
-        (rehearse(view, (person, text), impatient).as_ref().map(said), WATCHED.get())
+        IMPATIENT.begin();
+        let came = rehearse(view, (person, text), &IMPATIENT);
+        assert_eq!(IMPATIENT.end(), WATCHED.get() > patience::ROWS, "{text}");
+        (came.as_ref().map(said), WATCHED.get())
     };
     let says = |person, text| tried(person, text).0;
     // All rows are there once, those of a node that is off too, and each sees what their transaction does.
@@ -583,6 +586,6 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
     ] {
         let (words, rows) = tried("ann", endless);
         assert_eq!(words.as_deref(), Some("stopped: nobody waits for this any more"), "{endless}");
-        assert!(rows < 1_500_000, "{endless} went on for {rows} rows");
+        assert!(rows < patience::ROWS + 500_000, "{endless} went on for {rows} rows");
     }
 }

@@ -76,9 +76,12 @@ fn told(text: &str, mut file: Option<String>) -> (Told, Option<String>) {
     metrics.sort_unstable();
     let mut numbers = metrics.concat();
     for verdict in session.verdicts() {
-        // The text says that already, and the digests are older than this field.
+        // The text and the reason say these already, and the digests are older than they.
         let negated = format!(", negated: {}", verdict.negated);
-        let _ = writeln!(numbers, "{}", format!("{verdict:?}").replace(&negated, ""));
+        let gloss = format!(", gloss: {:?}", verdict.gloss);
+        assert!(verdict.gloss.iter().all(|it| verdict.reason.ends_with(it)), "{verdict:?}");
+        let shown = format!("{verdict:?}").replace(&negated, "").replace(&gloss, "");
+        let _ = writeln!(numbers, "{shown}");
     }
     told.counted = Fold::of(&numbers);
     if let Some(file) = &mut file {

@@ -332,7 +332,7 @@ fn the_computed_table_of_hermitage_is_the_published_one() {
     for (_, level, _) in level::LEVELS {
         for (column, anomaly) in hermitage::ANOMALIES.into_iter().enumerate() {
             let cell = hermitage::cell(*level, column, played).expect("it runs");
-            let differs = cell.published.is_some_and(|mark| mark != cell.mark);
+            let differs = cell.published.is_some_and(|mark| mark != cell.mark.sign());
             assert_eq!(differs, hermitage::reason(*level, anomaly).is_some(), "{anomaly} {cell:?}");
             let fact = played(&cell.text).expect("it runs");
             for link in fact.findings.iter().flat_map(|it| &it.links) {

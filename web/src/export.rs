@@ -1,6 +1,6 @@
 //! Taking things along: the text, the trace, the picture as SVG or PNG, and the link.
 
-mod boxes;
+pub mod boxes;
 pub mod tables;
 
 use shardlab_view::prelude::*;
@@ -92,9 +92,9 @@ const LINE: f64 = 28.0;
 const LETTER: f64 = 7.5;
 const SVG: &str = "http://www.w3.org/2000/svg";
 
-/// What the stage shows as a picture.
+/// What the stage shows as a picture; `over` gives the marks of what stands over its drawing.
 #[must_use]
-pub fn picture() -> Option<Picture> {
+pub fn picture(over: fn(&Element) -> String) -> Option<Picture> {
     let source = document().query_selector(DRAWINGS).ok()??;
     let chart = source.closest(".chart").ok()?;
     let heading = chart.as_ref().and_then(|it| it.query_selector("h3").ok()??.text_content());
@@ -108,8 +108,8 @@ pub fn picture() -> Option<Picture> {
     let room = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
     let mut picture =
         Picture::of(&source, Around { title: &title, foot: &foot, link: &link }, (room, ""))?;
-    // The logs of a group and the legend are no part of the drawing.
-    let mut marks = source.closest(".stage").ok()?.map_or_else(String::new, |it| boxes::marks(&it));
+    // The legend is no part of the drawing.
+    let mut marks = source.closest(".stage").ok()?.map_or_else(String::new, |it| over(&it));
     let top = source.get_bounding_client_rect().height();
     marks.extend(legend.map(|it| boxes::legend(&it, top)));
     picture.text.insert_str(picture.text.rfind("</svg>")?, &marks);

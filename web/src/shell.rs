@@ -44,9 +44,13 @@ pub fn when_whole(now: bool, then: impl FnOnce() + 'static) {
 /// Whether the engines of all labs of which a text speaks are here. If not, they are fetched, and `then` is called.
 pub fn has_labs(text: &str, then: impl FnOnce() + 'static) -> bool {
     let Some(call) = function("shardlabLabs") else { return true };
-    let then = Closure::once_into_js(then);
-    let here = call.call2(&JsValue::NULL, &JsValue::from_str(text), &then);
-    here.map_or(true, |here| here.is_truthy())
+    let text = JsValue::from_str(text);
+    let is_here = call.call1(&JsValue::NULL, &text).map_or(true, |here| here.is_truthy());
+    // A closure that nobody calls is never freed.
+    if !is_here {
+        let _ = call.call2(&JsValue::NULL, &text, &Closure::once_into_js(then));
+    }
+    is_here
 }
 
 fn call(name: &str, words: &str) {

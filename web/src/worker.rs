@@ -1,5 +1,6 @@
 //! Long work away from the page: a worker that loads the same engine and runs many seeds.
 
+use crate::player::fact::MetricFact;
 use crate::player::fact::source::Files;
 use serde::Deserialize;
 use shardlab_view::prelude::*;
@@ -198,10 +199,11 @@ impl Member {
         }
     }
 
-    /// A figure by its name.
+    /// A figure of a party: it has the party's name where there are several.
     #[must_use]
-    pub fn figure(&self, name: &str) -> Option<&(String, f64, String)> {
-        self.figures.iter().find(|figure| figure.0 == name)
+    pub fn figure(&self, word: &str, party: &str) -> Option<&(String, f64, String)> {
+        let name = MetricFact::named(word, Some(party));
+        self.figures.iter().find(|figure| figure.0 == name || figure.0 == word)
     }
 }
 

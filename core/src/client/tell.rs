@@ -24,6 +24,9 @@ pub fn outcome_text(outcome: &Outcome) -> String {
         Outcome::Found(item) => format!("{} = {}", item.key.text(), item.value.shown()),
         Outcome::Rows(rows) => rows_text(rows),
         Outcome::Absent => String::from("null"),
+        Outcome::Written(item) if item.value == Value::Gone => {
+            format!("{} is deleted", item.key.text())
+        }
         Outcome::Written(item) => format!("{} is written", item.key.text()),
         Outcome::Differs(value) => format!("it holds {}, nothing is written", value.shown()),
         Outcome::Refused => String::from("refused, and not done"),

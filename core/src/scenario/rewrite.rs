@@ -7,6 +7,7 @@
 //! **Invariant:** total; what the edit is not about stays as it was written.
 
 use crate::base::Time;
+use crate::text::quoted;
 use crate::text::token::{Line, Token, TokenKind, lines};
 use alloc::format;
 use alloc::string::String;
@@ -20,8 +21,10 @@ pub enum Edit<'e> {
     Seed(u64),
     /// The run ends then.
     End(Time),
-    /// These keys in place of all that are loaded.
-    Load(&'e str),
+    /// The keys in a column of a file, in place of all that are loaded.
+    LoadFile(&'e str, &'e str),
+    /// These keys likewise. One with a quotation mark cannot be spelled, and is left out.
+    LoadThese(&'e [&'e str]),
     /// A nemesis of these calamities, or none. How often they come stays as it is written.
     Nemesis(Option<&'e str>),
     /// In statements with that first word, this number before that option's word.
@@ -59,10 +62,10 @@ pub fn rewritten(text: &str, edit: &Edit<'_>, end: Time) -> String {
     match edit {
         Edit::Seed(seed) => put(text, "seed", &[format!("seed     {seed}")], |_| true),
         Edit::End(end) => put(text, "end", &[format!("end      {end}")], |word| word == "expect"),
-        Edit::Load(keys) => {
-            let happens =
-                |word: &str| matches!(word, "at" | "when" | "every" | "nemesis" | "expect");
-            put(text, "load", &[format!("load     {keys}")], happens)
+        Edit::LoadFile(name, column) => load(text, &format!("file \"{name}\" column \"{column}\"")),
+        Edit::LoadThese(keys) => {
+            let keys: Vec<String> = keys.iter().filter_map(|key| quoted(key)).collect();
+            load(text, &format!("these {}", keys.join(" ")))
         }
         Edit::Nemesis(words) => {
             let line = words.map(|words| nemesis_line(text, words, end));
@@ -96,6 +99,39 @@ pub fn rewritten(text: &str, edit: &Edit<'_>, end: Time) -> String {
             put(&text, word, &lines, |_| true)
         }
     }
+}
+
+fn load(text: &str, keys: &str) -> String {
+    let happens = |word: &str| matches!(word, "at" | "when" | "every" | "nemesis" | "expect");
+    put(text, "load", &[format!("load     {keys}")], happens)
+}
+
+/// The text with one more line behind all others.
+#[must_use]
+pub fn with_line(text: &str, line: &str) -> String {
+    let before = text.trim_end();
+    let gap = if before.is_empty() { "" } else { "\n" };
+    format!("{before}{gap}{line}\n")
+}
+
+/// A text that places a file by one column as the choice of a key does: on so many nodes, and then on so many.
+#[must_use]
+pub fn placing(file: &str, column: &str, (nodes, then): (u32, u32)) -> String {
+    let mut text = format!("title    {column} as the key\n");
+    if nodes.abs_diff(then) > 1 {
+        text +=
+            "summary  Nodes change one by one here, so a row can move twice, and counts twice.\n";
+    }
+    text += &format!("place    jump, {nodes} nodes\n");
+    text = rewritten(&text, &Edit::LoadFile(file, column), Time::ZERO);
+    for node in nodes + 1..=then {
+        text += &format!("at 1s    join n{node}\n");
+    }
+    // Jump hash lets only the last node go without moving more than it must.
+    for node in (then + 1..=nodes).rev() {
+        text += &format!("at 1s    leave n{node}\n");
+    }
+    text
 }
 
 /// The number that stands before an option's word in the first statement that has it.
@@ -286,13 +322,16 @@ mod tests {
 
     #[test]
     fn other_keys_take_the_place_of_those_that_were_loaded() {
-        let text = edit(TEXT, &Edit::Load("file \"a.csv\" column \"1\""));
+        let text = edit(TEXT, &Edit::LoadFile("a.csv", "1"));
         assert!(text.contains("4 nodes\nload     file \"a.csv\" column \"1\"\nat 1s"));
         assert!(!text.contains("9 keys"));
-        let text = edit("place a: jump, 2 nodes", &Edit::Load("x"));
-        assert_eq!(text, "place a: jump, 2 nodes\nload     x\n");
+        let text = edit("place a: jump, 2 nodes", &Edit::LoadThese(&["x"]));
+        assert_eq!(text, "place a: jump, 2 nodes\nload     these \"x\"\n");
         let text = "place a: jump, 2 nodes\nload these \"a\",\n  \"b\"\nend 1s\n";
-        assert_eq!(edit(text, &Edit::Load("x")), "place a: jump, 2 nodes\nload     x\nend 1s\n");
+        assert_eq!(
+            edit(text, &Edit::LoadThese(&["x"])),
+            "place a: jump, 2 nodes\nload     these \"x\"\nend 1s\n"
+        );
     }
 
     const GROUP: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";

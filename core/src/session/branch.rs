@@ -50,6 +50,8 @@ pub struct Comparison {
 pub enum Compared {
     /// So many events are the same, and there are more.
     SoFar(u32),
+    /// So many events are the same, and one of the runs halts behind them.
+    Halts(u32),
     /// Both runs are the same to their end.
     Same,
     /// They diverge.
@@ -60,7 +62,12 @@ impl Comparison {
     /// Begins to compare a text with that of a session. An edit of the session needs a new comparison.
     #[must_use]
     pub fn new(session: &Session, text: &str) -> Self {
-        Self { other: session.beside(text), same: 0 }
+        let mut other = session.beside(text);
+        // A fork has mostly the same statements.
+        if session.timeline.insists() {
+            other.insist();
+        }
+        Self { other, same: 0 }
     }
 
     /// Compares about so many more events, as far as the session knows its run.
@@ -72,6 +79,11 @@ impl Comparison {
             self.other.compute(most);
         }
         let other = &self.other;
+        let halts =
+            |it: &Session| it.timeline.is_at_halt(&it.script) && it.event_count() <= self.same;
+        if halts(session) || halts(other) {
+            return Compared::Halts(self.same);
+        }
         if session.preparing().or(other.preparing()).is_some() {
             return Compared::SoFar(0);
         }

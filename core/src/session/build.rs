@@ -6,7 +6,7 @@ use super::run::{Occasion, Run};
 use super::script::{Script, is_ground};
 use super::source;
 use crate::base::hash::position;
-use crate::base::{NodeId, Role};
+use crate::base::{NodeId, Role, Watch};
 use crate::placement::keys::KeySet;
 use crate::placement::placing::Given;
 use crate::placement::site;
@@ -137,6 +137,10 @@ impl Builder for Site<'_> {
 
     fn bugs(&self) -> &[Bug] {
         &self.script.scenario.bugs
+    }
+
+    fn watch(&self) -> Watch {
+        self.script.watch
     }
 
     fn find(&self, short: &str) -> Option<NodeId> {

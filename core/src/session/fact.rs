@@ -301,6 +301,8 @@ pub struct Verdict {
     pub measured: String,
     /// A sentence about it.
     pub reason: String,
+    /// The same without what was measured, if it begins with that.
+    pub gloss: Option<String>,
     /// When it was decided.
     pub at: Option<Time>,
     /// The events that prove it.
@@ -347,6 +349,10 @@ pub enum Ground {
 pub struct MetricFact {
     /// Its name as the text knows it: `moved(b)`.
     pub name: String,
+    /// The word in it.
+    pub word: &'static str,
+    /// The party or the table in it, if there is one.
+    pub of: Option<String>,
     /// The number in its unit, ready to be read: `18.9 %`.
     pub shown: String,
     /// The number itself, in millionths of its base unit.

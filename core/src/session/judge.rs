@@ -242,6 +242,7 @@ impl Judge {
                     let shown = decision.filter(|one| end != Some((one.at, one.seq)));
                     evidence.extend(shown.map(|decision| decision.seq));
                 }
+                let mut gloss = None;
                 Verdict {
                     text: expectation.text.clone(),
                     span: expectation.span, negated: expectation.negated,
@@ -280,12 +281,14 @@ impl Judge {
                         _ => {
                             let missing = claim.is_none() && nothing.is_none();
                             let reason = reason(&expectation.claim, &measured, holds, missing);
+                            gloss = holds.filter(|_| !missing).map(|_| self::gloss(&expectation.claim));
                             match truncated.filter(|_| holds.is_none()) {
                                 Some(truncated) => undecided(&truncated, &reason),
                                 None => reason,
                             }
                         }
                     },
+                    gloss,
                     measured: broke.map_or(measured.clone(), String::from),
                     at: decision.map(|decision| decision.at),
                     evidence,
@@ -464,12 +467,17 @@ fn reason(claim: &Claim, measured: &str, holds: Option<bool>, missing: bool) -> 
             word => format!("There is no {word} of what runs here."),
         };
     }
-    let meaning = meaning(claim);
     match holds {
-        None => format!("So far {measured}: {meaning}."),
+        None => format!("So far {measured}: {}.", meaning(claim)),
         Some(_) if matches!(claim, Claim::Law(..)) => {
-            format!("Measured {measured}. The law: {meaning}.")
+            format!("Measured {measured}. {}", gloss(claim))
         }
-        Some(_) => format!("Measured {measured}: {meaning}."),
+        Some(_) => format!("Measured {measured}: {}", gloss(claim)),
     }
+}
+
+/// What a claim is about, behind what was measured.
+fn gloss(claim: &Claim) -> String {
+    let law = if matches!(claim, Claim::Law(..)) { "The law: " } else { "" };
+    format!("{law}{}.", meaning(claim))
 }

@@ -10,6 +10,20 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+impl MetricFact {
+    /// What the text calls a figure of a party, or of all.
+    #[must_use]
+    pub fn named(word: &str, of: Option<&str>) -> String {
+        of.map_or_else(|| word.to_string(), |of| format!("{word}({of})"))
+    }
+
+    /// Whether it is that figure of that party, or of the only one.
+    #[must_use]
+    pub fn is(&self, word: &str, party: &str) -> bool {
+        self.word == word && self.of.as_ref().is_none_or(|of| of == party)
+    }
+}
+
 impl Session {
     /// Everything measured up to the moment.
     #[must_use]
@@ -39,7 +53,9 @@ impl Session {
                         MetricName { word: word.to_string(), of: Some(table.name.clone()) };
                     if let Some(number) = source.number(&metric) {
                         facts.push(MetricFact {
-                            name: format!("{word}({})", table.name),
+                            name: MetricFact::named(word, Some(&table.name)),
+                            word,
+                            of: metric.of,
                             shown: number.shown(),
                             value: number.millionths,
                             meaning,
@@ -60,7 +76,9 @@ impl Session {
                     continue;
                 }
                 facts.push(MetricFact {
-                    name: of.map_or_else(|| word.to_string(), |of| format!("{word}({of})")),
+                    name: MetricFact::named(word, of.as_deref()),
+                    word,
+                    of,
                     shown: number.shown(),
                     value: number.millionths,
                     meaning,
@@ -133,11 +151,9 @@ impl Session {
         Some(SeriesFact { name: String::from(name), unit, stretch, values, band })
     }
 
-    /// What an expectation allows for a time over the whole run, in microseconds: `p99`, `p99(b)`.
+    /// What an expectation allows for a time over the whole run, in microseconds: of a party, or of all.
     #[must_use]
-    pub fn allowed(&self, name: &str) -> Option<(f64, f64)> {
-        let named = name.strip_suffix(')').and_then(|name| name.split_once('('));
-        let (word, of) = named.map_or((name, None), |(word, of)| (word, Some(of)));
+    pub fn allowed(&self, word: &str, of: Option<&str>) -> Option<(f64, f64)> {
         self.band(word, of).map(|(low, high)| (low * 1e6, high * 1e6))
     }
 

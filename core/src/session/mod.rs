@@ -10,7 +10,7 @@
 //! looked at. Both are runs of the same script, so looking back costs a checkpoint and a short walk.
 //! Every change is a change of the text: [`Session::act`] writes a statement at the present moment.
 //!
-//! **Invariant:** a session knows no screen, no signal and no callback. [`Session::revision`] goes up
+//! **Invariant:** a session knows no screen, no signal, and no callback but the clock of who waits for it. [`Session::revision`] goes up
 //! whenever a fact may have changed.
 
 mod branch;
@@ -21,6 +21,7 @@ mod edit;
 mod events;
 pub mod fact;
 pub mod family;
+mod halt;
 mod halves;
 pub mod history;
 pub mod judge;
@@ -47,11 +48,12 @@ mod verdicts;
 mod whereis;
 
 pub use crate::base::paged::PagedMap;
-pub use crate::base::{Form, NodeId, Span, Time};
+pub use crate::base::{Form, NodeId, Patience, Span, Time};
 pub use crate::placement::choice;
 pub use crate::scenario::book::book_on;
 pub use crate::scenario::parse::TEXT_MAX;
 use crate::scenario::plain_link_of;
+pub use crate::scenario::rewrite::{placing, with_line};
 pub use crate::scenario::word::EVENTS;
 pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, link_of};
 pub use crate::tenant;
@@ -110,6 +112,8 @@ pub struct Session {
     filling: Option<Filling>,
     /// The moment to go to, if it is not reached yet.
     wanted: Option<Time>,
+    /// The moment that was asked for last, if it lies behind a halt.
+    denied: Option<Time>,
 }
 
 /// The text that a link carries, or what can be saved of it and what is wrong.

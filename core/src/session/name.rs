@@ -1,6 +1,7 @@
-//! What names of nodes mean before there is a run.
+//! What names of nodes mean before there is a run, and which are free.
 
-use crate::scenario::Scenario;
+use super::Session;
+use crate::scenario::{Command, Scenario};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -23,4 +24,51 @@ pub(super) fn split<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n 
         return (alloc::vec![at], short);
     }
     ((0..scenario.clusters.len()).collect(), name)
+}
+
+impl Session {
+    /// The name for one more node of a party, or of all: `n6` after `n5`. One that the text lets come later is taken.
+    #[must_use]
+    pub fn next_name(&self, party: Option<usize>) -> String {
+        let scenario = self.scenario();
+        let is_meant = |cluster: usize| party.is_none_or(|party| party == cluster);
+        let number = |short: &str| short.strip_prefix('n')?.parse::<u32>().ok();
+        let mut most = 0;
+        for (_, spec) in scenario.clusters.iter().enumerate().filter(|it| is_meant(it.0)) {
+            most = most.max(spec.kind.nodes(&spec.head));
+        }
+        for statement in &scenario.statements {
+            let (Command::Join(names, _) | Command::Learn(names)) = &statement.what else {
+                continue;
+            };
+            for (clusters, short) in names.iter().map(|name| split(scenario, name)) {
+                if clusters.into_iter().any(is_meant) {
+                    most = most.max(number(short).unwrap_or(0));
+                }
+            }
+        }
+        for node in self.timeline.front().nodes.all().iter().filter(|it| is_meant(it.cluster)) {
+            most = most.max(number(&node.short).unwrap_or(0));
+        }
+        let short = format!("n{}", most.saturating_add(1));
+        party.map_or(short.clone(), |party| full_name(scenario, party, &short))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Session;
+
+    #[test]
+    fn a_new_node_has_a_name_that_nobody_has_or_will_have() {
+        let next = |text, party| Session::open(text).next_name(party);
+        assert_eq!(next("ring 4 nodes\nat 1s say \"join n9\"\n", Some(0)), "n5");
+        assert_eq!(next("shards 5 machines\nat 9s join n11\n", Some(0)), "n12");
+        let two = "raft a: 3 nodes\nraft b: 5 nodes\nat 1s join b.n6\n";
+        assert_eq!(
+            [next(two, Some(0)), next(two, Some(1)), next(two, None)],
+            ["a.n4", "b.n7", "n7"]
+        );
+        assert_eq!(next("place a: jump, 10 nodes\nat 1s join n11\n", None), "n12");
+    }
 }

@@ -7,7 +7,7 @@ use super::source::Files;
 use super::start;
 use super::study::Study;
 use super::timeline::Timeline;
-use crate::base::Time;
+use crate::base::{Patience, Time, Watch};
 use crate::scenario;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -34,7 +34,7 @@ impl Session {
     /// Opens a text that reads keys from files.
     #[must_use]
     pub fn open_with(text: &str, files: Arc<Files>) -> Self {
-        Self::begin(text, files, &KeyCache::default(), false)
+        Self::begin(text, files, &KeyCache::default(), (false, None))
     }
 
     /// Opens a text for a screen: what takes long is left for [`Self::compute`], and until then
@@ -47,22 +47,34 @@ impl Session {
     /// The same of a text that reads keys from files.
     #[must_use]
     pub fn open_in_steps_with(text: &str, files: Arc<Files>) -> Self {
-        Self::begin(text, files, &KeyCache::default(), true)
+        Self::begin(text, files, &KeyCache::default(), (true, None))
+    }
+
+    /// Opens a text in steps for somebody who does not wait long for one event: see [`Self::halted`].
+    #[must_use]
+    pub fn open_for(text: &str, patience: &'static Patience) -> Self {
+        Self::begin(text, Arc::default(), &KeyCache::default(), (true, Some(patience)))
     }
 
     /// Another text with the same files and the same keys at hand.
     #[must_use]
     pub fn beside(&self, text: &str) -> Self {
-        Self::begin(text, self.script.files.clone(), &self.script.key_cache, self.stepwise)
+        let Script { files, key_cache, watch, .. } = &self.script;
+        Self::begin(text, files.clone(), key_cache, (self.stepwise, *watch))
     }
 
-    fn begin(text: &str, files: Arc<Files>, key_cache: &KeyCache, stepwise: bool) -> Self {
+    fn begin(
+        text: &str,
+        files: Arc<Files>,
+        key_cache: &KeyCache,
+        (stepwise, watch): (bool, Watch),
+    ) -> Self {
         let (scenario, problems) = scenario::parse(text);
         let filling = Filling::new(&scenario, &files, key_cache);
         let waits = stepwise && filling.is_long();
         let key_cache =
             if waits { KeyCache::default() } else { KeyCache::full(&scenario, &files, key_cache) };
-        let script = Script::new(scenario, files, key_cache);
+        let script = Script { watch, ..Script::new(scenario, files, key_cache) };
         let timeline = timeline(&script, stepwise);
         let view = timeline.checkpoint_at(Time::ZERO).clone();
         Self {
@@ -82,6 +94,7 @@ impl Session {
             stepwise,
             filling: waits.then_some(filling),
             wanted: None,
+            denied: None,
         }
     }
 
@@ -155,7 +168,7 @@ impl Session {
         let waits = self.stepwise && filling.is_long();
         let key_cache =
             if waits { KeyCache::default() } else { KeyCache::full(&scenario, &files, &known) };
-        let script = Script::new(scenario, files, key_cache);
+        let script = Script { watch: self.script.watch, ..Script::new(scenario, files, key_cache) };
         let now = self.goal();
         match self
             .script
@@ -176,7 +189,7 @@ impl Session {
     }
 
     /// Works out so many further events beyond the front, or what is to be done before; true once the
-    /// run has ended, and what its clients saw is judged if that is wanted.
+    /// run has ended or halts, and what its clients saw is judged if that is wanted.
     pub fn compute(&mut self, most: u32) -> bool {
         if let Some(filling) = &mut self.filling {
             let work = u64::from(most).saturating_mul(WORK_AN_EVENT);
@@ -190,10 +203,11 @@ impl Session {
             if self.timeline.start(&self.script, &mut work) {
                 self.begin_at(self.goal());
             }
-            return false;
+            return self.halted().is_some();
         }
         if !self.is_complete() {
             self.timeline.extend(&self.script, most);
+            self.back_off(self.goal());
             self.judge_at_end();
             self.revision += 1;
         } else if self.judging.is_some() {
@@ -203,7 +217,8 @@ impl Session {
         if let Some(wanted) = self.wanted {
             self.seek(wanted);
         }
-        self.is_complete() && self.wanted.is_none() && self.judging.is_none()
+        let is_over = self.is_complete() || self.timeline.is_at_halt(&self.script);
+        is_over && self.wanted.is_none() && self.judging.is_none()
     }
 
     /// Begins the run, now that all is there.
@@ -216,7 +231,7 @@ impl Session {
         }
     }
 
-    fn begin_at(&mut self, moment: Time) {
+    pub(super) fn begin_at(&mut self, moment: Time) {
         (self.judged, self.judging) = (None, None);
         self.study = Study::default();
         self.view = self.timeline.checkpoint_at(Time::ZERO).clone();

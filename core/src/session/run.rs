@@ -63,6 +63,8 @@ pub const WORK_MAX: u64 = crate::scenario::WORK_MAX;
 const WORK_AT_ONCE: u64 = 250_000;
 /// So much work is as long as an event.
 const WORK_AN_EVENT: u64 = 64;
+/// A row that is gone through is as long as so much work.
+const WORK_A_ROW: u64 = 8;
 
 /// That a run was cut before its end, because a limit was reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,6 +141,8 @@ pub struct Run {
     /// Requests for which machines prepare themselves, the first of them now.
     awaited: VecDeque<(NodeId, Request)>,
     work: u64,
+    /// Work that was told to who waits for the run. It decides how the run is cut into slices, and nothing else.
+    watched: u64,
 }
 
 impl Run {
@@ -166,6 +170,7 @@ impl Run {
             fired: Vec::new(),
             awaited: VecDeque::new(),
             work: 0,
+            watched: 0,
         };
         build::build(&mut run, script, out);
         let first = |party: usize| {
@@ -249,6 +254,9 @@ impl Run {
             }
         }
         self.read(script, out, first);
+        if let Some(watch) = script.watch {
+            self.watched += u64::from(watch.take_rows()) * WORK_A_ROW;
+        }
         true
     }
 
@@ -353,16 +361,16 @@ impl Run {
     }
 
     /// How much has been worked out on paper so far: a look at a node, a point or a slot for a key is
-    /// one. It depends on nothing but the text.
+    /// one. Where somebody waits for the run, rows count too.
     #[must_use]
     pub fn work(&self) -> u64 {
-        self.work
+        self.work + self.watched
     }
 
     /// How far the run is, counted in events; work on paper counts as events by the time it takes.
     #[must_use]
     pub fn progress(&self) -> u64 {
-        u64::from(self.world.seq()) + self.work / WORK_AN_EVENT
+        u64::from(self.world.seq()) + self.work() / WORK_AN_EVENT
     }
 
     /// True while a machine prepares itself for a request: time stands still.

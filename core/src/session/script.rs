@@ -2,7 +2,7 @@
 
 use super::key_cache::KeyCache;
 use super::source::Files;
-use crate::base::{Time, order};
+use crate::base::{Time, Watch, order};
 use crate::scenario::{Command, Scenario, Statement, When};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -44,6 +44,8 @@ pub struct Script {
     pub files: Arc<Files>,
     /// What its surveys begin with.
     pub key_cache: Arc<KeyCache>,
+    /// Who waits for its runs.
+    pub watch: Watch,
 }
 
 /// A repeated statement happens at most so often.
@@ -86,7 +88,8 @@ impl Script {
             }
         }
         order::sort(&mut schedule);
-        Self { scenario, schedule, triggers, end, files, key_cache: Arc::new(key_cache) }
+        let key_cache = Arc::new(key_cache);
+        Self { scenario, schedule, triggers, end, files, key_cache, watch: None }
     }
 
     /// A statement.

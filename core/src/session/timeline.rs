@@ -7,7 +7,7 @@ use super::script::Script;
 use super::start::Start;
 use super::terms::Terms;
 use crate::base::told::Mark;
-use crate::base::{NodeId, Span, Time};
+use crate::base::{NodeId, Patience, Span, Time, Watch};
 use crate::sim::trace::EVENTS_MAX;
 use crate::sim::{Event, Fault, Kind, Trace};
 use crate::tenant::{Alert, Note, Process, ScriptNote};
@@ -25,6 +25,20 @@ pub struct Timeline {
     events: Vec<Event<Process>>,
     /// What is left to do of the start.
     starting: Option<Start>,
+    halt: Halt,
+}
+
+/// What becomes of an event that takes too long for who waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Halt {
+    /// There was none so far.
+    None,
+    /// One was stopped half way at that moment: the front is of no use.
+    Stopped(Time),
+    /// The front goes no further than to before that moment.
+    Before(Time),
+    /// It is waited for.
+    Never,
 }
 
 /// How much may be done in one call.
@@ -74,7 +88,7 @@ impl Timeline {
     pub fn new(script: &Script) -> Self {
         let mut timeline = Self::begin(script);
         let mut work = u64::MAX;
-        while !timeline.start(script, &mut work) {}
+        while !timeline.start(script, &mut work) && timeline.halt == Halt::None {}
         timeline
     }
 
@@ -90,18 +104,72 @@ impl Timeline {
             marks: Marks::default(),
             events,
             starting: Some(Start::default()),
+            halt: Halt::None,
         }
     }
 
     /// Works on the start until so much work is done, or a little more; true once the run has begun.
     pub fn start(&mut self, script: &Script, work: &mut u64) -> bool {
+        let watch = self.watch(script);
         let Some(starting) = &mut self.starting else { return true };
-        if !starting.step(&mut self.front, script, work, &mut self.events) {
+        if matches!(self.halt, Halt::Before(_)) {
+            return false;
+        }
+        watch.inspect(|watch| watch.begin());
+        let has_begun = starting.step(&mut self.front, script, work, &mut self.events);
+        if watch.is_some_and(Patience::end) {
+            *self = Self { halt: Halt::Before(Time::ZERO), ..Self::begin(script) };
+            return false;
+        }
+        if !has_begun {
             return false;
         }
         self.starting = None;
         self.record();
         self.checkpoints = alloc::vec![self.front.clone()];
+        true
+    }
+
+    /// Who may stop the next event.
+    fn watch(&self, script: &Script) -> Watch {
+        script.watch.filter(|_| self.halt == Halt::None)
+    }
+
+    /// The moment before which the front halts.
+    #[must_use]
+    pub fn halted(&self) -> Option<Time> {
+        match self.halt {
+            Halt::Stopped(at) | Halt::Before(at) => Some(at),
+            Halt::None | Halt::Never => None,
+        }
+    }
+
+    /// True if the front can go no further for that reason.
+    #[must_use]
+    pub fn is_at_halt(&self, script: &Script) -> bool {
+        match self.halt {
+            Halt::Stopped(_) => true,
+            Halt::Before(at) => self.front.due(script).is_none_or(|due| due >= at),
+            Halt::None | Halt::Never => false,
+        }
+    }
+
+    /// No event is stopped any more.
+    pub fn insist(&mut self) {
+        self.halt = Halt::Never;
+    }
+
+    /// Whether that is so.
+    #[must_use]
+    pub fn insists(&self) -> bool {
+        self.halt == Halt::Never
+    }
+
+    /// Takes the front back to a checkpoint if an event was stopped half way; false if none was.
+    pub fn back_off(&mut self, view: &Run) -> bool {
+        let Halt::Stopped(at) = self.halt else { return false };
+        self.rewrite(at, view);
+        self.halt = Halt::Before(at);
         true
     }
 
@@ -127,7 +195,8 @@ impl Timeline {
     /// events, by the time that it takes.
     pub fn extend(&mut self, script: &Script, most: u32) -> bool {
         let goal = self.front.progress() + u64::from(most);
-        while self.front.ended.is_none() && self.front.progress() < goal {
+        while self.front.ended.is_none() && self.front.progress() < goal && !self.is_at_halt(script)
+        {
             self.extend_by_one(script);
         }
         self.front.ended.is_some()
@@ -138,12 +207,18 @@ impl Timeline {
         let goal = self.front.work().saturating_add(most.work);
         let last = self.front.world.seq().saturating_add(most.events);
         while self.front.due(script).is_some_and(|due| due <= moment) {
-            if self.front.work() >= goal || self.front.world.seq() >= last {
+            if self.front.work() >= goal
+                || self.front.world.seq() >= last
+                || self.is_at_halt(script)
+            {
                 return false;
             }
             if !self.extend_by_one(script) {
                 break;
             }
+        }
+        if self.halted().is_some_and(|halt| halt <= moment) {
+            return false;
         }
         if moment >= script.end {
             while self.front.ended.is_none() {
@@ -154,7 +229,13 @@ impl Timeline {
     }
 
     fn extend_by_one(&mut self, script: &Script) -> bool {
+        let watch = self.watch(script).inspect(|watch| watch.begin());
         let running = self.front.step(script, &mut self.events);
+        if watch.is_some_and(Patience::end) {
+            self.events.clear();
+            self.halt = Halt::Stopped(self.front.now());
+            return false;
+        }
         self.record();
         if !self.front.is_working() && self.wants_checkpoint(script) {
             self.checkpoints.push(self.front.clone());
@@ -229,6 +310,9 @@ impl Timeline {
     ///
     /// The run that is looked at becomes a checkpoint if it is before that moment: one event may have taken seconds.
     pub fn rewrite(&mut self, moment: Time, view: &Run) {
+        if self.halted().is_none_or(|halt| halt >= moment) {
+            self.halt = Halt::None;
+        }
         let kept = self.checkpoints.partition_point(|run| run.now() < moment).max(1);
         self.checkpoints.truncate(kept);
         let is_known = view.now() < moment && view.world.seq() <= self.front.world.seq();

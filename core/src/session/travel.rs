@@ -78,8 +78,19 @@ impl Session {
             self.wanted = Some(moment);
             return;
         }
+        if self.wanted != Some(moment) || self.halted().is_some_and(|halt| halt <= moment) {
+            self.denied = self.halted().filter(|halt| *halt <= moment).and(Some(moment));
+        }
+        let moment = match self.halted() {
+            Some(Time::ZERO) => return self.wanted = None,
+            Some(halt) => moment.min(Time(halt.0 - 1)),
+            None => moment,
+        };
         let most = self.work_at_once();
         let known = self.timeline.extend_to(&self.script, moment, most);
+        if self.back_off(moment) {
+            return;
+        }
         self.judge_at_end();
         let before = self.view.world.seq();
         let checkpoint = self.timeline.checkpoint_at(moment);
@@ -128,6 +139,9 @@ impl Session {
         let goal = self.view.work().saturating_add(most.work);
         let mut heard = Vec::new();
         while let Some(due) = self.view.due(&self.script) {
+            if self.halted().is_some_and(|halt| halt <= due) {
+                break;
+            }
             // What takes too long is reached by and by, with all that happens at its moment.
             if !self.timeline.extend_to(&self.script, due, most) || self.view.work() >= goal {
                 self.wanted = Some(due);
@@ -138,6 +152,7 @@ impl Session {
                 break;
             }
         }
+        self.back_off(self.goal());
         self.judge_at_end();
         self.revision += 1;
     }

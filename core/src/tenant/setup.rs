@@ -4,7 +4,7 @@ use super::{
     Bug, Config, Durable, Forgery, Found, MapFact, Order, Part, Past, Process, Request, Site, Spec,
     Step, Way, Wish,
 };
-use crate::base::{NodeId, Role, Span};
+use crate::base::{NodeId, Role, Span, Watch};
 use crate::client::Op;
 use crate::machine::Machine;
 use crate::placement::Strategy;
@@ -153,6 +153,8 @@ pub trait Builder {
     fn cluster(&self) -> &ClusterSpec;
     /// The mistakes that the text switches on.
     fn bugs(&self) -> &[Bug];
+    /// Who waits for the run, and is to be told of work that cannot be done in parts.
+    fn watch(&self) -> Watch;
     /// The node of the cluster with that short name.
     fn find(&self, short: &str) -> Option<NodeId>;
     /// The nodes of the cluster that are for this.

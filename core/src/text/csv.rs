@@ -138,6 +138,8 @@ pub struct Column {
     name: Option<String>,
     /// The number of the next cell in its row.
     at: usize,
+    /// How many cells of any column had several lines.
+    tall: usize,
 }
 
 impl Column {
@@ -148,7 +150,7 @@ impl Column {
         let number = column.parse::<usize>().ok();
         let wanted = number.map_or(usize::MAX, |number| number.saturating_sub(1));
         let name = number.is_none().then(|| String::from(column));
-        Self { cells: Cells::new(first), wanted, name, at: 0 }
+        Self { cells: Cells::new(first), wanted, name, at: 0, tall: 0 }
     }
 
     /// The next cell that is not empty; nothing if the piece is used up. The last piece may be empty.
@@ -156,6 +158,7 @@ impl Column {
         loop {
             let ends_row = self.cells.next(piece, is_last)?;
             let at = self.at;
+            self.tall += usize::from(self.cells.cell().contains(&b'\n'));
             self.at = if ends_row { 0 } else { at + 1 };
             if let Some(name) = &self.name {
                 if self.wanted == usize::MAX && self.cells.cell() == name.as_bytes() {
@@ -174,6 +177,12 @@ impl Column {
     /// What is read next is the beginning of a row, as the rest of the last one was passed over.
     pub fn begin_row(&mut self) {
         self.at = 0;
+    }
+
+    /// How many cells had several lines so far. A quotation mark too many makes one of all rows up to the next.
+    #[must_use]
+    pub fn tall(&self) -> usize {
+        self.tall
     }
 
     /// How long the cell under way is: one that never ends has a quotation mark too many.
@@ -223,6 +232,15 @@ mod tests {
     fn column(text: &str, column: &str) -> Vec<String> {
         let cells = column_of(text.as_bytes(), column);
         cells.map(|cell| String::from_utf8_lossy(&cell).into_owned()).collect()
+    }
+
+    #[test]
+    fn rows_that_a_quotation_mark_swallows_are_noticed_in_any_column() {
+        for (table, tall) in [("a,b\nc,d\n", 0), ("a,b\n\"c,d\ne,f\n", 1), ("a,\"b\nc,d\n", 1)] {
+            let (mut column, mut rest) = (Column::new(table.as_bytes(), "1"), table.as_bytes());
+            while column.next(&mut rest, true).is_some() {}
+            assert_eq!(column.tall(), tall, "{table}");
+        }
     }
 
     /// A byte order mark, semicolons, lines that end in two bytes, quotation marks, and cells of two lines.

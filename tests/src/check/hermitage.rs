@@ -75,12 +75,12 @@ fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), String> 
             if known.is_some() && known != own.published {
                 differences.push((format!("{name}: the page quotes another mark"), None));
             }
-            line.push(match known.filter(|known| *known != own.mark) {
+            line.push(match known.filter(|known| *known != own.mark.sign()) {
                 Some(known) => {
                     differences.push((name, reason(*level, anomaly)));
-                    format!("{} ({known})", own.mark)
+                    format!("{} ({known})", own.mark.sign())
                 }
-                None => own.mark.to_owned(),
+                None => own.mark.sign().to_owned(),
             });
         }
         lines.push(line);

@@ -108,7 +108,12 @@ pub(super) fn works_by_keys(visit: &mut Visit<'_>) -> Result<(), String> {
     })?;
     let before = lab.moment()?;
     lab.0.window.click("[data-role='entry-why'] .events li button")?;
-    lab.until("the moment of its proposal", |lab| Ok(lab.moment()? < before))
+    lab.until("the moment of its proposal", |lab| Ok(lab.moment()? < before))?;
+    // A pointer meets the words in a cell, and chooses it all the same.
+    lab.0.window.key("2")?;
+    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    lab.0.window.press("[data-role=logs] [data-index] b")?;
+    lab.0.window.find("[data-role='entry-panel']").map(drop)
 }
 
 pub(super) fn is_asked(visit: &mut Visit<'_>) -> Result<(), String> {

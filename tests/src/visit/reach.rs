@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::lab::{self, Lab};
 use super::{RESTED, RING, Visit, ensure};
+use crate::webdriver::Engine;
 
 pub(super) fn works_by_keys_alone(visit: &mut Visit<'_>) -> Result<(), String> {
     let lab = lab::open(visit, RING)?;
@@ -68,6 +69,67 @@ pub(super) fn works_zoomed(visit: &mut Visit<'_>) -> Result<(), String> {
     ensure(wrong == "", format!("out of reach: {wrong}"))
 }
 
+/// The start page, and a scenario of each lab at a moment, in milliseconds.
+const TOUCHED: [(&str, u64); 11] = [
+    ("", 0),
+    ("rendezvous-joins", 1_200),
+    ("paper-eight-to-nine", 1_000),
+    ("raft-election", 1_000),
+    ("ids-clock-back", 2_000),
+    ("quorum-siblings", 2_000),
+    ("txn-queue", 3_000),
+    ("storage-bug-ack", 1_000),
+    ("sql-wrong-key", 4_000),
+    ("shards-join", 3_000),
+    ("commit-by-hand", 2_000),
+];
+
+pub(super) fn suits_fingers(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.leave()?;
+    // The others lay controls out as it does, and are asked about the lab that draws most.
+    let is_first = visit.window.engine == Engine::Chromium;
+    let mut small = Vec::new();
+    for (name, millis) in TOUCHED.into_iter().filter(|it| is_first || it.0 == "shards-join") {
+        let wish = [visit.address.clone().into(), name.into(), (millis * 1_000).into()];
+        let found = visit.window.run_async(include_str!("touch.js"), &wish)?;
+        visit.alive = true;
+        small.extend(found.as_array().into_iter().flatten().map(ToString::to_string));
+    }
+    ensure(small.is_empty(), format!("under 24 pixels:\n{}", small.join("\n")))
+}
+
+/// A system that forces its colours takes grounds away: what was told by one is told all the same.
+pub(super) fn bears_forced_colors(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, super::group::GROUP)?;
+    let window = &lab.0.window;
+    if window.engine != Engine::Chromium {
+        lab.0.remarks.push("only Chromium can be told to force its colours".to_owned());
+        return Ok(());
+    }
+    window.press(".lanes")?;
+    window.find(".log-key .cell.committed")?;
+    let force = |value: &str| {
+        let features =
+            serde_json::json!({ "features": [{ "name": "forced-colors", "value": value }] });
+        window.devtools("Emulation.setEmulatedMedia", &features)
+    };
+    force("active")?;
+    let look = "if (!matchMedia('(forced-colors: active)').matches) return 'nothing is forced';
+        const look = (words) => {
+            const style = getComputedStyle(document.querySelector(words));
+            return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle].join();
+        };
+        const pairs = [['.switch [aria-pressed=true]', '.switch [aria-pressed=false]'],
+            ['.log-key .cell.committed:not(.applied)', '.log-key .cell:not(.committed)']];
+        const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
+        const isLost = playhead === getComputedStyle(document.body).backgroundColor;
+        return [...pairs.filter(([one, other]) => look(one) === look(other)), ...(isLost ? ['the playhead'] : [])].join('; ');";
+    let alike = window.run_async(&format!("await {RESTED}; {look}"), &[]);
+    force("")?;
+    let alike = alike?;
+    ensure(alike == "", format!("not to be told apart: {alike}"))
+}
+
 fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
     let wide = "return [innerWidth, document.documentElement.scrollWidth]";
     visit.open("")?;
@@ -81,6 +143,7 @@ fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
     ensure(sizes[1].as_u64() <= sizes[0].as_u64(), format!("the lab scrolls aside: {sizes}"))?;
     lab.0.window.click("#tab-results")?;
     lab.0.window.find("[data-role='verdicts'] li")?;
+    lab.0.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
     lab.0.window.click("[data-role='play']")?;
     lab.until("time to pass", |lab| Ok(lab.moment()? > 0))?;
     lab.rewind()?;

@@ -117,3 +117,27 @@ pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
     types(&lab, all, "Control+Enter")?;
     lab.shows("[data-role=sql-one]", "more than 200000000 rows")
 }
+
+pub(super) fn halts(visit: &mut Visit<'_>) -> Result<(), String> {
+    // Hours of work, in a link.
+    let endless = "every 10ms from 1s until 2900ms bob: run \"select count(*) from generate_series(1, 1000000) a \
+        where exists (select 1 from generate_series(a, a + 1000000) b where b < 0)\"\n";
+    let lab = lab::open(visit, &format!("{SHOP}{endless}"))?;
+    lab.shows("[data-role=halted]", "A statement at 1 s takes long")?;
+    lab.shows("[data-role=halted] [data-role=sql-gone]", "A node is stopped at 200")?;
+    lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
+    lab.shows("[data-role=halted]", "for as long as it takes")?;
+    // All before it can be looked at.
+    lab.0.window.press(".lanes")?;
+    lab.shows("[data-role=sql-tables]", "90 rows")?;
+    let lab::Lab(visit) = lab;
+    reach::clean_in_both(visit)?;
+    let long =
+        "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
+    let lab = lab::open(visit, &format!("{}{long}", SHOP.replace("3s", "2s")))?;
+    lab.shows("[data-role=halted]", "comes to: 5000000")?;
+    lab.shows("[data-role=halted]", "1 of 1 expectations hold")?;
+    lab.0.window.click("[data-role=halted] [data-role=sql-anyway]")?;
+    lab.until("its end", |lab| Ok(lab.0.window.all("[data-role=halted]")?.is_empty()))?;
+    lab.shows("[data-role=sql-answer] td", "5000000")
+}

@@ -2,7 +2,7 @@
 
 use shardlab_view::prelude::*;
 
-use super::stage::Stage;
+use super::stage::{Halted, Stage};
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::{Compared, Comparison, Session};
@@ -101,6 +101,7 @@ fn Divergence(player: Player, text: String) -> View {
     let found = RwSignal::new(Compared::SoFar(0));
     effect(move || {
         player.text.track();
+        player.halted.track();
         let comparison = player.read(|session| Comparison::new(session, &text));
         // The search belongs to this run of the effect: the next edit ends it.
         compare_on(player, StoredValue::new_local(Some(comparison)), found);
@@ -109,6 +110,7 @@ fn Divergence(player: Player, text: String) -> View {
         <div class="branch-difference" data-role="difference">
             {move || match found.get() {
                 Compared::SoFar(same) => view! { <p>{format!("Comparing: {} events are the same so far.", unit::grouped(same.into()))}</p> },
+                Compared::Halts(same) => view! { <p>{format!("{} events are the same; then a run waits before one that takes long.", unit::grouped(same.into()))}</p> },
                 Compared::Same => view! { <p>"Nothing differs."</p> },
                 Compared::Differs(one) => view! {
                     <p>{format!("First divergence: event {}.", one.seq)}</p>
@@ -138,6 +140,7 @@ pub fn BesideStage(
         <div class="beside" data-role="beside">
             <p class="beside-name">{branch.name}</p>
             <Stage player=other label=label />
+            <Halted player=other />
         </div>
     }
 }

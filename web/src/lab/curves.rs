@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use super::metrics::{bands, compared_by};
 use crate::layout::answer::knee;
-use crate::layout::beside::By;
 use crate::layout::chart::{Line, Measure, Plot};
+use crate::layout::places::{EVENS, PLACES, SPREAD};
 use crate::layout::scaling::{fit, told};
+use crate::layout::yardstick::Curve;
 use crate::player::fact::Session;
 use crate::player::{Player, link_of};
 use crate::views::chart::{Chart, Tables};
@@ -20,26 +21,6 @@ const REST_MS: u64 = 700;
 /// Points of a drawn law.
 const STEPS: u32 = 32;
 
-/// A measure that has a curve: its word, what it is, its unit, and how much of that unit one of the figure is.
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct Course(&'static str, &'static str, &'static str, f64);
-
-const ANSWERS: [Course; 3] = [
-    Course("throughput", "throughput", "/s", 1.0),
-    Course("p99", "p99 latency", "us", 1e6),
-    Course("failed", "failed requests", "", 1.0),
-];
-const COMMITS: [Course; 3] = [
-    Course("throughput", "commits", "/s", 1.0),
-    Course("p99", "p99 latency", "us", 1e6),
-    Course("abort-rate", "refused tries", "%", 1.0),
-];
-const PLACES: [Course; 3] = [
-    Course("balance", "max/mean load", "", 1.0),
-    Course("spread", "coefficient of variation", "", 1.0),
-    Course("moved", "keys moved", "%", 1.0),
-];
-
 /// Words as a heading.
 fn capital(words: &str) -> String {
     let mut letters = words.chars();
@@ -48,23 +29,18 @@ fn capital(words: &str) -> String {
 
 /// What runs to the right, for the words that are varied most.
 fn across(varied: &str) -> &'static str {
-    let known = ["rate", "clients", "nodes", "replicas", "vnodes", "latency", "keys", "seed"];
+    let known = ["rate", "clients", "nodes", "replicas", EVENS, "latency", "keys", "seed"];
     known.into_iter().find(|word| *word == varied).unwrap_or("value")
 }
 
-/// The figure of a party: it has the party's name where there are several.
-fn figure<'m>(member: &'m Member, word: &str, name: &str) -> Option<&'m (String, f64, String)> {
-    member.figure(&format!("{word}({name})")).or_else(|| member.figure(word))
-}
-
 /// The curves of one measure.
-fn plot(members: &[Member], names: &[String], varied: &str, course: Course) -> Plot {
-    let Course(word, title, unit, scale) = course;
+fn plot(members: &[Member], names: &[String], varied: &str, course: Curve) -> Plot {
+    let Curve(word, title, unit, scale) = course;
     let mut order: Vec<&Member> = members.iter().filter(|member| member.amount.is_some()).collect();
     crate::layout::survey::order(&mut order, |one, other| one.amount < other.amount);
     let line = |(color, name): (usize, &String)| {
         let point = |member: &&Member| {
-            let value = figure(member, word, name).map(|figure| figure.1 * scale);
+            let value = member.figure(word, name).map(|figure| figure.1 * scale);
             (member.amount.unwrap_or_default(), value)
         };
         let name = if name.is_empty() { "measured" } else { name };
@@ -89,7 +65,7 @@ fn plot(members: &[Member], names: &[String], varied: &str, course: Course) -> P
         let laws: Vec<Line> = lines.iter().filter_map(law).collect();
         lines.extend(laws);
     }
-    let evens = word == "spread" && varied == "vnodes";
+    let evens = course == SPREAD && varied == EVENS;
     if evens {
         // Straight on these axes.
         let known = order.iter().filter_map(|member| member.amount).filter(|many| *many > 0.0);
@@ -129,7 +105,7 @@ fn evened(members: &[Member], name: &str) -> Option<String> {
     };
     let known = || members.iter().filter(|it| it.amount.is_some());
     let (low, high) = (known().min_by(ranked)?, known().max_by(ranked)?);
-    let shown = |member| Some(figure(member, "spread", name)?.2.clone());
+    let shown = |member: &Member| Some(member.figure(SPREAD.0, name)?.2.clone());
     Some(format!(
         "From {} to {} virtual nodes the coefficient of variation goes from {} to {}. In theory four times as many halve it.",
         low.value,
@@ -141,11 +117,11 @@ fn evened(members: &[Member], name: &str) -> Option<String> {
 
 /// The law behind the line of a party, in a sentence.
 fn law(members: &[Member], name: &str, varied: &str) -> Option<String> {
-    if varied == "vnodes" {
+    if varied == EVENS {
         return evened(members, name);
     }
     let ("clients" | "nodes") = varied else { return None };
-    let point = |member: &Member| Some((member.amount?, figure(member, "throughput", name)?.1));
+    let point = |member: &Member| Some((member.amount?, member.figure("throughput", name)?.1));
     told(&members.iter().filter_map(point).collect::<Vec<_>>(), varied)
 }
 
@@ -173,11 +149,9 @@ pub fn Curves(
     let names = player.watch_text(|session| {
         session.scenario().asked().map(|spec| spec.name.clone()).collect::<Vec<String>>()
     });
-    let courses = player.watch_text(|session| match compared_by(session) {
-        _ if session.scenario().varies_places() => PLACES,
-        By::Places => PLACES,
-        By::Answers | By::Reads | By::Moves | By::Transfers => ANSWERS,
-        By::Commits => COMMITS,
+    let courses = player.watch_text(|session| match session.scenario().varies_places() {
+        true => PLACES.curves,
+        false => compared_by(session).curves,
     });
     let of = move |at: usize| {
         Signal::memo(move || {
@@ -198,7 +172,7 @@ pub fn Curves(
         family.members.with(|members| {
             names.with(|names| {
                 let time = |member: &Member, name: &String| {
-                    Some((member.value.clone(), figure(member, "p99", name)?.1 * 1e6))
+                    Some((member.value.clone(), member.figure("p99", name)?.1 * 1e6))
                 };
                 let knees = names.iter().filter_map(|name| {
                     let times: Vec<_> =
@@ -222,9 +196,9 @@ pub fn Curves(
         let each = courses
             .into_iter()
             .flat_map(|course| names.iter().map(move |name| (course, name.clone())));
-        let tells = |(course, name): &(Course, String)| {
+        let tells = |(course, name): &(Curve, String)| {
             let counts =
-                |member: &Member| figure(member, course.0, name).is_some_and(|it| it.1 != 0.0);
+                |member: &Member| member.figure(course.0, name).is_some_and(|it| it.1 != 0.0);
             family.members.with(|members| members.iter().any(counts))
         };
         each.filter(tells).collect::<Vec<_>>()
@@ -234,7 +208,7 @@ pub fn Curves(
         let (members, columns) = (family.members.get(), columns.get());
         let value = |column: usize, at: usize| {
             let found =
-                columns.get(column).and_then(|(course, name)| figure(&members[at], course.0, name));
+                columns.get(column).and_then(|(course, name)| members[at].figure(course.0, name));
             found.map_or(0.0, |it| it.1)
         };
         sort.rows(members.len(), &value)
@@ -245,8 +219,9 @@ pub fn Curves(
     let row = move |member: Member| {
         let (link, value) = (format!("#{}", link_of(&member.text)), member.value.clone());
         let cells = move || {
-            let shown = |(course, name): (Course, String)| {
-                figure(&member, course.0, &name)
+            let shown = |(course, name): (Curve, String)| {
+                member
+                    .figure(course.0, &name)
                     .map_or_else(|| "–".to_owned(), |figure| figure.2.clone())
             };
             columns
@@ -260,7 +235,7 @@ pub fn Curves(
     };
     let heads = move || {
         let several = names.with(Vec::len) > 1;
-        let head = |(at, (course, name)): (usize, (Course, String))| {
+        let head = |(at, (course, name)): (usize, (Curve, String))| {
             let head = if several { format!("{} {name}", course.1) } else { course.1.to_owned() };
             sort.head(at, &head, head.clone().into_view())
         };

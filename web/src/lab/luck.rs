@@ -67,8 +67,8 @@ pub fn reaches<'m>(
     seeds: &'m [Member],
 ) -> Vec<Option<Reach<'m>>> {
     let over = |name: &String| {
-        let name = format!("{}({name})", figure.word);
-        let values = seeds.iter().filter_map(move |seed| Some((seed.figure(&name)?.1, seed)));
+        let values =
+            seeds.iter().filter_map(|seed| Some((seed.figure(&figure.word, name)?.1, seed)));
         let mut values: Vec<(f64, &Member)> = values.collect();
         order(&mut values, |one, other| one.0 < other.0);
         Some([*values.first()?, values[values.len() / 2], *values.last()?])

@@ -3,13 +3,15 @@
 use shardlab_view::prelude::*;
 
 use super::luck::{Luck, TryLuck};
-use crate::layout::beside::{By, Figure, Mark, of, side_by_side};
+use crate::layout::beside::{Figure, Mark, Measured, side_by_side};
 use crate::layout::chart::Band;
+use crate::layout::places::{self, PLACES};
 use crate::layout::point::short;
 use crate::layout::series::{Rise, area, steps};
 use crate::layout::survey::order;
 use crate::layout::timeline::Scale;
 use crate::layout::unit;
+use crate::layout::yardstick::{ANSWERS, READS, Yardstick};
 use crate::player::Player;
 use crate::player::fact::{MetricFact, SeriesFact, Session};
 use crate::tenant::{self, TENANTS};
@@ -32,18 +34,15 @@ pub fn points(series: &SeriesFact) -> Vec<(u64, f64)> {
 
 /// What the parties of a run are compared by.
 #[must_use]
-pub fn compared_by(session: &Session) -> By {
-    let mut stores = session.scenario().stores();
+pub fn compared_by(session: &Session) -> &'static Yardstick {
     let busy = session.scenario().asked().any(|spec| spec.kind.is_busy());
-    match () {
-        () if busy => {
-            let mut ways = tenant::of(session).map(|bench| bench.busy);
-            ways.find(|by| *by != By::Answers).unwrap_or_default()
-        }
-        () if tenant::of(session).any(|bench| bench.busy == By::Moves) => By::Moves,
-        () if tenant::of(session).any(|bench| bench.runs_on) => By::Reads,
-        () if stores.all(|spec| spec.kind.is_surveyed()) => By::Places,
-        () => By::Answers,
+    let mut own = tenant::of(session).filter_map(|bench| bench.yardstick);
+    match own.find(|by| busy || by.always) {
+        Some(own) => own,
+        None if busy => &ANSWERS,
+        None if tenant::of(session).any(|bench| bench.runs_on) => &READS,
+        None if session.scenario().stores().all(|spec| spec.kind.is_surveyed()) => &PLACES,
+        None => &ANSWERS,
     }
 }
 
@@ -52,8 +51,7 @@ pub fn compared_by(session: &Session) -> By {
 pub fn bands(player: Player, names: &[String], word: &str, scale: f64) -> Vec<Band> {
     player.text.track();
     let band = |of: Option<&String>| {
-        let name = of.map_or_else(|| word.to_owned(), |of| format!("{word}({of})"));
-        let (low, high) = player.read(|session| session.allowed(&name))?;
+        let (low, high) = player.read(|session| session.allowed(word, of.map(String::as_str)))?;
         Some(Band { of: of.cloned(), low: low / 1e6 * scale, high: high / 1e6 * scale })
     };
     names.iter().map(Some).chain([None]).filter_map(band).collect()
@@ -64,11 +62,19 @@ pub fn bands(player: Player, names: &[String], word: &str, scale: f64) -> Vec<Ba
 pub fn figures(
     metrics: &[MetricFact],
     names: &[String],
-    by: By,
+    by: &Yardstick,
     wanted: &[String],
 ) -> (Vec<Figure>, Vec<Figure>) {
-    let metrics = metrics.iter().map(|one| (&*one.name, &*one.shown, one.value, one.meaning));
-    side_by_side(metrics, names, by, wanted)
+    let metrics = metrics.iter().filter_map(|one| {
+        let (word, shown, value, means) = (one.word, &*one.shown, one.value, one.meaning);
+        Some(Measured { word, column: column(one, names)?, shown, value, means })
+    });
+    side_by_side(metrics, names.len(), by, wanted)
+}
+
+/// The place of the party that a figure is of, if it is among these.
+fn column(metric: &MetricFact, names: &[String]) -> Option<usize> {
+    names.iter().position(|name| Some(name) == metric.of.as_ref())
 }
 
 /// The figures: a list of them, or a table where several clusters stand side by side.
@@ -99,15 +105,13 @@ pub fn Metrics(
     let zeros = RwSignal::new(false);
     // What is zero everywhere at the end is folded away.
     let tells = move |name: &str| {
-        let is_it = |it: &MetricFact| {
-            it.name.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('('))
-        };
+        let is_it = |it: &MetricFact| it.name == name || it.word == name;
         zeros.get() || whole.with(|all| all.iter().any(|it| it.value != 0 && is_it(it)))
     };
     let single = Signal::memo(move || {
         names.with(|names| {
             let all = whole.get().into_iter();
-            all.filter(|metric| of(&metric.name, names).is_none()).collect::<Vec<_>>()
+            all.filter(|metric| column(metric, names).is_none()).collect::<Vec<_>>()
         })
     });
     let grid = Signal::memo(move || {
@@ -212,13 +216,11 @@ pub fn Metrics(
 /// What the field calls a figure, with our word for it where that is another.
 fn term(word: &str) -> String {
     let term = match word {
-        "wrong" => "stale reads",
-        "spread" => "coefficient of variation",
-        "balance" => "max/mean load",
-        "lost" => "data loss",
-        _ => return word.to_owned(),
+        "wrong" => Some("stale reads"),
+        "lost" => Some("data loss"),
+        _ => places::term(word),
     };
-    format!("{term} ({word})")
+    term.map_or_else(|| word.to_owned(), |term| format!("{term} ({word})"))
 }
 
 /// The head of a column, with what sorts by it.
@@ -256,11 +258,29 @@ fn beside(figure: Figure) -> View {
     }
 }
 
-/// The numbers that have a course over time, in the order in which they are offered: of clusters that
-/// own keys by a map, and of those that agree on a log.
-/// The names of the courses that a run has: of each cluster, where there are several.
+/// The names of the numbers that have a course over time, in the order in which they are offered.
 #[must_use]
 pub fn courses(session: &Session) -> Vec<String> {
+    let all = coursed(session).into_iter();
+    all.map(|(word, of)| MetricFact::named(word, of.as_deref())).collect()
+}
+
+/// The number that the timeline draws at first: one that an expectation speaks of, if it has a course; else the first
+/// course of the cluster that the expectations name first; else the first course of all.
+#[must_use]
+pub fn first_course(session: &Session) -> String {
+    let (all, first) = (coursed(session), session.first_expected());
+    let spoken = |wanted: &String| {
+        let of = |party| all.iter().find(|(word, of)| word == wanted && of.as_deref() == party);
+        of(first).or_else(|| of(None))
+    };
+    let found = session.scenario().expected_numbers().iter().find_map(spoken);
+    let found = found.or_else(|| all.iter().find(|it| it.1.as_deref() == first)).or(all.first());
+    found.map(|(word, of)| MetricFact::named(word, of.as_deref())).unwrap_or_default()
+}
+
+/// The words of these numbers, each with its cluster where there are several.
+fn coursed(session: &Session) -> Vec<(&'static str, Option<String>)> {
     // What takes no time has no course.
     let clusters = session.snapshot().clusters;
     let several = clusters.len() > 1;
@@ -271,7 +291,7 @@ pub fn courses(session: &Session) -> Vec<String> {
         }
     }
     // One word of all clusters stands together.
-    let mut words: Vec<&str> = Vec::new();
+    let mut words: Vec<&'static str> = Vec::new();
     for (word, _) in &found {
         if !words.contains(word) {
             words.push(word);
@@ -282,13 +302,10 @@ pub fn courses(session: &Session) -> Vec<String> {
         let mut of: Vec<usize> =
             found.iter().filter(|(known, _)| *known == word).map(|(_, party)| *party).collect();
         order(&mut of, |one, other| one < other);
-        let name = |party: usize| clusters.get(party).map(|cluster| cluster.name.as_str());
-        names.extend(of.into_iter().map(|party| match name(party).filter(|_| several) {
-            Some(name) => format!("{word}({name})"),
-            None => word.to_owned(),
-        }));
+        let name = |party: usize| clusters.get(party).filter(|_| several).map(|it| it.name.clone());
+        names.extend(of.into_iter().map(|party| (word, name(party))));
     }
-    names.retain(|name| session.series(name).is_some());
+    names.retain(|(word, of)| session.series(&MetricFact::named(word, of.as_deref())).is_some());
     names
 }
 

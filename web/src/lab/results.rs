@@ -9,10 +9,12 @@ use super::luck::{Luck, Reach, TryLuck, reaches};
 use super::metrics::{bands, compared_by, figures};
 use super::stage::Stage;
 use crate::layout::answer::{self, Answered};
-use crate::layout::beside::{By, Cell, Figure, Mark};
+use crate::layout::beside::{Cell, Figure, Mark};
 use crate::layout::chart::{Band, Line, Measure, Plot};
+use crate::layout::places::moved;
 use crate::layout::point::short;
 use crate::layout::unit;
+use crate::layout::yardstick::Asked;
 use crate::player::fact::{LatencyFact, MetricFact, Outcome, Session, Span, TroubleFact};
 use crate::player::{Player, link_of};
 use crate::tenant::{self, TENANTS};
@@ -67,8 +69,7 @@ fn reader(player: Player) -> RwSignal<u64> {
 /// How the parties of a run have answered.
 fn answers(facts: &[LatencyFact], whole: &[MetricFact]) -> Vec<Answered> {
     let wrong = |name: &str| {
-        let figure = [format!("wrong({name})"), "wrong".to_owned()];
-        let of = whole.iter().find(|one| figure.contains(&one.name));
+        let of = whole.iter().find(|one| one.is("wrong", name));
         (of.map_or(0, |one| one.value) / 1_000_000) as u64
     };
     facts.iter().map(|fact| answered(fact, wrong(&fact.name))).collect()
@@ -85,7 +86,13 @@ fn Overlay(player: Player, name: String, text: String, laid: Laid) -> View {
     effect(move || {
         read.track();
         let (facts, whole) = other.read(|it| (it.latencies(), it.final_metrics()));
-        let said = answer::of_answers(&answers(&facts, &whole));
+        let mut said = answer::of_answers(&answers(&facts, &whole));
+        if let Some(halt) = other.halted.get() {
+            said += &format!(
+                " That is up to {}, where it waits before what takes long.",
+                unit::moment(halt.0)
+            );
+        }
         laid.set(Some((facts, said, name.clone())));
     });
     on_cleanup(move || laid.set(None));
@@ -191,25 +198,18 @@ pub fn Results(
     });
     let complete = player.watch_slowly(Session::is_complete);
     let answer = Signal::memo(move || {
-        if by.get() == By::Commits {
-            return heads.with(|heads| names.with(|names| answer::of_commits(heads, names)));
-        }
+        let (heads, names, wanted) = (&heads.get(), &names.get(), &wanted.get());
         // What a text was written to show comes before what is usually asked.
-        let expected = heads.with(|heads| {
-            names.with(|names| wanted.with(|wanted| answer::of_expected(heads, names, wanted)))
-        });
-        // Who is the fastest is no answer where a text is about something else, such as what is oversold.
-        let is_race = wanted.with(|wanted| wanted.iter().any(|word| word == "wrong-time"));
-        let has_news = names.with(Vec::len) > 1 && (!expected.is_empty() || caught.get().is_some());
-        if by.get() == By::Transfers && (is_race || !has_news) {
-            return heads.with(|heads| names.with(|names| answer::of_transfers(heads, names)));
+        let expected = answer::of_expected(heads, names, wanted);
+        let (is_told, is_laid) = (!expected.is_empty(), laid.with(Option::is_some));
+        let asked =
+            Asked { heads, names, wanted, is_told, is_laid, is_caught: caught.get().is_some() };
+        if let Some(own) = (by.get().answer)(&asked) {
+            return own;
         }
-        if !expected.is_empty() && laid.with(Option::is_none) {
+        if is_told && !is_laid {
             let claim = caught.get().map(|(claim, _)| format!("Caught: {claim}. "));
             return claim.unwrap_or_default() + &expected;
-        }
-        if by.get() == By::Places {
-            return heads.with(|heads| names.with(|names| answer::of_places(heads, names)));
         }
         // That something went wrong, as the text says it does, is what it was written to show.
         if let Some((claim, reason)) = caught.get().filter(|_| laid.with(Option::is_none)) {
@@ -468,35 +468,13 @@ fn spread(facts: &[LatencyFact]) -> Plot {
     }
 }
 
-/// What a change of the map moved, against how even the load is; nothing where only one of them is known.
-fn moved(heads: &[Figure], names: &[String]) -> Option<Plot> {
-    let find = |word: &str| heads.iter().find(|figure| figure.word == word);
-    let (moved, balance) = (find("moved")?, find("balance")?);
-    let cells = names.iter().zip(&moved.cells).zip(&balance.cells).enumerate();
-    let line = |(color, ((name, moved), balance)): (usize, ((&String, _), _))| {
-        let point = (number(moved), Some(number(balance)));
-        Line { name: name.clone(), color, points: vec![point] }
-    };
-    Some(Plot {
-        title: "Moved against balance: best at the lower left".to_owned(),
-        across: Measure { title: "keys moved", unit: "%", log: false },
-        up: Measure { title: "max/mean load", unit: "", log: false },
-        lines: cells.map(line).collect(),
-        shades: Vec::new(),
-        bands: Vec::new(),
-    })
-}
-
-fn number(cell: &Cell) -> f64 {
-    cell.value as f64 / 1e6
-}
-
 /// One figure of all parties, a bar each, with how far it reaches over other seeds.
 fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> View {
     let spans = reaches(figure, names, seeds);
     let most_seen = spans.iter().flatten().map(|ends| ends[2].0).fold(0.0, f64::max);
-    let most = figure.cells.iter().map(number).fold(most_seen, f64::max).max(f64::MIN_POSITIVE);
-    let mean = figure.cells.iter().map(number).sum::<f64>() / names.len().max(1) as f64;
+    let most =
+        figure.cells.iter().map(Cell::number).fold(most_seen, f64::max).max(f64::MIN_POSITIVE);
+    let mean = figure.cells.iter().map(Cell::number).sum::<f64>() / names.len().max(1) as f64;
     let bar = |((name, cell), span): ((&String, &Cell), &Option<Reach<'_>>)| {
         let marked = cell.mark == Some(Mark::Best);
         let (class, sign, said) =
@@ -508,7 +486,7 @@ fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> View {
         });
         let ends = span.as_ref().map(|ends| {
             let end = |(at, (_, seed)): (usize, &(f64, &Member))| {
-                let shown = seed.figure(&format!("{}({name})", figure.word)).map(|it| it.2.clone());
+                let shown = seed.figure(&figure.word, name).map(|it| it.2.clone());
                 let title = format!("The {}: open seed {}", ["least", "median", "most"][at], seed.value);
                 view! { <a href=format!("#{}", link_of(&seed.text)) title=title>{shown}</a>{(at < 2).then_some(" – ")} }
             };
@@ -516,9 +494,9 @@ fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> View {
             view! { <td class="bar-ends">{ends}</td> }
         });
         view! {
-            <tr class=class data-cluster=name.clone() data-value=number(cell).to_string()>
+            <tr class=class data-cluster=name.clone() data-value=cell.number().to_string()>
                 <th scope="row">{name.clone()}</th>
-                <td class="bar-room"><span class="bar-fill" style:width=wide(number(cell))></span><span class="bar-mean" style:left=wide(mean)></span>{whisker}</td>
+                <td class="bar-room"><span class="bar-fill" style:width=wide(cell.number())></span><span class="bar-mean" style:left=wide(mean)></span>{whisker}</td>
                 <td><span class="rank" aria-hidden="true">{sign}</span>{cell.shown.clone()}<span class="hidden-words">{said}</span></td>
                 {ends}
             </tr>

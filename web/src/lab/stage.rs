@@ -86,7 +86,8 @@ pub fn Preparing(
     player: Player,
 ) -> View {
     let progress = Signal::memo(move || player.preparing.get());
-    let waits = Signal::memo(move || progress.with(Option::is_some));
+    let waits =
+        Signal::memo(move || progress.with(Option::is_some) && player.halted.get().is_none());
     let hundredths =
         move || progress.with(|progress| progress.map_or(0, |one| one.done * 100 / one.all.max(1)));
     view! {
@@ -104,6 +105,20 @@ pub fn Preparing(
             </div>
         </Show>
     }
+}
+
+/// Why the run halts and what can be done, while it does.
+#[component]
+pub fn Halted(
+    /// The run.
+    player: Player,
+) -> View {
+    let whose = Signal::memo(move || {
+        player.halted.get()?;
+        let is_it = |bench: &&Bench| bench.halted.is_some() && player.read(|it| bench.is_in(it));
+        TENANTS.iter().position(is_it)
+    });
+    (move || TENANTS[whose.get()?].halted.map(|view| untrack(|| view(player)))).into_view()
 }
 
 /// Patterns that say by shape what a color says.

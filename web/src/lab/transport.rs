@@ -98,7 +98,9 @@ pub fn Until(
         if narrow { ("until-log", "until-log-words") } else { ("until", "until-words") };
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        player.run_until(&words.get_untracked());
+        let roles: Vec<&str> =
+            player.read(|session| tenant::of(session).flat_map(|it| it.roles).copied().collect());
+        player.run_until(&words.get_untracked(), &roles);
     };
     view! {
         <form class="until" class:until-log=narrow on:submit=submit>

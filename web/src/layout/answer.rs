@@ -1,6 +1,6 @@
-//! The answer of a run in a sentence or two: who is faster and by how much, who was wrong, who moved the least.
+//! The answer of a run in a sentence or two: who is faster and by how much, and who was wrong.
 
-use super::beside::{Cell, Figure, Mark};
+use super::beside::{Cell, Figure};
 use super::unit;
 
 /// How the requests to one party ended.
@@ -31,7 +31,8 @@ pub const FEW: u64 = 20;
 const ALIKE: f64 = 1.1;
 
 /// Names in a row: a, b and c.
-fn row(names: &[&str]) -> String {
+#[must_use]
+pub fn row(names: &[&str]) -> String {
     match names {
         [] => String::new(),
         [one] => (*one).to_owned(),
@@ -169,73 +170,6 @@ pub fn knee(times: &[(String, f64)], varied: &str) -> Option<String> {
     ))
 }
 
-/// Who commits the most, whose tries are for nothing, and who loses updates.
-#[must_use]
-pub fn of_commits(heads: &[Figure], names: &[String]) -> String {
-    let cells = |word: &str| {
-        let figure = heads.iter().find(|figure| figure.word == word);
-        let cells = figure.map(|figure| figure.cells.as_slice()).unwrap_or_default();
-        names.iter().zip(cells).collect::<Vec<_>>()
-    };
-    let lost = cells("drift");
-    let loses = |name: &str| lost.iter().any(|(of, cell)| *of == name && cell.value != 0);
-    let done = cells("throughput");
-    let right = done.iter().filter(|(name, _)| !loses(name));
-    let most = right.max_by_key(|(_, cell)| cell.value);
-    let mut words = Vec::new();
-    if let Some((name, cell)) = most {
-        words.push(format!("The most commits without a loss: {name} with {}.", cell.shown));
-    }
-    let refused = cells("abort-rate");
-    if let Some((name, cell)) = refused.iter().max_by_key(|(_, cell)| cell.value)
-        && cell.value > 0
-    {
-        words.push(format!("The most refusals: {name} with {} of all tries.", cell.shown));
-    }
-    let losers: Vec<&str> = names.iter().map(String::as_str).filter(|name| loses(name)).collect();
-    if !losers.is_empty() {
-        words.push(format!("Updates were lost by {}.", row(&losers)));
-    }
-    words.join(" ")
-}
-
-/// Who moves money the fastest, at what price, and for whom the accounts did not add up meanwhile.
-#[must_use]
-pub fn of_transfers(heads: &[Figure], names: &[String]) -> String {
-    let cell = |word: &str, at: usize| {
-        let figure = heads.iter().find(|figure| figure.word == word);
-        figure.and_then(|figure| figure.cells.get(at))
-    };
-    let value = |word: &str, at: usize| cell(word, at).map_or(0, |cell| cell.value);
-    let shown = |word: &str, at: usize| cell(word, at).map_or("0", |cell| cell.shown.as_str());
-    let is_right = |at: &usize| value("wrong-time", *at) == 0;
-    let answers = || (0..names.len()).filter(|at| value("p99", *at) > 0);
-    let fastest = answers().min_by_key(|at| value("p99", *at));
-    let right = answers().filter(is_right).min_by_key(|at| value("p99", *at));
-    let mut words = Vec::new();
-    if let Some(at) = right {
-        let among =
-            if answers().all(|at| is_right(&at)) { "" } else { " whose accounts always add up" };
-        words.push(format!(
-            "The fastest{among} is {}: 99 % of the transfers within {}, at {} messages and {} writes each.",
-            names[at],
-            shown("p99", at),
-            shown("transfer-messages", at),
-            shown("transfer-writes", at),
-        ));
-    }
-    if let Some(at) = fastest.filter(|at| !is_right(at)) {
-        let why = if value("lock-time", at) == 0 { ", as it holds no locks" } else { "" };
-        words.push(format!(
-            "Faster is {} with {}{why}; but for {} the accounts did not add up.",
-            names[at],
-            shown("p99", at),
-            shown("wrong-time", at),
-        ));
-    }
-    words.join(" ")
-}
-
 /// What went wrong, as a text expects it, and how one sees it.
 #[must_use]
 pub fn of_caught(claim: &str, reason: &str) -> String {
@@ -255,7 +189,7 @@ pub fn of_expected(heads: &[Figure], names: &[String], wanted: &[String]) -> Str
     let asked = heads.iter().filter(|figure| wanted.contains(&figure.word));
     let sentence = |figure: &Figure| {
         let cells: Vec<(&Cell, &String)> =
-            figure.cells.iter().zip(names).filter(|(cell, _)| cell.shown != "–").collect();
+            figure.cells.iter().zip(names).filter(|(cell, _)| cell.is_there).collect();
         let least = cells.iter().min_by_key(|(cell, _)| cell.value)?;
         let most = cells.iter().max_by_key(|(cell, _)| cell.value)?;
         if least.0.shown == most.0.shown {
@@ -273,25 +207,6 @@ pub fn of_expected(heads: &[Figure], names: &[String], wanted: &[String]) -> Str
         Some(format!("{}{rest}: {said}.", first.to_uppercase()))
     };
     asked.filter_map(sentence).take(2).collect::<Vec<_>>().join(" ")
-}
-
-/// Who is best by the figures that tell them apart, two at most.
-#[must_use]
-pub fn of_places(heads: &[Figure], names: &[String]) -> String {
-    let best = heads.iter().filter_map(|figure| {
-        let marked =
-            figure.cells.iter().zip(names).filter(|(cell, _)| cell.mark == Some(Mark::Best));
-        let (cells, best): (Vec<_>, Vec<&str>) =
-            marked.map(|(cell, name)| (cell, name.as_str())).unzip();
-        let shown = &cells.first()?.shown;
-        let what = match figure.word.as_str() {
-            "balance" => "The most even load",
-            "moved" => "The fewest keys moved",
-            _ => return None,
-        };
-        (best.len() <= 3).then(|| format!("{what}: {} with {shown}.", row(&best)))
-    });
-    best.take(2).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -382,30 +297,6 @@ mod tests {
     }
 
     #[test]
-    fn transfers_are_fast_and_right() {
-        let figure = |word: &str, cells: [(&str, i64); 2]| {
-            let cell = |(shown, value): (&str, i64)| Cell {
-                shown: shown.into(),
-                value,
-                ..Cell::default()
-            };
-            Figure { word: word.into(), head: "", means: "", cells: cells.map(cell).into() }
-        };
-        let heads = [
-            figure("p99", [("20 ms", 20), ("9 ms", 9)]),
-            figure("transfer-messages", [("8", 8), ("4", 4)]),
-            figure("transfer-writes", [("5", 5), ("3", 3)]),
-            figure("wrong-time", [("0 ms", 0), ("2 s", 2)]),
-        ];
-        let names = ["two-phase", "saga"].map(String::from);
-        assert_eq!(
-            of_transfers(&heads, &names),
-            "The fastest whose accounts always add up is two-phase: 99 % of the transfers within 20 ms, at 8 messages \
-             and 5 writes each. Faster is saga with 9 ms, as it holds no locks; but for 2 s the accounts did not add up."
-        );
-    }
-
-    #[test]
     fn what_was_caught_is_said_with_its_proof() {
         assert_eq!(
             of_caught("not fresh", "Two wrote."),
@@ -415,8 +306,12 @@ mod tests {
 
     #[test]
     fn what_a_text_expects_is_said_first() {
-        let cell =
-            |(shown, value): (&str, i64)| Cell { shown: shown.into(), value, mark: None, share: 0 };
+        let cell = |(shown, value): (&str, i64)| Cell {
+            shown: shown.into(),
+            value,
+            is_there: true,
+            ..Cell::default()
+        };
         let figure = |word: &str, cells: Vec<(&str, i64)>| Figure {
             word: word.into(),
             head: if word == "moved" { "keys moved" } else { "" },
@@ -435,18 +330,5 @@ mod tests {
             of_expected(&heads, &names, &wanted),
             "Write cost: 7 with a and 4 with b. Keys moved: from 9 % with a to 89 % with c."
         );
-    }
-
-    #[test]
-    fn places_name_the_best_twice() {
-        let cell = |shown: &str, mark| Cell { shown: shown.into(), mark, ..Cell::default() };
-        let figure = |word: &str, cells| Figure { word: word.into(), head: "", means: "", cells };
-        let heads = [
-            figure("balance", vec![cell("1.2", None), cell("1.01", Some(Mark::Best))]),
-            figure("moved", vec![cell("9 %", Some(Mark::Best)), cell("80 %", Some(Mark::Worst))]),
-        ];
-        let names = ["ring", "maglev"].map(String::from);
-        let wanted = "The most even load: maglev with 1.01. The fewest keys moved: ring with 9 %.";
-        assert_eq!(of_places(&heads, &names), wanted);
     }
 }

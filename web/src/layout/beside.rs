@@ -1,6 +1,8 @@
 //! The figures of several clusters side by side: what one asks first as a table with a line for each
 //! cluster and a mark at the best and the worst, the rest as a list.
 
+use super::yardstick::Yardstick;
+
 /// A figure of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cell {
@@ -12,6 +14,8 @@ pub struct Cell {
     pub share: u32,
     /// The number itself, in millionths.
     pub value: i64,
+    /// Whether the cluster has such a figure.
+    pub is_there: bool,
 }
 
 /// How a figure compares.
@@ -36,131 +40,49 @@ pub struct Figure {
     pub cells: Vec<Cell>,
 }
 
-/// What one asks first of clusters that are read, and of others, each with the head of its column: speed,
-/// cost and truth stand together, so that they are seen without scrolling.
-const READS: [(&str, &str); 7] = [
-    ("throughput", "answers"),
-    ("read-p50", "p50"),
-    ("messages-per-read", "messages"),
-    ("staleness-max", "stale"),
-    ("wrong", "stale reads"),
-    ("read-p99", "p99"),
-    ("read-p999", "p99.9"),
-];
-const OTHERS: [(&str, &str); 6] = [
-    ("throughput", "answers"),
-    ("p50", "p50"),
-    ("p99", "p99"),
-    ("p999", "p99.9"),
-    ("messages", "messages"),
-    ("wrong", "stale reads"),
-];
-
-const COMMITTED: [(&str, &str); 6] = [
-    ("throughput", "commits"),
-    ("drift", "lost"),
-    ("abort-rate", "refused"),
-    ("p50", "p50"),
-    ("p99", "p99"),
-    ("wasted", "wasted"),
-];
-
-const TRANSFERRED: [(&str, &str); 7] = [
-    ("throughput", "commits"),
-    ("p50", "p50"),
-    ("p99", "p99"),
-    ("transfer-messages", "messages"),
-    ("transfer-writes", "writes"),
-    ("lock-time", "locked"),
-    ("wrong-time", "total wrong"),
-];
-
-const PLACED: [(&str, &str); 7] = [
-    ("balance", "max/mean load"),
-    ("moved", "keys moved"),
-    ("moved-bytes", "data moved"),
-    ("spread", "variation"),
-    ("fan-out", "nodes a query asks"),
-    ("unavailable", "unavailable"),
-    ("memory", "memory"),
-];
-
-const MOVED: [(&str, &str); 6] = [
-    ("dark-time", "dark shard"),
-    ("key-dark", "dark key"),
-    ("p99", "p99"),
-    ("throughput", "answers"),
-    ("shard-bytes", "copied"),
-    ("turned-away", "refused"),
-];
-
-/// What clusters are compared by.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum By {
-    /// How they answer.
-    #[default]
-    Answers,
-    /// How they answer reads.
-    Reads,
-    /// Where they place keys.
-    Places,
-    /// How many transactions they commit.
-    Commits,
-    /// How their shards move.
-    Moves,
-    /// What it costs them to move money across shards.
-    Transfers,
+/// A figure of one cluster as it was measured.
+#[derive(Clone, Copy, Debug)]
+pub struct Measured<'m> {
+    /// Its word.
+    pub word: &'m str,
+    /// The place of its cluster.
+    pub column: usize,
+    /// How it reads.
+    pub shown: &'m str,
+    /// The number itself, in millionths.
+    pub value: i64,
+    /// What it means.
+    pub means: &'static str,
 }
 
-/// The word of a figure and the place of its cluster, if it is of one of these.
-#[must_use]
-pub fn of<'a>(name: &'a str, names: &[String]) -> Option<(&'a str, usize)> {
-    let (word, of) = name.strip_suffix(')')?.split_once('(')?;
-    Some((word, names.iter().position(|name| name == of)?))
-}
-
-/// What one asks first, and the rest, where a figure that is zero everywhere comes last: first of all the words that
-/// are wanted. A metric is its name, how it reads, its value and what it means.
+/// What one asks first of so many clusters, and the rest, where a figure that is zero everywhere comes last: first of all the
+/// words that are wanted.
 #[must_use]
 pub fn side_by_side<'m>(
-    metrics: impl Iterator<Item = (&'m str, &'m str, i64, &'static str)>,
-    names: &[String],
-    by: By,
+    metrics: impl Iterator<Item = Measured<'m>>,
+    clusters: usize,
+    by: &Yardstick,
     wanted: &[String],
 ) -> (Vec<Figure>, Vec<Figure>) {
-    let usual: &[(&str, &'static str)] = match by {
-        By::Answers => &OTHERS,
-        By::Reads => &READS,
-        By::Places => &PLACED,
-        By::Commits => &COMMITTED,
-        By::Moves => &MOVED,
-        By::Transfers => &TRANSFERRED,
-    };
     let is_wanted = |word: &str| wanted.iter().any(|one| one == word);
-    let head = |word: &str| usual.iter().find(|one| one.0 == word).map_or("", |one| one.1);
-    let mut first: Vec<(&str, &'static str)> =
-        wanted.iter().map(|word| (&**word, head(word))).collect();
-    first.extend(usual.iter().filter(|one| !is_wanted(one.0)));
-    let mut figures: Vec<(Figure, Vec<Option<i64>>)> = Vec::new();
-    for (name, shown, value, means) in metrics {
-        let Some((word, column)) = of(name, names) else { continue };
-        let at = figures.iter().position(|(figure, _)| figure.word == word).unwrap_or_else(|| {
-            let head = first.iter().find(|(first, _)| *first == word).map_or("", |(_, head)| head);
-            let cells = vec![Cell { shown: "–".to_owned(), ..Cell::default() }; names.len()];
-            figures.push((
-                Figure { word: word.to_owned(), head, means, cells },
-                vec![None; names.len()],
-            ));
+    let head = |word: &str| by.heads.iter().find(|one| one.0 == word).map_or("", |one| one.1);
+    let mut first: Vec<&str> = wanted.iter().map(String::as_str).collect();
+    first.extend(by.heads.iter().map(|one| one.0).filter(|word| !is_wanted(word)));
+    let mut figures: Vec<Figure> = Vec::new();
+    for Measured { word, column, shown, value, means } in metrics {
+        let at = figures.iter().position(|figure| figure.word == word).unwrap_or_else(|| {
+            let cells = vec![Cell { shown: "–".to_owned(), ..Cell::default() }; clusters];
+            figures.push(Figure { word: word.to_owned(), head: head(word), means, cells });
             figures.len() - 1
         });
-        figures[at].0.cells[column].shown = shown.to_owned();
-        figures[at].1[column] = Some(value);
+        let shown = shown.to_owned();
+        figures[at].cells[column] = Cell { shown, value, is_there: true, ..Cell::default() };
     }
-    let idle = |values: &[Option<i64>]| values.iter().flatten().all(|value| *value == 0);
+    let idle = |figure: &Figure| figure.cells.iter().all(|cell| cell.value == 0);
     // Where nobody asks anything, that it was all answered at once is no news.
-    let asked = |(figure, values): &(Figure, Vec<Option<i64>>)| {
-        let place = first.iter().position(|(word, _)| *word == figure.word);
-        place.filter(|_| by == By::Reads || !idle(values))
+    let asked = |figure: &Figure| {
+        let place = first.iter().position(|word| *word == figure.word);
+        place.filter(|_| by.keeps_zeros || !idle(figure))
     };
     let (mut heads, mut rest) = (Vec::new(), Vec::new());
     // By place and not by a sort: there are few, and a sort is much code.
@@ -168,7 +90,7 @@ pub fn side_by_side<'m>(
         let kept = core::mem::take(&mut figures);
         for one in kept {
             let asked = asked(&one);
-            if asked.unwrap_or(first.len() + usize::from(idle(&one.1))) != place {
+            if asked.unwrap_or(first.len() + usize::from(idle(&one))) != place {
                 figures.push(one);
             } else if asked.is_some() {
                 heads.push(one);
@@ -177,19 +99,29 @@ pub fn side_by_side<'m>(
             }
         }
     }
-    let balance = heads.iter().find(|it| it.0.word == "balance").map(|it| it.1.clone());
-    for (figure, values) in &mut heads {
-        compare(&mut figure.cells, values, figure.word == "throughput");
-        if let Some(balance) = balance.as_ref().filter(|_| figure.word == "moved") {
-            mark_among_balanced(&mut figure.cells, values, balance);
-        }
-        // Of other figures nobody knows whether more or less is better.
-        if figure.head.is_empty() {
-            figure.cells.iter_mut().for_each(|cell| cell.mark = None);
-        }
+    for figure in &mut heads {
+        compare(&mut figure.cells, figure.word == "throughput");
     }
-    let figures = |list: Vec<(Figure, _)>| list.into_iter().map(|(figure, _)| figure).collect();
-    (figures(heads), figures(rest))
+    super::places::mark(&mut heads);
+    // Of other figures nobody knows whether more or less is better.
+    for figure in heads.iter_mut().filter(|figure| figure.head.is_empty()) {
+        figure.cells.iter_mut().for_each(|cell| cell.mark = None);
+    }
+    (heads, rest)
+}
+
+/// What each cluster has of the figure with that word; nothing if there is none.
+#[must_use]
+pub fn cells<'f>(figures: &'f [Figure], word: &str) -> &'f [Cell] {
+    figures.iter().find(|figure| figure.word == word).map_or(&[], |figure| &figure.cells)
+}
+
+impl Cell {
+    /// The number in its base unit.
+    #[must_use]
+    pub fn number(&self) -> f64 {
+        self.value as f64 / 1e6
+    }
 }
 
 impl Figure {
@@ -206,42 +138,20 @@ impl Figure {
     }
 }
 
-/// A node that happens to get too few keys moves fewer than it should: within this part of the least, none is better.
-const NEARLY: i64 = 10;
-
-/// The fullest node of a placement that is lopsided has more than so many times the mean, in millionths.
-const LOPSIDED: i64 = 2_000_000;
-
-/// Who leaves all keys on one node moves none, and is not the best for it.
-fn mark_among_balanced(cells: &mut [Cell], values: &[Option<i64>], balance: &[Option<i64>]) {
-    let counts = |(value, balance): (&Option<i64>, _)| value.filter(|_| balance <= &Some(LOPSIDED));
-    let values: Vec<Option<i64>> = values.iter().zip(balance).map(counts).collect();
-    let mut ranked: Vec<Cell> = cells.iter().map(|it| Cell { mark: None, ..it.clone() }).collect();
-    compare(&mut ranked, &values, false);
-    let least = values.iter().flatten().min().copied().unwrap_or(0);
-    let is_near = |value: &i64| *value <= least + least / NEARLY;
-    let differ = !values.iter().flatten().all(is_near);
-    for ((cell, ranked), value) in cells.iter_mut().zip(ranked).zip(&values) {
-        let mark = if value.as_ref().is_some_and(is_near) { Some(Mark::Best) } else { ranked.mark };
-        cell.mark = value.and(mark).filter(|_| differ);
-    }
-}
-
 /// Marks the best and the worst, unless all are alike.
-fn compare(cells: &mut [Cell], values: &[Option<i64>], more_is_better: bool) {
-    let known = || values.iter().flatten();
+pub(super) fn compare(cells: &mut [Cell], more_is_better: bool) {
+    let known = || cells.iter().filter(|cell| cell.is_there).map(|cell| cell.value);
     let (Some(least), Some(most)) = (known().min(), known().max()) else { return };
-    for (cell, value) in cells.iter_mut().zip(values) {
-        cell.value = value.unwrap_or(0);
-        cell.share = value.map_or(0, |value| (value.max(0) * 1_000 / (*most).max(1)) as u32);
+    for cell in cells.iter_mut() {
+        cell.share = (cell.value.max(0) * 1_000 / most.max(1)) as u32;
     }
     if least == most {
         return;
     }
     let (best, worst) = if more_is_better { (most, least) } else { (least, most) };
     // Figures that read the same are marked the same.
-    let shown = |wanted: &i64| {
-        Some(cells[values.iter().position(|it| *it == Some(*wanted))?].shown.clone())
+    let shown = |wanted: i64| {
+        Some(cells.iter().find(|it| it.is_there && it.value == wanted)?.shown.clone())
     };
     let (best, worst) = (shown(best), shown(worst));
     for cell in cells.iter_mut().filter(|_| best != worst) {
@@ -273,6 +183,7 @@ pub fn keep_sure(cells: &mut [Cell], spans: &[Option<(f64, f64)>]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::layout::yardstick::{ANSWERS, READS};
 
     #[test]
     fn a_mark_stays_where_other_seeds_bear_it_out() {
@@ -297,63 +208,28 @@ mod tests {
         assert_eq!(marks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
     }
 
-    #[test]
-    fn who_moves_nothing_by_being_lopsided_is_not_the_best() {
-        let metrics = [
-            ("moved(a)", "0 %", 0, ""),
-            ("moved(b)", "11 %", 110_000, ""),
-            ("moved(c)", "89 %", 890_000, ""),
-            ("balance(a)", "9", 9_000_000, ""),
-            ("balance(b)", "1.1", 1_100_000, ""),
-            ("balance(c)", "1", 1_000_000, ""),
-        ];
-        let names = ["a", "b", "c"].map(String::from);
-        let (heads, _) = side_by_side(metrics.into_iter(), &names, By::Places, &[]);
-        let moved = heads.iter().find(|it| it.word == "moved").expect("it is asked first");
-        let marks: Vec<_> = moved.cells.iter().map(|it| it.mark).collect();
-        assert_eq!(marks, [None, Some(Mark::Best), Some(Mark::Worst)]);
-    }
-
-    #[test]
-    fn who_moves_a_little_less_is_no_better() {
-        let marks = |values: [i64; 3]| {
-            let names = ["a", "b", "c"].map(String::from);
-            let words =
-                names.each_ref().map(|name| [format!("moved({name})"), format!("balance({name})")]);
-            let shown = values.map(|it| it.to_string());
-            let metrics = (0..3).flat_map(|at| {
-                [
-                    (&*words[at][0], &*shown[at], values[at], ""),
-                    (&*words[at][1], "1", 1_000_000, ""),
-                ]
-            });
-            let (heads, _) = side_by_side(metrics, &names, By::Places, &[]);
-            let moved = heads.iter().find(|it| it.word == "moved").expect("it is asked first");
-            moved.cells.iter().map(|it| it.mark).collect::<Vec<_>>()
-        };
-        assert_eq!(marks([106, 111, 890]), [Some(Mark::Best), Some(Mark::Best), Some(Mark::Worst)]);
-        assert_eq!(marks([106, 111, 112]), [None; 3]);
-    }
-
-    const NAMES: [&str; 3] = ["log", "lease", "local"];
-    const METRICS: [(&str, &str, i64, &str); 12] = [
-        ("failed(log)", "0", 0, ""),
-        ("keys(log)", "4", 4, ""),
-        ("read-p50(log)", "20 ms", 20, ""),
-        ("read-p50(lease)", "8 ms", 8, ""),
-        ("read-p50(local)", "8 ms", 8, ""),
-        ("throughput(log)", "9 /s", 9, ""),
-        ("throughput(lease)", "12 /s", 12, ""),
-        ("throughput(local)", "11 /s", 11, ""),
-        ("wrong(log)", "0", 0, ""),
-        ("wrong(lease)", "0", 0, ""),
-        ("wrong(local)", "0", 0, ""),
-        ("read-after(orders)", "7", 7, ""),
+    /// Of three clusters.
+    const METRICS: [(&str, usize, &str, i64); 11] = [
+        ("failed", 0, "0", 0),
+        ("keys", 0, "4", 4),
+        ("read-p50", 0, "20 ms", 20),
+        ("read-p50", 1, "8 ms", 8),
+        ("read-p50", 2, "8 ms", 8),
+        ("throughput", 0, "9 /s", 9),
+        ("throughput", 1, "12 /s", 12),
+        ("throughput", 2, "11 /s", 11),
+        ("wrong", 0, "0", 0),
+        ("wrong", 1, "0", 0),
+        ("wrong", 2, "0", 0),
     ];
 
+    fn measured() -> impl Iterator<Item = Measured<'static>> {
+        let one = |(word, column, shown, value)| Measured { word, column, shown, value, means: "" };
+        METRICS.into_iter().map(one)
+    }
+
     fn both(reads: bool) -> (Vec<Figure>, Vec<Figure>) {
-        let by = if reads { By::Reads } else { By::Answers };
-        side_by_side(METRICS.into_iter(), &NAMES.map(String::from), by, &[])
+        side_by_side(measured(), 3, if reads { &READS } else { &ANSWERS }, &[])
     }
 
     #[test]
@@ -367,8 +243,7 @@ mod tests {
         assert_eq!(rest[0].cells[1].shown, "–");
         assert_eq!(words(&both(false).0), ["throughput"]);
         let wanted = ["keys".to_owned(), "wrong".to_owned()];
-        let names = NAMES.map(String::from);
-        let (heads, _) = side_by_side(METRICS.into_iter(), &names, By::Answers, &wanted);
+        let (heads, _) = side_by_side(measured(), 3, &ANSWERS, &wanted);
         assert_eq!(words(&heads), ["keys", "throughput"]);
     }
 

@@ -9,6 +9,7 @@ use web_sys::{DragEvent, Event, File, HtmlInputElement, HtmlTextAreaElement};
 
 use crate::layout::unit;
 use crate::player::fact::choice::{self, Advice, Candidate, Sample, Wish};
+use crate::player::fact::placing;
 use crate::player::link_of;
 use crate::views::chart::tables;
 use crate::views::files::{TABLE, piece};
@@ -388,25 +389,6 @@ pub fn Choose() -> View {
     }
 }
 
-/// A run that places the table by one column just as it was measured here.
-fn text_of(table: &str, key: &str, wish: &Wish) -> String {
-    let Wish { nodes, then, .. } = *wish;
-    let mut text = format!("title    {key} as the key\n");
-    if nodes.abs_diff(then) > 1 {
-        text +=
-            "summary  Nodes change one by one here, so a row can move twice, and counts twice.\n";
-    }
-    text += &format!("place    jump, {nodes} nodes\nload     file \"{table}\" column \"{key}\"\n");
-    for node in nodes + 1..=then {
-        text += &format!("at 1s    join n{node}\n");
-    }
-    // Jump hash lets only the last node go without moving more than it must.
-    for node in (then + 1..=nodes).rev() {
-        text += &format!("at 1s    leave n{node}\n");
-    }
-    text
-}
-
 /// The answer, and the table that it rests on.
 fn answer(choice: Choice, found: Found) -> View {
     let Found { candidates, advice, wish } = found;
@@ -465,8 +447,9 @@ fn answer(choice: Choice, found: Found) -> View {
         .iter()
         .zip(&lines)
         .map(|(it, line)| {
-            (it.key.columns.len() == 1 && !it.key.by_range)
-                .then(|| format!("#{}", link_of(&text_of(&table, &line[0], &wish))))
+            (it.key.columns.len() == 1 && !it.key.by_range).then(|| {
+                format!("#{}", link_of(&placing(&table, &line[0], (wish.nodes, wish.then))))
+            })
         })
         .collect();
     // The number behind a cell, by its column and its row.

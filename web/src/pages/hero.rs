@@ -50,7 +50,7 @@ pub fn Hero(
     let moved_before = RwSignal::new(0);
     let add = move |()| {
         moved_before.set(facts.get_untracked().1);
-        player.act(&format!("join {}", next_name(player)));
+        player.act(&format!("join {}", player.read(|session| session.next_name(None))));
         player.play();
     };
     let down = player.see(|scene| {
@@ -96,6 +96,7 @@ pub fn Hero(
         let (keys, moved, ..) = facts.get();
         if keys == 0 { 0.0 } else { moved.saturating_sub(moved_before.get()) as f64 / keys as f64 }
     };
+    let counted = |keys: u64| (unit::count(keys as f64), keys == 0);
     view! {
         <section class="hero" aria-label="A running example">
             <div class="hero-words">
@@ -113,10 +114,10 @@ pub fn Hero(
                     </a>
                 </div>
                 <dl class="figures">
-                    <Figure name="Nodes running" value=Signal::memo(move || { let (up, all) = up.get(); if up == all { up.to_string() } else { format!("{up} of {all}") } }) meaning="rest" />
-                    <Figure name="Keys moved" value=Signal::memo(move || unit::percent(share_moved())) meaning="moved" />
-                    <Figure name="Unavailable" value=Signal::memo(move || unit::count(facts.get().2 as f64)) meaning="waiting" />
-                    <Figure name="Data loss" value=Signal::memo(move || unit::count(facts.get().3 as f64)) meaning="fault" />
+                    <Figure name="Nodes running" value=Signal::memo(move || { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) meaning="rest" />
+                    <Figure name="Keys moved" value=Signal::memo(move || (unit::percent(share_moved()), share_moved() == 0.0)) meaning="moved" />
+                    <Figure name="Unavailable" value=Signal::memo(move || counted(facts.get().2)) meaning="waiting" />
+                    <Figure name="Data loss" value=Signal::memo(move || counted(facts.get().3)) meaning="fault" />
                 </dl>
                 <p class="hero-clock quiet">
                     <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle()>
@@ -139,32 +140,14 @@ pub fn Hero(
     }
 }
 
-/// A number with its name.
+/// A number with its name, and whether it is nought.
 #[component]
-fn Figure(name: &'static str, value: Signal<String>, meaning: &'static str) -> View {
-    let idle = move || value.with(|value| value == "0" || value == "0 %");
+fn Figure(name: &'static str, value: Signal<(String, bool)>, meaning: &'static str) -> View {
+    let idle = move || value.with(|value| value.1);
     view! {
         <div class=format!("figure {meaning}") class:idle=idle data-figure=name>
             <dt>{name}</dt>
-            <dd>{move || value.get()}</dd>
+            <dd>{move || value.get().0}</dd>
         </div>
     }
-}
-
-/// The next free name: `n5` after `n4`.
-fn next_name(player: Player) -> String {
-    let most = player.scene.with_untracked(|scene| {
-        scene
-            .nodes
-            .iter()
-            .filter(|node| node.role == Role::Storage)
-            .filter_map(|node| {
-                crate::views::word::short_name(&node.name).strip_prefix('n')?.parse::<u32>().ok()
-            })
-            .max()
-            .unwrap_or(0)
-    });
-    // A name that the text already speaks of is taken, even if it has not come yet.
-    let taken = player.text.get_untracked().matches("join n").count() as u32;
-    format!("n{}", most.max(4 + taken.min(most)) + 1)
 }

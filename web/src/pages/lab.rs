@@ -11,9 +11,9 @@ use crate::lab::branches::{Beside, BesideStage, Branches};
 use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
 use crate::lab::luck::Luck;
-use crate::lab::metrics::{Metrics, courses};
+use crate::lab::metrics::{Metrics, first_course};
 use crate::lab::results::Results;
-use crate::lab::stage::{Preparing, Stage};
+use crate::lab::stage::{Halted, Preparing, Stage};
 use crate::lab::timeline::Timeline;
 use crate::lab::transport::{Transport, Until};
 use crate::layout::unit;
@@ -268,6 +268,7 @@ pub fn Lab(
                         <Show when=move || sight.get() == StageMode::Results><Results player=player luck=luck /></Show>
                         <Preparing player=player />
                     </Show>
+                    <Halted player=player />
                     <div class="stage-tools">
                         <Show when=move || sight.get() == StageMode::Nodes && machines.get()><Legend player=player /></Show>
                         <div class="switch" role="group" aria-label="What the stage shows">
@@ -360,8 +361,8 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> View {
             let trace = player.read(crate::api::trace_json);
             export::file("trace.json", "application/json", &trace);
         } />
-        <Button label="Picture as SVG" on_press=move |()| export::svg(export::picture().as_ref(), "") />
-        <Button label="Picture as PNG" on_press=move |()| export::png(export::picture().as_ref(), "") />
+        <Button label="Picture as SVG" on_press=move |()| export::svg(export::picture(tenant::over).as_ref(), "") />
+        <Button label="Picture as PNG" on_press=move |()| export::png(export::picture(tenant::over).as_ref(), "") />
         <Button label="Code to embed it" on_press=move |()| {
             let address = url::whole(&address_of(player, true));
             let code = format!("<iframe src=\"{address}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
@@ -386,17 +387,6 @@ pub fn address_of(player: Player, embed: bool) -> Address {
             .filter(|mode| *mode != player.read(StageMode::of)),
         embed,
     }
-}
-
-/// The number that the timeline draws at first: one that an expectation speaks of, if it has a course; else the first
-/// course of the cluster that the expectations name first; else the first course of all.
-fn first_course(session: &Session) -> String {
-    let names = courses(session);
-    let wanted = session.scenario().expected_numbers();
-    let of = session.first_expected().map(|name| format!("({name})")).unwrap_or_default();
-    let spoken = wanted.iter().flat_map(|word| [format!("{word}{of}"), word.clone()]);
-    let first = names.iter().find(|name| name.ends_with(&of)).or(names.first());
-    spoken.chain(first.cloned()).find(|name| names.contains(name)).unwrap_or_default()
 }
 
 /// The newest thing worth saying, in a sentence: a verdict, a caption, a fault or a note.

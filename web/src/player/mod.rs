@@ -17,7 +17,10 @@ pub use chosen::Chosen;
 pub use shardlab::session as fact;
 pub use stage_mode::StageMode;
 
-use fact::{Edit, Lanes, Progress, Snapshot, Time};
+use fact::{Edit, Lanes, Patience, Progress, Snapshot, Time};
+
+/// How long the page waits for what cannot be done in slices.
+pub static PATIENCE: Patience = Patience::new(|_| run::wall() as u32);
 
 /// The handle of a session. It is a few numbers and copied freely.
 #[derive(Clone, Copy)]
@@ -40,8 +43,8 @@ pub struct Player {
     pub rushed: RwSignal<bool>,
     /// The place in [`pace::SPEEDS`].
     pub speed: RwSignal<usize>,
-    /// Words of an event at which the run is to stop.
-    pub until: RwSignal<Option<String>>,
+    /// The event at which the run is to stop.
+    pub until: RwSignal<Option<run::Awaited>>,
     /// Words that no event said up to the end.
     pub missed: RwSignal<Option<String>>,
     /// What is chosen: nothing, one thing, or two to compare.
@@ -56,6 +59,8 @@ pub struct Player {
     pub lanes: Signal<Arc<Lanes>>,
     /// How far it is with the keys that are placed before the run goes.
     pub preparing: RwSignal<Option<Progress>>,
+    /// The moment before which the run waits, as what is due then would hold the page.
+    pub halted: RwSignal<Option<Time>>,
     /// A text that is to run once the engines of its labs have come.
     pub coming: RwSignal<Option<String>>,
     /// The key that is looked for, if one is.
@@ -77,7 +82,7 @@ impl Player {
     /// Opens a text. Whatever is wrong with it, there is a run.
     #[must_use]
     pub fn open(text: &str) -> Self {
-        Self::of(Session::open_in_steps(text))
+        Self::of(Session::open_for(text, &PATIENCE))
     }
 
     /// Opens another text with the files of this one.
@@ -89,7 +94,7 @@ impl Player {
     fn of(opened: Session) -> Self {
         let (now, revision_now, text) =
             (opened.now().0, opened.revision(), opened.text().to_owned());
-        let preparing = opened.preparing();
+        let (preparing, halted) = (opened.preparing(), opened.halted());
         let session = StoredValue::new_local(opened);
         let revision = RwSignal::new(revision_now);
         let beat = RwSignal::new(0);
@@ -106,6 +111,7 @@ impl Player {
         Self {
             shared: StoredValue::new_local(Shared { owner: Owner::new(), facts: Vec::new() }),
             preparing: RwSignal::new(preparing),
+            halted: RwSignal::new(halted),
             coming: RwSignal::new(None),
             key: RwSignal::new(String::new()),
             revealed: RwSignal::new(false),
@@ -303,6 +309,12 @@ impl Player {
     pub fn cancel(self) {
         self.change(Session::cancel);
         self.follow_text();
+    }
+
+    /// Goes on with what holds the page.
+    pub fn insist(self) {
+        self.change(Session::insist);
+        self.nudge();
     }
 
     /// Takes the last change of the text back.

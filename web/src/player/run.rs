@@ -36,6 +36,15 @@ thread_local! {
     static AHEAD: Cell<f64> = const { Cell::new(0.0) };
 }
 
+/// An event that somebody waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Awaited {
+    /// Words of its line.
+    words: String,
+    /// Whether they are its kind.
+    is_kind: bool,
+}
+
 /// Where the frames stand.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Motion {
@@ -192,7 +201,7 @@ impl Player {
                 done = session.compute(SLICE);
             }
         });
-        if underway {
+        if underway || self.read(Session::halted) != self.halted.get_untracked() {
             // A crowd takes as long to be drawn as to be worked out, so that is another task.
             let wake = move || {
                 if self.motion.try_get_value().is_some() {
@@ -210,6 +219,10 @@ impl Player {
         if self.preparing.get_untracked() != preparing {
             self.preparing.set(preparing);
         }
+        let halted = self.read(Session::halted);
+        if self.halted.get_untracked() != halted {
+            self.halted.set(halted);
+        }
     }
 
     /// Moves on by a span, or as far as a frame has time for: a run that is too heavy for its speed goes slower, and
@@ -226,8 +239,8 @@ impl Player {
             }
             (session.now().0, session.end().0)
         });
-        if let Some(words) = self.until.get_untracked()
-            && let Some((at, seq)) = self.find(&words, before, now)
+        if let Some(awaited) = self.until.get_untracked()
+            && let Some((at, seq)) = self.find(&awaited, before, now)
         {
             self.until.set(None);
             self.playing.set(false);
@@ -236,20 +249,20 @@ impl Player {
             return;
         }
         if now >= end {
-            if let Some(words) = self.until.get_untracked() {
-                self.missed.set(Some(words));
+            if let Some(awaited) = self.until.get_untracked() {
+                self.missed.set(Some(awaited.words));
             }
             self.until.set(None);
+            self.pause();
+        } else if self.read(Session::is_at_halt) {
             self.pause();
         }
     }
 
     /// The first event after `from` and not after `to` whose line holds all the words.
-    fn find(self, words: &str, from: u64, to: u64) -> Option<(u64, u32)> {
+    fn find(self, Awaited { words, is_kind }: &Awaited, from: u64, to: u64) -> Option<(u64, u32)> {
         let wanted: Vec<String> =
             words.to_ascii_lowercase().split_whitespace().map(str::to_owned).collect();
-        // Of a role every line may speak; who waits for one waits for a node to take it.
-        let exact = ["leader", "candidate", "follower", "members"].contains(&words);
         self.read(|session| {
             let mut seq = session.seq_after(Time(from));
             loop {
@@ -261,7 +274,7 @@ impl Player {
                     }
                     let line = format!("{} {} {}", event.place, event.kind, event.text)
                         .to_ascii_lowercase();
-                    let fits = !exact || event.kind == words;
+                    let fits = !is_kind || event.kind == words;
                     if fits && wanted.iter().all(|word| line.contains(word.as_str())) {
                         return Some((event.at.0, event.seq));
                     }
@@ -279,6 +292,13 @@ impl Player {
         self.motion.update_value(|motion| motion.starts = true);
         self.playing.set(true);
         self.nudge();
+    }
+
+    /// Lets time run, unless it follows another run or is on its way to a moment.
+    pub fn play_on(self) {
+        if !self.motion.get_value().follows && !self.read(Session::is_underway) {
+            self.play();
+        }
     }
 
     /// Stops time.
@@ -305,6 +325,7 @@ impl Player {
     /// Goes to the moment at which another run stands, the cheaper way.
     pub fn follow(self, leader: Self) {
         let (micros, playing) = (leader.clock.get(), leader.playing.get());
+        self.halted.track();
         self.motion.update_value(|motion| motion.follows = true);
         if self.playing.get_untracked() != playing {
             self.playing.set(playing);
@@ -350,13 +371,13 @@ impl Player {
         self.nudge();
     }
 
-    /// Runs until an event whose line holds all the words, or to the end.
-    pub fn run_until(self, words: &str) {
+    /// Runs until an event whose line holds all the words, or to the end. A word among `kinds` must be the kind of the event.
+    pub fn run_until(self, words: &str, kinds: &[&str]) {
         let words = words.trim();
         if words.is_empty() {
             return;
         }
-        self.until.set(Some(words.to_owned()));
+        self.until.set(Some(Awaited { words: words.to_owned(), is_kind: kinds.contains(&words) }));
         self.play();
     }
 

@@ -12,9 +12,9 @@ pub mod sql;
 pub mod storage;
 pub mod transactions;
 
-use crate::layout::beside::By;
 use crate::layout::point::Frame;
 use crate::layout::timeline::Scale;
+use crate::layout::yardstick::Yardstick;
 use crate::player::fact::{Form, NodeFact, Session};
 use crate::player::{Chosen, Player};
 use crate::views::action::Action;
@@ -65,16 +65,22 @@ pub struct Bench {
     pub charts: fn(Player) -> View,
     /// Lays one of its parties out as a sheet, if it has no place in the drawing.
     pub sheet: Option<fn(Player, usize, bool) -> View>,
+    /// Says why a run halts and what can be done, if an event of its own may take too long for the page.
+    pub halted: Option<fn(Player) -> View>,
+    /// What it has over the drawing of a stage, as SVG for an exported picture.
+    pub picture: fn(&web_sys::Element) -> String,
     /// A lane of the timeline for each of its parties.
     pub lane: Option<Lane>,
     /// Words that one may run until, the best ones first.
     pub until: &'static [&'static str],
+    /// Words of which every line may speak: who waits for one waits for an event of that kind.
+    pub roles: &'static [&'static str],
     /// Keys of the reader's own can be looked up in it.
     pub places: bool,
     /// Its figures are read while it runs, not as a whole.
     pub runs_on: bool,
-    /// What its parties are compared by whose clients work by themselves.
-    pub busy: By,
+    /// What its parties are compared by whose clients work by themselves, if not by how they answer.
+    pub yardstick: Option<&'static Yardstick>,
 }
 
 impl Bench {
@@ -94,11 +100,14 @@ impl Bench {
         node: |_, _| None,
         charts: |_| View::Empty,
         sheet: None,
+        halted: None,
+        picture: |_| String::new(),
         lane: None,
         until: &[],
+        roles: &[],
         places: false,
         runs_on: false,
-        busy: By::Answers,
+        yardstick: None,
     };
 
     /// True if some of them are in that run.
@@ -179,4 +188,10 @@ impl Default for Layers {
 /// The tenants of a run.
 pub fn of(session: &Session) -> impl Iterator<Item = &'static Bench> {
     TENANTS.into_iter().filter(|bench| bench.is_in(session))
+}
+
+/// What all tenants have over the drawing of a stage, as SVG.
+#[must_use]
+pub fn over(stage: &web_sys::Element) -> String {
+    TENANTS.iter().map(|bench| (bench.picture)(stage)).collect()
 }

@@ -4,14 +4,11 @@ use shardlab_view::prelude::*;
 use web_sys::Event;
 
 use crate::player::Player;
-use crate::player::fact::{BookEntry, Chapter, book_on};
+use crate::player::fact::{BookEntry, Chapter, book_on, with_line};
 
 /// Writes a line behind the text of the run.
 pub fn add_line(player: Player, line: &str) {
-    let text = player.text.get_untracked();
-    let before = text.trim_end();
-    let gap = if before.is_empty() { "" } else { "\n" };
-    player.edit(&format!("{before}{gap}{line}\n"));
+    player.edit(&with_line(&player.text.get_untracked(), line));
 }
 
 /// All words, or those that somebody looks for.

@@ -162,6 +162,13 @@ impl Intake {
                     unit::grouped(odd as u64)
                 );
             }
+            let tall = column.as_ref().map_or(0, csv::Column::tall);
+            if tall > 0 {
+                words = format!(
+                    "{words} It has {} of several lines: if that is not meant, a quotation mark is missing, and keys with it.",
+                    unit::amount(tall as f64, "cells")
+                );
+            }
             if count == FILE_KEYS_MAX {
                 words = format!(
                     "{words} There are more; the first {} are used.",
@@ -172,10 +179,9 @@ impl Intake {
             give(self.player, &name, &keys);
             let asked = self.player.read(|session| session.column_asked(&name));
             if asked.as_ref() != Some(&wanted) {
-                let keys = format!("file \"{name}\" column \"{wanted}\"");
-                self.player.rewrite(&Edit::Load(&keys));
+                self.player.rewrite(&Edit::LoadFile(&name, &wanted));
             }
-            self.tell(Tone::Good, words);
+            self.tell(if tall > 0 { Tone::Plain } else { Tone::Good }, words);
         });
     }
 }
@@ -270,18 +276,17 @@ pub fn Keys(
     let place = move |()| {
         let Some(field) = list.get_untracked() else { return };
         let words = field.unchecked_into::<HtmlTextAreaElement>().value();
-        let keys = words.lines().map(str::trim).filter(|key| !key.is_empty());
-        let Some(keys) = keys.map(crate::player::fact::quoted).collect::<Option<Vec<String>>>()
-        else {
+        let keys: Vec<&str> = words.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
+        let length = |key: &&str| Some(crate::player::fact::quoted(key)?.len() + 1);
+        let Some(length) = keys.iter().map(length).sum::<Option<usize>>() else {
             let words =
                 "A key with a quotation mark cannot stand in the text: give the list as a file.";
             return intake.tell(Tone::Fault, words.to_owned());
         };
-        let line = format!("these {}", keys.join(" "));
         if keys.is_empty() {
             intake
                 .tell(Tone::Fault, "The list is empty: write or paste one key a line.".to_owned());
-        } else if line.len() > PASTED_MAX {
+        } else if length > PASTED_MAX {
             intake.tell(
                 Tone::Fault,
                 format!(
@@ -290,7 +295,7 @@ pub fn Keys(
                 ),
             );
         } else {
-            player.rewrite(&Edit::Load(&line));
+            player.rewrite(&Edit::LoadThese(&keys));
             intake.tell(
                 Tone::Good,
                 format!("{} keys stand in the text now.", unit::grouped(keys.len() as u64)),

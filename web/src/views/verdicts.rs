@@ -29,6 +29,7 @@ pub fn as_told(verdict: Verdict, untold: Option<Time>) -> Verdict {
             holds: None,
             measured: String::new(),
             reason: "It is decided later in the run.".to_owned(),
+            gloss: None,
             at: None,
             evidence: Vec::new(),
             ground: Ground::Measured,
@@ -153,11 +154,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untried: Option<String>) -> View
     };
     // A short figure stands beside the words, a long one above them, and is not said twice.
     let long = verdict.measured.chars().count() > BESIDE_MAX;
-    let repeated = format!("Measured {}", verdict.measured);
-    let reason = match verdict.reason.strip_prefix(&repeated) {
-        Some(rest) if long => rest.trim_start_matches(['.', ':', ' ']).to_owned(),
-        _ => verdict.reason,
-    };
+    let reason = verdict.gloss.filter(|_| long).unwrap_or(verdict.reason);
     view! {
         <li class=format!("verdict {class}{}", if long { " long" } else { "" }) data-verdict=class>
             <span class="verdict-sign" aria-hidden="true">{sign}</span>

@@ -62,6 +62,10 @@ pub fn ails(node: &NodeFact) -> String {
 #[must_use]
 pub fn sentence(node: &NodeFact) -> String {
     let told = match node.role {
+        // Machines with groups hold neither by themselves.
+        Role::Storage if node.keys == 0 && node.share == 0 => {
+            format!("{}, {}", node.name, doing(node))
+        }
         Role::Storage => format!(
             "{}, {}, {} keys, {} of the map",
             node.name,

@@ -49,7 +49,7 @@ pub fn Tabs(
                             aria-controls=format!("panel-{name}")
                             aria-selected=move || (chosen.get() == name).to_string()
                             tabindex=move || if chosen.get() == name { "0" } else { "-1" }
-                            on:click=move |_| chosen.set(name)
+                            on:click=move |_| { chosen.set(name); make_room(name); }
                         >
                             {words}
                         </button>
@@ -58,4 +58,12 @@ pub fn Tabs(
                 .collect_view()}
         </div>
     }
+}
+
+/// A tab at the foot of the screen has its panel below that: it comes up, or nothing would seem to happen.
+fn make_room(name: &str) -> Option<()> {
+    let top =
+        document().get_element_by_id(&format!("tab-{name}"))?.get_bounding_client_rect().top();
+    let height = window().inner_height().ok()?.as_f64()?;
+    (top > height * 0.7).then(|| window().scroll_by_with_x_and_y(0.0, top - height * 0.4))
 }

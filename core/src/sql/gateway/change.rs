@@ -309,7 +309,7 @@ impl Gateway {
         if let (Some(at), Some(last)) = (table.numbered, row.len().checked_sub(1)) {
             row[last] = row[at].clone();
         }
-        let meter = Meter::new(self.settings.work);
+        let meter = Meter::new(self.settings.work).watched(self.settings.watch);
         let run = Run { dialect, store: None, given: &[], outer: None, meter: &meter };
         for (said, check) in &table.checks {
             if run.truth(check, &row)? == Some(false) {

@@ -1,6 +1,7 @@
 //! A gateway with its shards in one process.
 
 use super::{Gateway, Job, Reply, Settings, Turn};
+use crate::base::Watch;
 use crate::sql::parse::{parse, statement::Statement};
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::shard::{Answer, Store};
@@ -39,9 +40,14 @@ impl Cluster {
 
     /// A gateway with these shards, in their order.
     #[must_use]
-    pub fn of(gateway: Gateway, mut shards: Vec<Store>) -> Self {
-        shards.iter_mut().for_each(|store| store.watch = gateway.settings.watch);
+    pub fn of(gateway: Gateway, shards: Vec<Store>) -> Self {
         Self { gateway, shards, waiting: Vec::new(), work: 0 }
+    }
+
+    /// Somebody waits for its statements from now on.
+    pub fn watch(&mut self, watch: Watch) {
+        self.gateway.settings.watch = watch;
+        self.shards.iter_mut().for_each(|store| store.watch = watch);
     }
 
     /// Reads tables row by row alone from now on, to hold one way beside the other.

@@ -1,8 +1,8 @@
 //! What holds for all statements of a gateway.
 
+use crate::base::Watch;
 use crate::sql::dialect::Dialect;
 use crate::sql::limit;
-use crate::sql::step::Watch;
 
 /// What holds for all statements of a gateway.
 #[derive(Clone, Copy, Debug)]
@@ -17,8 +17,8 @@ pub struct Settings {
     pub work: u64,
     /// Whether every query keeps its plan, to be shown.
     pub explains: bool,
-    /// Who is told how far a statement has come, and may stop it. Never set in a run.
-    pub watch: Option<Watch>,
+    /// Who is told how far a statement has come, and may stop it.
+    pub watch: Watch,
 }
 
 /// How tables are spread that do not say it.

@@ -201,7 +201,8 @@ impl Store {
             Wrote { change, table, number, row }
         };
         let mut new: Vec<Wrote> = gone.iter().map(|number| wrote(*number, None)).collect();
-        for row in come {
+        for (at, row) in come.iter().enumerate() {
+            super::store::writes(self.watch, at)?;
             new.push(wrote(super::store::number(row), Some(Arc::clone(row))));
         }
         self.refuse_twins(scene, table, &new, come)?;
@@ -235,7 +236,8 @@ impl Store {
         for (at, index) in
             table.indexes.iter().enumerate().filter(|(_, index)| index.is_checked_locally())
         {
-            for row in come {
+            for (place, row) in come.iter().enumerate() {
+                super::store::writes(self.watch, place)?;
                 let key: Row = index.key(row).into();
                 // NULL is equal to nothing.
                 if key.iter().any(Value::is_null) {

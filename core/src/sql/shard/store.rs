@@ -4,12 +4,13 @@ use super::chunk::{Chunk, Chunks};
 use super::open::Transactions;
 use super::sight::{Covers, Sight};
 use super::{Answer, Request};
+use crate::base::Watch;
 use crate::base::paged::PagedMap;
 use crate::base::vec_map::VecMap;
 use crate::sql::catalog::{Index, Table};
 use crate::sql::dialect::Dialect;
 use crate::sql::problem::{Outcome, Problem};
-use crate::sql::step::{Given, Go, Meter, Phase, Run, Step, Watch, scanned};
+use crate::sql::step::{Given, Go, Meter, Phase, Run, Step, scanned, tell};
 use crate::sql::value::{Row, Value};
 use alloc::format;
 use alloc::string::String;
@@ -33,7 +34,7 @@ pub struct Store {
     /// Whether tables are read row by row alone, to hold one way beside the other.
     pub by_rows: bool,
     /// Who is told how far a step has come.
-    pub watch: Option<Watch>,
+    pub watch: Watch,
 }
 
 /// A shard's part of a table.
@@ -70,7 +71,7 @@ impl Store {
 
     /// Does what a gateway asks, and says how many rows it went through for it.
     pub fn measured(&mut self, request: &Request) -> (Answer, u64) {
-        let mut work = request.rows();
+        let (mut work, watch) = (request.rows(), self.watch);
         let done = match request {
             Request::Define(table) => {
                 let part = self.parts.at(table.name.clone(), || Part::new(Arc::clone(table)));
@@ -92,7 +93,7 @@ impl Store {
             }
             Request::Change(table, gone, come) => self
                 .known_mut(table)
-                .and_then(|part| part.change(gone, come))
+                .and_then(|part| part.change(gone, come, watch))
                 .map(|()| Answer::Done),
             Request::Within(scene, request) => return self.within(scene, request),
             Request::Prepare(number, changes) => {
@@ -192,6 +193,11 @@ impl Store {
         let part = self.parts.iter_mut().find(|(name, _)| name.as_str() == table);
         part.map(|(_, part)| part).ok_or_else(|| unknown(table))
     }
+}
+
+/// Tells who waits of every so many rows that are written: each takes as long as sixteen that are read.
+pub(super) fn writes(watch: Watch, at: usize) -> Outcome<()> {
+    if at % 256 == 255 { tell(watch, 256 * 16) } else { Ok(()) }
 }
 
 fn unknown(table: &str) -> Problem {
@@ -303,11 +309,11 @@ impl Part {
     }
 
     /// Lets rows go and others come; all or nothing.
-    fn change(&mut self, gone: &[i64], come: &[Row]) -> Outcome<()> {
+    fn change(&mut self, gone: &[i64], come: &[Row], watch: Watch) -> Outcome<()> {
         let old: Vec<Row> = gone.iter().filter_map(|it| self.rows.get(it).cloned()).collect();
         old.iter().for_each(|row| self.remove(row));
         for (at, row) in come.iter().enumerate() {
-            if let Err(problem) = self.insert(row) {
+            if let Err(problem) = writes(watch, at).and_then(|()| self.insert(row)) {
                 come[..at].iter().for_each(|row| self.remove(row));
                 for row in &old {
                     self.insert(row)?;

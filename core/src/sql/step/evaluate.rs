@@ -126,6 +126,10 @@ impl Run<'_> {
                 let fits = match (text, pattern) {
                     (Value::Null, _) | (_, Value::Null) => None,
                     (Value::Text(text), Value::Text(pattern)) => {
+                        // A long text takes as long as many rows.
+                        if text.len() >= 1 << 10 {
+                            super::tell(self.meter.watch, text.len() as u64 / 16)?;
+                        }
                         Some(like(text, pattern, escape, how.any_case))
                     }
                     (text, pattern) => {

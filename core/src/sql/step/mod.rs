@@ -44,6 +44,7 @@ use super::plan::Expr;
 use super::problem::{Outcome, Problem};
 use super::shard::{Access, Sight};
 use super::value::{Row, Value};
+use crate::base::Watch;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
@@ -164,11 +165,16 @@ pub struct Run<'r> {
     pub meter: &'r Meter,
 }
 
-/// Somebody who waits for a statement: is told now and then how many more rows were gone through, and says whether to go on.
-pub type Watch = fn(u64) -> Go;
-
 /// A watch is told after about two to the power of so many rows.
-const STRIDE: u32 = 16;
+const STRIDE: u32 = 12;
+
+/// Tells who waits for a statement of more rows; an error if it is to stop.
+pub fn tell(watch: Watch, rows: u64) -> Outcome<()> {
+    match watch.is_none_or(|watch| watch.bears(u32::try_from(rows).unwrap_or(u32::MAX))) {
+        true => Ok(()),
+        false => Err(Problem::new("stopped: nobody waits for this any more")),
+    }
+}
 
 /// What a node has done for a statement, and how much it may do.
 #[derive(Clone, Debug)]
@@ -181,7 +187,7 @@ pub struct Meter {
     built: RefCell<probe::Built>,
     /// Batches have failed.
     by_rows: Cell<bool>,
-    watch: Option<Watch>,
+    watch: Watch,
 }
 
 impl Meter {
@@ -206,7 +212,7 @@ impl Meter {
 
     /// The same under somebody's eyes.
     #[must_use]
-    pub fn watched(self, watch: Option<Watch>) -> Self {
+    pub fn watched(self, watch: Watch) -> Self {
         Self { watch, ..self }
     }
 
@@ -249,11 +255,7 @@ impl Run<'_> {
     /// Tells the watch of the strides between two counts of the rows that are left.
     #[cold]
     fn strides(&self, before: u64, left: u64) -> Outcome<()> {
-        let rows = ((before >> STRIDE) - (left >> STRIDE)) << STRIDE;
-        match self.meter.watch.map(|watch| watch(rows)) {
-            Some(Go::Stop) => Err(Problem::new("stopped: nobody waits for this any more")),
-            _ => Ok(()),
-        }
+        tell(self.meter.watch, ((before >> STRIDE) - (left >> STRIDE)) << STRIDE)
     }
 
     fn too_many(&self) -> Problem {

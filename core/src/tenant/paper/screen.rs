@@ -134,6 +134,17 @@ pub const STRATEGIES: [&str; 13] = [
     "directory",
 ];
 
+/// A `place` statement for every strategy, each under its name.
+#[must_use]
+pub fn all_strategies(nodes: usize) -> Vec<String> {
+    let placed = |strategy: &str| {
+        let (name, rest) = strategy.split_once(',').unwrap_or((strategy, ""));
+        let comma = if rest.is_empty() { "" } else { "," };
+        alloc::format!("{name}: {name}, {nodes} nodes{comma}{rest}")
+    };
+    STRATEGIES.into_iter().map(placed).collect()
+}
+
 fn survey(site: Site<'_, Survey>) -> Option<&Survey> {
     site.nodes().find_map(|node| site.machine(node))
 }

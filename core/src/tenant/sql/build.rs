@@ -109,7 +109,9 @@ impl Setup for Spec {
         let shards: Vec<NodeId> = (1..=nodes * self.replicas)
             .map(|at| builder.enroll(&format!("n{at}"), Role::Storage))
             .collect();
+        let watch = builder.watch();
         let setting = Setting {
+            watch,
             nodes: shards.as_slice().into(),
             replicas: self.replicas,
             hedge: self.hedge,
@@ -119,7 +121,7 @@ impl Setup for Spec {
         };
         builder.install(gateway, Config::Gateway(Arc::new(setting)).into());
         let early = own.contains(&Bug::EarlyConfirm);
-        let config = Config::Shard { early, stops: self.replicas > 1 };
+        let config = Config::Shard { early, stops: self.replicas > 1, watch };
         shards.iter().for_each(|shard| builder.install(*shard, config.clone().into()));
         let world = builder.world();
         for node in core::iter::once(gateway).chain(shards) {

@@ -83,7 +83,8 @@ type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Gateway {
     pub(super) fn boot(setting: &Arc<Setting>, books: Option<&Books>, turn: Out<'_, '_>) -> Self {
-        let settings = Settings { shards: setting.shards(), explains: true, ..Settings::default() };
+        let (shards, watch) = (setting.shards(), setting.watch);
+        let settings = Settings { shards, explains: true, watch, ..Settings::default() };
         let mut gateway = Self {
             setting: setting.clone(),
             engine: books.map_or_else(|| Engine::new(settings), |books| books.engine.clone()),

@@ -9,6 +9,7 @@
 //! transaction commits there when the gateway says that it has. That gives the same answers, as the gateway locks rows in the
 //! order in which statements begin.
 
+use super::machine::Config;
 use super::measure::Measures;
 use super::message::{Came, Note, Outcome};
 use super::{Process, words};
@@ -171,10 +172,13 @@ impl Laws {
         &mut self,
         moment: Moment,
         seen: Seen<'_, Note>,
-        _: &Site<'_, Process>,
+        site: &Site<'_, Process>,
         _: &mut Common,
     ) -> Watched {
         let Seen::Own(note) = seen else { return Watched::default() };
+        if let Some(Config::Gateway(setting)) = site.nodes().next().and_then(|it| site.config(it)) {
+            self.one.watch(setting.watch);
+        }
         let order = match note {
             Note::Ended(outcome) => outcome.order,
             Note::Within(.., order) => *order,

@@ -5,7 +5,7 @@ use super::message::Work;
 use super::shard::{Shard, Shelf};
 use super::spec::Hedge;
 use super::{Message, Note, Request, Timer};
-use crate::base::{NodeId, Rng, Span};
+use crate::base::{NodeId, Rng, Span, Watch};
 use crate::client::{Noted, Reply};
 use crate::machine::{Input, Machine, Turn};
 use crate::sql::shard::{Open, Request as Wanted};
@@ -32,6 +32,8 @@ pub enum Config {
         early: bool,
         /// Whether it may be told to stop: then it goes through few rows at a time.
         stops: bool,
+        /// Who waits for the run.
+        watch: Watch,
     },
 }
 
@@ -50,6 +52,8 @@ pub struct Setting {
     pub partial: bool,
     /// The mistake: it does that, and does not say so.
     pub hides: bool,
+    /// Who waits for the run.
+    pub watch: Watch,
 }
 
 /// What is on the disk. A node uses its own part.
@@ -66,8 +70,8 @@ pub struct Held {
 pub enum Kept {
     /// What a gateway knows now.
     Books(Box<Books>),
-    /// A change of a shard's rows, by its number.
-    Change(u64, Arc<Wanted>),
+    /// A change of a shard's rows, by its number, and who waits while the disk makes it.
+    Change(u64, Arc<Wanted>, Watch),
     /// What a transaction that is prepared has changed on a shard.
     Promise(Box<Open>),
     /// It is committed.
@@ -97,8 +101,8 @@ impl Machine for Process {
             Config::Gateway(setting) => {
                 Self::Gateway(Box::new(Gateway::boot(setting, held.books.as_deref(), turn)))
             }
-            Config::Shard { early, stops } => {
-                Self::Shard(Box::new(Shard::boot((*early, *stops), held.shelf.as_deref())))
+            Config::Shard { early, stops, watch } => {
+                Self::Shard(Box::new(Shard::boot((*early, *stops), held.shelf.as_deref(), *watch)))
             }
         }
     }
@@ -106,8 +110,10 @@ impl Machine for Process {
     fn settle(durable: &mut Held, write: Kept) {
         match write {
             Kept::Books(books) => durable.books = Some(books),
-            Kept::Change(number, wanted) => {
-                durable.shelf.get_or_insert_default().change(number, &wanted);
+            Kept::Change(number, wanted, watch) => {
+                let shelf = durable.shelf.get_or_insert_default();
+                shelf.store.watch = watch;
+                shelf.change(number, &wanted);
             }
             Kept::Promise(open) => durable.shelf.get_or_insert_default().store.keep(*open),
             Kept::Commit(wanted) => {
@@ -179,7 +185,7 @@ impl Machine for Process {
     fn write_bytes(write: &Kept) -> u64 {
         match write {
             Kept::Books(books) => books.bytes(),
-            Kept::Change(_, wanted) | Kept::Commit(wanted) => wanted.bytes(),
+            Kept::Change(_, wanted, _) | Kept::Commit(wanted) => wanted.bytes(),
             Kept::Promise(open) => open.bytes(),
         }
     }

@@ -3,12 +3,11 @@
 //! In a run, what one node does for one request is one event, which nothing interrupts. The copy knows no network and no time, and
 //! whoever waits for it is told how far it has come and may stop it: so a screen learns what a statement takes before it is in the text.
 
-use super::Process;
 use super::fact::store;
-use crate::base::Role;
+use super::{Process, tell};
+use crate::base::{Patience, Role, Time};
 pub use crate::sql::limit::WORK;
 use crate::sql::parse::parse;
-pub use crate::sql::step::{Go, Watch};
 use crate::sql::{Cluster, Dialect, Outcome, Progress, Reply};
 use crate::tenant::View;
 use alloc::format;
@@ -22,7 +21,7 @@ use alloc::vec::Vec;
 pub fn rehearse(
     view: View<'_, Process>,
     (person, text): (&str, &str),
-    watch: Watch,
+    patience: &'static Patience,
 ) -> Option<Outcome<Reply>> {
     let (mut gateway, mut shards) = (None, Vec::new());
     for node in view.site.nodes() {
@@ -32,11 +31,11 @@ pub fn rehearse(
             shards.push(store(view, node).cloned().unwrap_or_default());
         }
     }
-    let (mut engine, session) = (gateway?.engine().clone(), gateway?.free_session(person));
+    let (engine, session) = (gateway?.engine().clone(), gateway?.free_session(person));
     // Behind the first replica of each shard stand the others.
     shards.truncate(engine.settings.shards);
-    engine.settings.watch = Some(watch);
     let (mut copy, mut last) = (Cluster::of(engine, shards), None);
+    copy.watch(Some(patience));
     for (statement, _) in parse(text, Dialect::Postgres).ok()? {
         let Progress::Done(came) = copy.start(session, &statement) else { return None };
         if last.insert(came).is_err() {
@@ -55,13 +54,21 @@ pub fn said(came: &Outcome<Reply>) -> String {
             let hint = problem.hint.as_ref().map(|hint| format!(" ({hint})"));
             format!("{}{}", problem.message, hint.unwrap_or_default())
         }
-        Ok(reply) => match &reply.rows[..] {
-            [row] => {
-                let values: Vec<String> =
-                    row.iter().map(|it| it.shown(Dialect::Postgres)).collect();
-                values.join(", ")
-            }
-            _ => reply.done.clone(),
-        },
+        Ok(reply) => in_a_line(reply),
     }
+}
+
+fn in_a_line(reply: &Reply) -> String {
+    let [row] = &reply.rows[..] else { return reply.done.clone() };
+    let values: Vec<String> = row.iter().map(|it| it.shown(Dialect::Postgres)).collect();
+    values.join(", ")
+}
+
+/// The first statement that has ended at a moment or later, and what it came to, in a line.
+#[must_use]
+#[inline(never)]
+pub fn first(view: View<'_, Process>, at: Time) -> Option<String> {
+    let outcome = &view.counts()?.ended.iter().find(|it| it.at >= at)?.outcome;
+    let came = outcome.came.reply().map_or_else(|| tell::came(outcome), in_a_line);
+    Some(format!("“{}” comes to: {came}", tell::short(&outcome.text)))
 }

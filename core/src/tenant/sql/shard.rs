@@ -2,7 +2,7 @@
 
 use super::machine::{Kept, Process};
 use super::message::{Asked, Message, Place, Told, Work};
-use crate::base::NodeId;
+use crate::base::{NodeId, Watch};
 use crate::machine::Turn;
 use crate::sql::shard::{Answer, Request as Wanted, Store};
 use crate::sql::{Dialect, limit};
@@ -53,8 +53,9 @@ const PIECE: u64 = 500;
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Shard {
-    pub(super) fn boot((early, stops): (bool, bool), shelf: Option<&Shelf>) -> Self {
-        let shelf = shelf.cloned().unwrap_or_default();
+    pub(super) fn boot((early, stops): (bool, bool), shelf: Option<&Shelf>, watch: Watch) -> Self {
+        let mut shelf = shelf.cloned().unwrap_or_default();
+        shelf.store.watch = watch;
         Self { shelf, early, stops, reads: Vec::new() }
     }
 
@@ -123,7 +124,7 @@ impl Shard {
             turn.send(from, told.clone());
         }
         if is_new {
-            turn.save(Kept::Change(number, asked.wanted.clone()));
+            turn.save(Kept::Change(number, asked.wanted.clone(), self.shelf.store.watch));
         } else {
             turn.fence();
         }

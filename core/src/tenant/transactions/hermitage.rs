@@ -75,11 +75,34 @@ pub fn scenario(level: Level, rows: &str, steps: &str) -> String {
     )
 }
 
+/// Whether a level prevents an anomaly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Prevented {
+    /// No interleaving has it.
+    Always,
+    /// The plainest has not, but others have.
+    Sometimes,
+    /// The plainest has it.
+    Never,
+}
+
+impl Prevented {
+    /// As Hermitage marks it.
+    #[must_use]
+    pub fn sign(self) -> &'static str {
+        match self {
+            Self::Always => "✓",
+            Self::Sometimes => "some",
+            Self::Never => "—",
+        }
+    }
+}
+
 /// One cell of the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cell {
-    /// `✓` if no interleaving has the anomaly, `—` if the plainest has, `some` if only others have.
-    pub mark: &'static str,
+    /// What the runs have shown.
+    pub mark: Prevented,
     /// The published mark, if there is one.
     pub published: Option<&'static str>,
     /// The scenario that shows it.
@@ -93,10 +116,11 @@ pub fn cell(level: Level, column: usize, run: fn(&str) -> Option<DatabaseFact>) 
     for (_, steps) in CASES.iter().filter(|(of, _)| *of == anomaly) {
         let text = scenario(level, "x = 10, y = 20", &steps.replace("; ", "\n"));
         if happened(&run(&text)?, anomaly) {
-            shown = Some((if shown.is_some() { "some" } else { "—" }, text));
+            let mark = if shown.is_some() { Prevented::Sometimes } else { Prevented::Never };
+            shown = Some((mark, text));
             break;
         }
-        shown.get_or_insert(("✓", text));
+        shown.get_or_insert((Prevented::Always, text));
     }
     shown.map(|(mark, text)| Cell { mark, published: published(level, column), text })
 }

@@ -51,14 +51,16 @@ pub(super) const SCHEMAS: Lab = Lab {
         "::Ended>::csv",
         "shardlab::sql::csv::",
         "::rehearse::said",
+        "::rehearse::first",
         "::product::vitess_hash",
     ],
 };
 /// The ways into it. The tables for a stopwatch lie there, too, the views of a statement that takes long, and the writer of CSV.
-const DOORS: [&str; 7] = [
+const DOORS: [&str; 8] = [
     "::product::vitess_hash",
     "::Ended>::csv",
     "::rehearse::said",
+    "::rehearse::first",
     "::adopt::adopt",
     "::adopt::is_foreign",
     "::measure::Orders>::new",
@@ -67,10 +69,11 @@ const DOORS: [&str; 7] = [
 
 /// Functions that bring much with them: they come later, whatever was recorded. The first is small and has much constant
 /// data; by the others a worker enters the engine of SQL.
-const HEAVY: [&str; 3] = [
+const HEAVY: [&str; 4] = [
     "shardlab_web::pages::scenarios::header",
     "shardlab::tenant::sql::rehearse::rehearse",
     "shardlab::tenant::sql::rehearse::said",
+    "shardlab::tenant::sql::rehearse::first",
 ];
 
 /// Cuts a module; `fetch` is in the name of the import that fetches a part.

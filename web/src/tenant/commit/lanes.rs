@@ -6,6 +6,7 @@ use crate::layout::unit;
 use crate::player::fact::Span;
 use crate::player::fact::tenant::commit::fact::BankFact;
 use crate::player::fact::tenant::commit::show::{LaneFact, State, TransferFact};
+use crate::views::word::short_name;
 
 /// So many transfers are listed.
 const LISTED: usize = 5;
@@ -87,7 +88,7 @@ fn lane(fact: &LaneFact, of: &TransferFact) -> View {
     };
     view! {
         <li>
-            <b>{fact.name.rsplit('.').next().unwrap_or_default().to_owned()}</b>
+            <b>{short_name(&fact.name).to_owned()}</b>
             <span class="track">{bar}{mark(of.decided, "decided")}{mark(fact.done, "done")}</span>
             <span>{fact.said.clone()}</span>
         </li>

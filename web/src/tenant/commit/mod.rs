@@ -2,16 +2,17 @@
 
 pub mod lanes;
 mod results;
+mod yardstick;
 
 use shardlab_view::prelude::*;
 
-use crate::layout::beside::By;
 use crate::layout::unit;
 use crate::player::fact::tenant::commit;
 use crate::player::fact::tenant::commit::fact::{AccountFact, BankFact, NodeFact, ShardFact, bank};
 use crate::player::fact::{Form, Session};
 use crate::player::{Chosen, Player};
 use crate::tenant::Bench;
+use crate::views::word::short_name;
 
 /// What transactions across shards bring to the page.
 pub const BENCH: Bench = Bench {
@@ -22,7 +23,7 @@ pub const BENCH: Bench = Bench {
     courses: &["latency", "throughput", "failed"],
     until: &["in-doubt", "prepared", "decided", "applied", "undone", "audited"],
     runs_on: true,
-    busy: By::Transfers,
+    yardstick: Some(&yardstick::TRANSFERS),
     first: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
     ..Bench::PLAIN
 };
@@ -92,7 +93,7 @@ fn one(player: Player, fact: &BankFact, small: bool) -> View {
 fn node(player: Player, fact: &NodeFact) -> View {
     let (name, is_on) = (fact.name.as_str(), fact.is_on);
     // The name of the party stands above.
-    let short = name.rsplit('.').next().unwrap_or(name).to_owned();
+    let short = short_name(name).to_owned();
     let chosen = name.to_owned();
     let choose = move |event: web_sys::MouseEvent| {
         event.stop_propagation();

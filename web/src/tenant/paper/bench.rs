@@ -12,16 +12,6 @@ use crate::widgets::button::Button;
 /// Points that a slider offers.
 const VNODES: [u32; 11] = [1, 2, 5, 10, 20, 50, 100, 150, 200, 500, 1000];
 
-/// The name that the next node gets: one above the highest number.
-fn next(desk: Desk) -> String {
-    let number = |name: &str| name.trim_start_matches(|c: char| !c.is_ascii_digit()).parse().ok();
-    let highest = surveys(desk.player).with(|all| {
-        let names = all.iter().flat_map(|one| &one.1.nodes);
-        names.filter_map(|node| number(&node.name)).max().unwrap_or(0_u32)
-    });
-    format!("n{}", highest + 1)
-}
-
 /// The bench.
 #[component]
 pub fn Bench(
@@ -30,7 +20,7 @@ pub fn Bench(
 ) -> View {
     let player = desk.player;
     let hand = desk.hand;
-    let name = Signal::memo(move || next(desk));
+    let name = player.watch_text(|session| session.next_name(None));
     let rings = Signal::memo(move || {
         surveys(player).with(|all| all.iter().any(|one| !one.1.points.is_empty()))
     });

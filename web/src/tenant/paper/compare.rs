@@ -8,7 +8,7 @@ use web_sys::{MessageEvent, Worker};
 use crate::export;
 use crate::layout::survey::order;
 use crate::player::Player;
-use crate::player::fact::tenant::paper::screen::{COLUMNS, STRATEGIES};
+use crate::player::fact::tenant::paper::screen::{COLUMNS, all_strategies};
 use crate::player::fact::{Edit, csv};
 use crate::views::chart::Tables;
 use crate::widgets::button::Button;
@@ -292,16 +292,6 @@ fn row(row: Row) -> View {
             {row.cells.into_iter().map(|cell| view! { <td>{cell}</td> }).collect_view()}
         </tr>
     }
-}
-
-/// A `place` statement for every strategy, each under its name.
-fn all_strategies(nodes: usize) -> Vec<String> {
-    let placed = |strategy: &str| {
-        let (name, rest) = strategy.split_once(',').unwrap_or((strategy, ""));
-        let comma = if rest.is_empty() { "" } else { "," };
-        format!("{name}: {name}, {nodes} nodes{comma}{rest}")
-    };
-    STRATEGIES.into_iter().map(placed).collect()
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use crate::layout::survey as sheet;
 use crate::player::Player;
 use crate::player::fact::tenant::paper;
 use crate::player::fact::tenant::paper::screen::SurveyFact;
+use crate::views::word::short_name;
 
 /// Keys among which the one under the pointer is looked for.
 const NEAR_MAX: usize = 20_000;
@@ -25,7 +26,7 @@ pub(super) fn mark(player: Player, cluster: usize, fact: &SurveyFact, plan: &Pla
         return View::Empty;
     };
     let frame_of = |name: &str| {
-        let name = name.rsplit('.').next().unwrap_or(name);
+        let name = short_name(name);
         let index = fact.nodes.iter().position(|node| node.name == name)?;
         plan.marks.get(index).copied()
     };

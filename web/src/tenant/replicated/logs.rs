@@ -110,7 +110,7 @@ pub fn Logs(
         move || span.with(|span| crate::layout::group::shown(span.first, span.last, span.longest));
     let above = move || parts(frame.get(), ids.with(Vec::len)).0;
     let add = move |()| {
-        let name = next_name(player, cluster);
+        let name = player.read(|session| session.next_name(Some(cluster)));
         player.act(&format!("join {name}"));
     };
     view! {
@@ -161,21 +161,6 @@ pub fn Logs(
             </p>
         </div></Show>
     }
-}
-
-/// The next free name in a cluster: `n6` after `n5`, with the cluster's own where there are several.
-fn next_name(player: Player, cluster: usize) -> String {
-    replicas(player).with_untracked(|all| {
-        let mine = all.iter().filter(|fact| fact.cluster as usize == cluster);
-        let most = mine.clone().filter_map(|fact| {
-            short_name(&fact.name).strip_prefix('n').and_then(|number| number.parse::<u32>().ok())
-        });
-        let name = format!("n{}", most.max().unwrap_or(0) + 1);
-        match mine.clone().find_map(|fact| fact.name.split_once('.')) {
-            Some((of, _)) => format!("{of}.{name}"),
-            None => name,
-        }
-    })
 }
 
 /// What the cells mean, while none is looked at.
@@ -294,7 +279,9 @@ fn known(log: &Row, first: u64) -> Option<View> {
 
 /// The cell that an event is about: its node's number and its place.
 fn place_of(event: &Event) -> Option<(u32, u64)> {
+    // A pointer may be on the words in a cell.
     let element = event.target()?.dyn_into::<web_sys::Element>().ok()?;
+    let element = element.closest("[data-index]").ok()??;
     let index = element.get_attribute("data-index")?.parse().ok()?;
     Some((element.get_attribute("data-node")?.parse().ok()?, index))
 }

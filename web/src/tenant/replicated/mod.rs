@@ -9,6 +9,7 @@ mod inspector;
 pub mod logs;
 pub mod node;
 pub mod outline;
+mod picture;
 pub mod promise;
 pub mod terms;
 
@@ -67,6 +68,8 @@ pub const BENCH: Bench = Bench {
         "disk-lost",
         "refused",
     ],
+    roles: &["leader", "candidate", "follower", "members"],
+    picture: picture::logs,
     inspect: inspector::entry,
     node: inspector::node,
     runs_on: true,

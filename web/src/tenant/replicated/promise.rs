@@ -30,13 +30,6 @@ fn ways(session: &Session) -> Vec<(String, ReadMode)> {
     stores.filter_map(way).collect()
 }
 
-/// How many stale reads were seen of a store.
-fn stale(whole: &[MetricFact], name: &str) -> String {
-    let names = [format!("wrong({name})"), "wrong".to_owned()];
-    let found = whole.iter().find(|one| names.contains(&one.name));
-    found.map_or_else(|| "0".to_owned(), |one| one.shown.clone())
-}
-
 /// A row for each store.
 #[component]
 pub fn Promises(
@@ -47,8 +40,11 @@ pub fn Promises(
     let whole = player.final_metrics();
     let row = |(name, way): &(String, ReadMode), whole: &[MetricFact]| {
         let (promised, fresh) = promise(*way);
-        let seen = stale(whole, name);
-        let note = if !fresh && seen == "0" { "0, not guaranteed" } else { &seen };
+        let note = match whole.iter().find(|it| it.is("wrong", name) && it.value != 0) {
+            Some(stale) => &stale.shown,
+            None if fresh => "0",
+            None => "0, not guaranteed",
+        };
         view! {
             <tr>
                 <th scope="row">{way.word()}{(!name.is_empty() && name != way.word()).then(|| format!(" ({name})"))}</th>

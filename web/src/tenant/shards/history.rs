@@ -65,7 +65,7 @@ fn row(player: Player, of: &str, fact: &MoveFact) -> View {
     let orders =
         word::orders(fact).iter().map(|(order, label)| (format!("{order} {}", fact.shard), *label));
     let orders = orders.chain(back).map(|(order, label)| {
-        let order = if of.is_empty() { order } else { format!("{of}: {order}") };
+        let order = word::to_store(of, &order);
         let act = move |_| player.act(&order);
         let said = format!("{label} the move of {}", fact.shard);
         view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{label}</button> }

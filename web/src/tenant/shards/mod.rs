@@ -10,7 +10,7 @@ pub mod word;
 
 use shardlab_view::prelude::*;
 
-use crate::layout::beside::By;
+use crate::layout::yardstick::{ANSWERS, Yardstick};
 use crate::player::fact::tenant::shards;
 use crate::player::fact::tenant::shards::fact::{GroupFact, MachineFact, StoreFact, Tile, store};
 use crate::player::fact::{Form, Session};
@@ -55,10 +55,25 @@ pub const BENCH: Bench = Bench {
         "adopted",
         "leader",
     ],
+    roles: &["leader", "candidate", "follower", "members"],
     runs_on: true,
-    busy: By::Moves,
+    yardstick: Some(&MOVES),
     first: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
     ..Bench::PLAIN
+};
+
+/// How their shards move.
+const MOVES: Yardstick = Yardstick {
+    heads: &[
+        ("dark-time", "dark shard"),
+        ("key-dark", "dark key"),
+        ("p99", "p99"),
+        ("throughput", "answers"),
+        ("shard-bytes", "copied"),
+        ("turned-away", "refused"),
+    ],
+    always: true,
+    ..ANSWERS
 };
 
 /// What messages of a sharded store carry.
@@ -79,16 +94,16 @@ fn sheet(player: Player, party: usize, small: bool) -> View {
     let picked = RwSignal::new(None::<String>);
     view! {
         <section class="sheet sharded" data-sheet="shards">
-            {move || fact.with(|fact| fact.as_ref().map(|fact| one(player, fact, picked, small)))}
+            {move || fact.with(|fact| fact.as_ref().map(|fact| one(player, party, fact, picked, small)))}
             {(!small).then(|| wires::wires(player, party))}
         </section>
     }
 }
 
-fn one(player: Player, fact: &StoreFact, picked: Picked, small: bool) -> View {
+fn one(player: Player, party: usize, fact: &StoreFact, picked: Picked, small: bool) -> View {
     let (class, said) = word::state(fact);
     let move_to = |shard: &str, group: &str| {
-        let order = word::to_store(fact, &format!("move {shard} to {group}"));
+        let order = word::to_store(&fact.name, &format!("move {shard} to {group}"));
         move |_| {
             picked.set(None);
             player.act(&order);
@@ -114,7 +129,7 @@ fn one(player: Player, fact: &StoreFact, picked: Picked, small: bool) -> View {
     view! {
         <h3>{word::title(fact)}</h3>
         <p class=format!("state {class}") data-role="shards-state">{said}</p>
-        {(!small).then(|| tools(player, fact))}
+        {(!small).then(|| tools(player, party, fact))}
         {(!small && !fact.reasons.is_empty()).then(|| view! {
             <ul class="reasons" aria-label="Why the controller leaves things as they are" data-role="shards-reasons">
                 {fact.reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
@@ -131,10 +146,9 @@ fn one(player: Player, fact: &StoreFact, picked: Picked, small: bool) -> View {
 }
 
 /// What can be done with a store as a whole.
-fn tools(player: Player, fact: &StoreFact) -> View {
-    let machines: Vec<String> = fact.machines.iter().map(|it| it.name.clone()).collect();
+fn tools(player: Player, party: usize, fact: &StoreFact) -> View {
     let add = move |_| {
-        let name = player.text.with_untracked(|text| word::next_machine(&machines, text));
+        let name = player.read(|session| session.next_name(Some(party)));
         player.act(&format!("join {name}"));
     };
     let (order, label) = word::throttle(fact);

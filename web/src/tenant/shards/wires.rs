@@ -11,23 +11,28 @@ use crate::tenant::ring::cut::Cuts;
 use crate::tenant::ring::flights::Flights;
 use crate::tenant::ring::plan::Plan;
 use crate::views::word;
+use crate::widgets::measure::size_of;
 
-/// The size of the drawing; the page scales it.
+/// The size of the drawing where there is room. It is never scaled, or a finger would miss its marks.
 const FRAME: Frame = Frame { x: 0.0, y: 0.0, width: 560.0, height: 280.0 };
+const NARROWEST: f64 = 240.0;
 
 /// The drawing of one store.
 pub fn wires(player: Player, party: usize) -> View {
-    let plan = Plan::watch(player, party, Signal::memo(|| FRAME), true);
-    let view = format!("0 0 {} {}", FRAME.width, FRAME.height);
+    let node = NodeRef::new();
+    let room = size_of(node);
+    let frame =
+        Signal::memo(move || Frame { width: room.get().0.clamp(NARROWEST, FRAME.width), ..FRAME });
+    let plan = Plan::watch(player, party, frame, true);
     view! {
-        <svg class="wires" viewBox=view role="group" aria-label="Machines, and messages on their way" data-role="wires">
+        <div node_ref=node><svg class="wires" width=move || short(frame.get().width) height=short(FRAME.height) role="group" aria-label="Machines, and messages on their way" data-role="wires">
             <Cuts player=player plan=plan />
             <Inside player=player plan=plan small=false />
             <Flights bare=true player=player plan=plan small=false />
             <For each=move || plan.with(|plan| plan.storage.clone()) key=|id| *id let:id>
                 {mark(player, plan, id)}
             </For>
-        </svg>
+        </svg></div>
     }
 }
 

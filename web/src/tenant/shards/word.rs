@@ -8,7 +8,6 @@ use crate::player::fact::tenant::shards::fact::{
     GroupFact, MachineFact, MoveFact, Moving, Phase, RegionFact, Stand, StoreFact, Tile,
 };
 use crate::player::fact::tenant::shards::way::Way;
-use crate::views::word::short_name;
 
 /// What its shards are called: those that are ranges of keys are regions.
 #[must_use]
@@ -162,8 +161,8 @@ pub fn progress(fact: &MoveFact) -> Option<String> {
 
 /// A statement that is for one store alone.
 #[must_use]
-pub fn to_store(fact: &StoreFact, statement: &str) -> String {
-    if fact.name.is_empty() { statement.to_owned() } else { format!("{}: {statement}", fact.name) }
+pub fn to_store(name: &str, statement: &str) -> String {
+    if name.is_empty() { statement.to_owned() } else { format!("{name}: {statement}") }
 }
 
 /// The name by which a text knows a group of that store.
@@ -178,15 +177,6 @@ pub fn may_leave(fact: &StoreFact, group: &GroupFact) -> bool {
     group.takes_part && fact.groups.iter().any(|it| it.takes_part && it.name != group.name)
 }
 
-/// The name of one more machine. One that the text lets join later is taken.
-#[must_use]
-pub fn next_machine(machines: &[String], text: &str) -> String {
-    let of = machines.iter().find_map(|name| Some(&name[..=name.find('.')?])).unwrap_or("");
-    let names = machines.iter().map(String::as_str).chain(text.split_whitespace());
-    let number = |name: &str| short_name(name).strip_prefix('n')?.parse::<u32>().ok();
-    format!("{of}n{}", names.filter_map(number).max().unwrap_or(0).saturating_add(1))
-}
-
 /// The statement that puts a limit on copies or takes it off, and what stands on its button.
 #[must_use]
 pub fn throttle(fact: &StoreFact) -> (String, &'static str) {
@@ -194,7 +184,7 @@ pub fn throttle(fact: &StoreFact) -> (String, &'static str) {
         None => ("100kB/s", "Limit moves to 100 kB/s"),
         Some(_) => ("off", "Lift the limit on moves"),
     };
-    (to_store(fact, &format!("throttle-moves {rate}")), label)
+    (to_store(&fact.name, &format!("throttle-moves {rate}")), label)
 }
 
 /// What can be done about a move now: the word of each order, and what stands on its button.

@@ -3,19 +3,17 @@
 
 use crate::shell::has_labs;
 use shardlab_view::prelude::*;
-use std::cell::Cell;
 use wasm_bindgen::JsCast;
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
 use super::rehearsal::{self, Long};
-use crate::player::Player;
 use crate::player::fact::tenant::sql::Process;
 use crate::player::fact::tenant::sql::fact::SqlFact;
 use crate::player::fact::tenant::sql::order;
 use crate::player::fact::tenant::sql::order::Left;
-use crate::player::fact::tenant::sql::rehearse::{Go, rehearse};
+use crate::player::fact::tenant::sql::rehearse::rehearse;
 use crate::player::fact::{Edit, Time};
-use crate::player::run::wall;
+use crate::player::{PATIENCE, Player};
 
 /// Who asks from the page: each has a session.
 pub const PEOPLE: [&str; 3] = ["you", "second", "third"];
@@ -23,32 +21,17 @@ pub const PEOPLE: [&str; 3] = ["you", "second", "third"];
 const ROOM: u64 = 1_000_000;
 const LONGER: u64 = 10_000_000;
 
-/// A statement is long once it has gone through so many rows and taken so many milliseconds. One look at all of a large table is
-/// not: a worker would need longer to make that table.
-const LONG: (u64, f64) = (4_000_000, 300.0);
-
-thread_local! {
-    /// How many rows the statement that is tried has gone through, and when it began.
-    static TRIED: Cell<(u64, f64)> = const { Cell::new((0, 0.0)) };
-}
-
-fn watch(more: u64) -> Go {
-    let (rows, began) = TRIED.get();
-    TRIED.set((rows + more, began));
-    if rows + more > LONG.0 && wall() - began > LONG.1 { Go::Stop } else { Go::On }
-}
-
 /// Whether a statement would hold the page: it is begun on a copy of the shards to find that out. A schema is taken whole or not
 /// at all, so what the copy refuses of one is an error.
 fn is_long(player: Player, it: &Long) -> Result<bool, String> {
-    TRIED.set((0, wall()));
+    PATIENCE.begin();
     let mut refused = None;
     player.read(|session| {
         for view in session.views::<Process>() {
-            refused = rehearse(view, (&it.person, &it.text), watch).and_then(Result::err);
+            refused = rehearse(view, (&it.person, &it.text), &PATIENCE).and_then(Result::err);
         }
     });
-    let is_long = watch(0) == Go::Stop;
+    let is_long = PATIENCE.end();
     match refused.filter(|_| !is_long && it.statements > 1 && order::may_be_foreign(&it.text)) {
         Some(problem) => Err(format!(
             "{}\nNothing was run. The scenario “Your own schema” begins without tables.",
@@ -66,11 +49,11 @@ fn example(fact: &SqlFact) -> Option<String> {
 
 /// Lets somebody run SQL at the present moment.
 pub fn run(player: Player, person: &str, text: &str) {
-    let (now, end) = player.read(|session| (session.now().0, session.end().0));
+    let (now, end) = player.read(|session| (session.goal().0, session.end().0));
     if now + ROOM > end {
         player.rewrite(&Edit::End(Time(now + LONGER)));
     }
-    player.act_at(player.read(|session| session.goal().0) + 1, &order::written(person, text));
+    player.act_at(now + 1, &order::written(person, text));
 }
 
 /// Does something once the part is there that few need: it has the reader of schemas, and some more.
@@ -124,7 +107,7 @@ pub fn field(
     let add = move |Long { person, text, statements }: Long| {
         run(player, &person, &text);
         if statements == 1 {
-            player.run_until(&format!("{person}, after"));
+            player.run_until(&format!("{person}, after"), &[]);
         } else {
             player.play();
         }
@@ -133,7 +116,14 @@ pub fn field(
         let it = long.get_untracked();
         long.set(None);
         let _ = element(area).map(|area| area.focus());
-        it.filter(|_| is_wanted).map(add);
+        if let Some(it) = it.filter(|_| is_wanted) {
+            // Who wants this one has not asked for another before which the run waits.
+            let was_halted = player.halted.get_untracked().is_some();
+            add(it);
+            if !was_halted {
+                player.insist();
+            }
+        }
     };
     let send = move |area: HtmlTextAreaElement| {
         let (mut text, person) = (area.value(), person.get_untracked());
@@ -245,7 +235,7 @@ pub fn field(
                     <code>"create table t as select i, zipf(i, 100, 1.1) k from generate_series(1, 1000) i"</code>
                 },
             }}</p>
-            {move || long.get().map(|it| rehearsal::panel(player, &it, decide.into()))}
+            {move || long.get().map(|it| rehearsal::panel(player, Some(&it), decide.into()))}
             <div role="alert">{move || wrong.get().map(|wrong| view! { <pre class="sql-wrong">{wrong}</pre> })}</div>
             <div role="status">{move || {
                 let left = left.get();

@@ -20,6 +20,7 @@ use crate::tenant::Bench;
 pub const BENCH: Bench = Bench {
     parties: Session::of::<sql::Process>,
     sheet: Some(sheet),
+    halted: Some(halted),
     courses: &["query-time", "bytes-moved"],
     until: &["answered", "unanswered"],
     word: Some("SQL"),
@@ -44,6 +45,25 @@ fn sheet(player: Player, party: usize, small: bool) -> View {
             {outcome::outcomes(outcome::Desk { player, area }, fact, small)}
         </section>
     }
+}
+
+/// The run waits before a statement that takes long: a worker runs the text instead.
+fn halted(player: Player) -> View {
+    let is_here = RwSignal::new(false);
+    ask::with_rare(move || is_here.set(true));
+    let decide = move |is_wanted: bool| {
+        if is_wanted {
+            player.insist();
+            player.play_on();
+        } else {
+            player.undo();
+        }
+    };
+    let panel = move || {
+        player.text.track();
+        is_here.get().then(|| untrack(|| rehearsal::panel(player, None, decide.into())))
+    };
+    view! { <div class="halted" data-role="halted">{panel}</div> }
 }
 
 /// Its name, what is off, and where rows lie.

@@ -203,16 +203,11 @@ fn lanes(shards: &[LaneFact]) -> View {
             return view! { <li class="idle"><b>{lane.name.clone()}</b><span>"not asked"</span></li> };
         };
         let width = format!("width: {}%", (did.took.0 * 100 / longest).max(1));
-        let class = match (lane.is_silent, lane.is_slowest) {
-            (true, _) => "fault",
-            (false, true) => "slowest",
-            (false, false) => "done",
-        };
         let time = unit::time(did.took.0 as f64);
-        let said = match class {
-            "fault" => format!("silent for {time}"),
-            "slowest" => format!("{time}, the slowest; {}", share(&did)),
-            _ => format!("{time}; {}", share(&did)),
+        let (class, said) = match (lane.is_silent, lane.is_slowest) {
+            (true, _) => ("fault", format!("silent for {time}")),
+            (false, true) => ("slowest", format!("{time}, the slowest; {}", share(&did))),
+            (false, false) => ("done", format!("{time}; {}", share(&did))),
         };
         let said = match lane.hedged {
             None => said,

@@ -47,7 +47,7 @@ pub fn plan(player: Player, name: &str, ended: &Ended, other: Option<&Ended>) ->
                     let _ = sheet.unchecked_into::<HtmlElement>().focus();
                 }
                 ask::run(player, FORCED, &text);
-                player.run_until("forced, after row");
+                player.run_until("forced, after row", &[]);
             };
             view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {word}")}</button> }
         });

@@ -1,5 +1,5 @@
 //! A statement that would hold the page is tried in a worker first, with progress and cancel. Only who wants it then has it in
-//! the run, where nothing interrupts it.
+//! the run, where nothing interrupts it. Where it stands in the text already, the run waits before it, and the worker runs that text.
 
 use shardlab_view::prelude::*;
 use wasm_bindgen::prelude::Closure;
@@ -9,6 +9,7 @@ use web_sys::MessageEvent;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::tenant::sql::rehearse::WORK;
+use crate::player::fact::{Session, Time};
 use crate::worker::{field, hire, object};
 
 /// A statement that takes long.
@@ -31,10 +32,12 @@ enum State {
     Goes(f64, f64),
     /// What came of it.
     Ended(String),
+    /// Nobody waits for it any more.
+    Cancelled,
 }
 
 const UNTRIED: &str = "This statement takes long, and it could not be tried in a worker.";
-const STANDS: &str = "Added to the run, it holds the page";
+const STANDS: &str = "In the run on this page, it holds the page";
 
 /// What a worker says, as a state.
 fn state(said: &JsValue) -> Option<State> {
@@ -46,7 +49,19 @@ fn state(said: &JsValue) -> Option<State> {
         return Some(State::Goes(rows, took));
     }
     let spent = format!("{} and {} rows", unit::time(took), unit::count(rows));
-    Some(State::Ended(match field(said, "said").as_string().map(|it| unit::cut(it, 160.0)) {
+    let words = field(said, "said").as_string().map(|it| unit::cut(it, 200.0));
+    if let [Some(held), Some(all)] = ["held", "all"].map(|name| field(said, name).as_f64()) {
+        let first = words.map(|words| format!("{words}. ")).unwrap_or_default();
+        let held = if all > 0.0 {
+            format!(", and {held} of {all} expectations hold")
+        } else {
+            String::new()
+        };
+        return Some(State::Ended(format!(
+            "{first}In a worker the whole text took {spent}{held}. {STANDS} about as long."
+        )));
+    }
+    Some(State::Ended(match words {
         None => format!("{UNTRIED} {STANDS}."),
         Some(words) if field(said, "answered").is_truthy() => format!(
             "A copy of the shards answers: {words}. That took {spent}. {STANDS} several times as long."
@@ -56,14 +71,15 @@ fn state(said: &JsValue) -> Option<State> {
 }
 
 /// Lets a worker try it for as long as the view is there.
-fn begin(player: Player, long: &Long, now: RwSignal<State>) -> Option<()> {
+fn begin(player: Player, long: Option<&Long>, now: RwSignal<State>) -> Option<()> {
     let (worker, load) = hire()?;
-    let (text, at) = player.read(|session| (JsValue::from_str(session.text()), session.goal().0));
+    let moment = |it: &Session| it.halted().filter(|_| long.is_none()).unwrap_or(it.goal()).0;
+    let (text, at) = player.read(|session| (JsValue::from_str(session.text()), moment(session)));
     let task = object(&[
         ("text", text),
         ("at", (at as f64).into()),
-        ("person", (&long.person).into()),
-        ("sql", (&long.text).into()),
+        ("person", long.map(|it| &*it.person).into()),
+        ("sql", long.map(|it| &*it.text).into()),
     ]);
     let asked = worker.clone();
     let heard = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
@@ -84,25 +100,33 @@ fn begin(player: Player, long: &Long, now: RwSignal<State>) -> Option<()> {
     worker.set_onerror(Some(heard.as_ref().unchecked_ref()));
     let _ = worker.post_message(&load);
     let kept = StoredValue::new_local((worker, heard));
-    on_cleanup(move || {
+    let dismiss = move || {
         kept.try_with_value(|(worker, _)| {
             worker.set_onmessage(None);
             worker.set_onerror(None);
             worker.terminate();
         });
+    };
+    on_cleanup(dismiss);
+    effect(move || {
+        if now.get() == State::Cancelled {
+            dismiss();
+        }
     });
     Some(())
 }
 
-/// How far it is, and what can be done; `decide` is told whether it is to be in the run.
+/// How far it is, and what can be done; `decide` is told whether it is to be in the run. Without a statement, it is about the one
+/// before which the run waits.
 #[inline(never)]
-pub fn panel(player: Player, long: &Long, decide: Callback<bool>) -> View {
+pub fn panel(player: Player, long: Option<&Long>, decide: Callback<bool>) -> View {
     let now = RwSignal::new(State::Begins);
     if begin(player, long, now).is_none() {
         now.set(State::Ended(format!("{UNTRIED} {STANDS}.")));
     }
     let ended = Signal::memo(move || match now.get() {
         State::Ended(words) => Some(words),
+        State::Cancelled => Some(format!("{STANDS} for as long as it takes.")),
         _ => None,
     });
     let gone = move || match now.get() {
@@ -116,16 +140,35 @@ pub fn panel(player: Player, long: &Long, decide: Callback<bool>) -> View {
                 <p class="quiet" data-role="sql-gone">{words}</p>
             }
         }
-        State::Begins => view! { <progress aria-label="The shards are copied"></progress> },
-        State::Ended(_) => ().into_view(),
+        State::Begins => view! { <progress aria-label="A worker begins"></progress> },
+        State::Ended(_) | State::Cancelled => ().into_view(),
     };
+    let halt = player.halted.get_untracked().filter(|_| long.is_none());
+    let (meanwhile, anyway) = match halt {
+        Some(_) => ("A worker runs the text meanwhile.", "Run it here"),
+        None => (
+            "This statement takes long. It is tried on a copy of the shards first.",
+            "Add it to the run",
+        ),
+    };
+    let waits = |at: Time| {
+        format!("A statement at {} takes long, and the run waits before it. ", unit::moment(at.0))
+    };
+    let cancel = move |_| match halt {
+        Some(_) if ended.with_untracked(Option::is_none) => now.set(State::Cancelled),
+        Some(_) => {}
+        None => decide.run(false),
+    };
+    let can_undo = halt.is_some() && player.read(Session::can_undo);
     view! {
         <div class="sql-long" data-role="sql-long">
-            <p role="status">{move || ended.get().unwrap_or_else(|| "This statement takes long. It is tried on a copy of the shards first.".to_owned())}</p>
+            <p role="status">{halt.map(waits)}{move || ended.get().unwrap_or_else(|| meanwhile.to_owned())}</p>
             {gone}
             <div class="button-row">
-                <button type="button" class="button small" title="Cancel (Escape)" data-role="sql-cancel" on:click=move |_| decide.run(false)>"Cancel"</button>
-                <button type="button" class="button small" data-role="sql-anyway" on:click=move |_| decide.run(true)>"Add it to the run"</button>
+                <button type="button" class="button small" title=halt.is_none().then_some("Cancel (Escape)") data-role="sql-cancel"
+                    aria-disabled=move || (halt.is_some() && ended.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
+                {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| decide.run(false)>"Undo the last edit"</button> })}
+                <button type="button" class="button small" data-role="sql-anyway" on:click=move |_| decide.run(true)>{anyway}</button>
             </div>
         </div>
     }

@@ -7,6 +7,7 @@ use crate::layout::unit;
 use crate::player::fact::tenant::sql::fact::{ShardFact, SqlFact, TableFact};
 use crate::player::fact::tenant::sql::{order, show};
 use crate::player::{Chosen, Player};
+use crate::views::word::short_name;
 
 /// How high the highest bar is, and how wide each is with its gap.
 const HIGH: u64 = 16;
@@ -21,7 +22,7 @@ pub fn nodes(player: Player, fact: &SqlFact) -> View {
             (true, false) => "good",
         };
         // The name of the party stands above.
-        let short = name.rsplit('.').next().unwrap_or(name);
+        let short = short_name(name);
         let said = match (is_on, doing.is_empty()) {
             (false, _) => format!("{short} is off"),
             (true, true) => short.to_owned(),
@@ -59,13 +60,16 @@ fn rekey(player: Player, fact: &SqlFact, table: &TableFact) -> View {
     for query in show::queries(&fact.ended) {
         again += &format!(";\n{}", query.outcome.text);
     }
-    let person = format!("{}.{}", fact.name, ask::PEOPLE[0]);
+    let person = match fact.name.as_str() {
+        "" => ask::PEOPLE[0].to_owned(),
+        party => format!("{party}.{}", ask::PEOPLE[0]),
+    };
     let one = |at: usize| {
         let column = table.keys.get(at);
         let (person, text) =
             (person.clone(), order::resharding(&fact.tables, table, column) + &again);
         let take = move |_| {
-            ask::run(player, person.trim_start_matches('.'), &text);
+            ask::run(player, &person, &text);
             player.play();
         };
         let label = column.map_or("copy to all shards", |it| it).to_owned();

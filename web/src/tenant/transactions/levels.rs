@@ -69,12 +69,12 @@ impl Table {
         let cells = (0..ANOMALIES.len()).map(|column| {
             let cell = hermitage::cell(level, column, played)?;
             let class = match cell.mark {
-                "✓" => "good",
-                "some" => "waiting",
-                _ => "fault",
+                hermitage::Prevented::Always => "good",
+                hermitage::Prevented::Sometimes => "waiting",
+                hermitage::Prevented::Never => "fault",
             };
             let beside = cell.published.map(|mark| format!("({mark})")).unwrap_or_default();
-            Some(Cell { class, said: cell.mark.to_owned(), beside, href: href(&cell.text) })
+            Some(Cell { class, said: cell.mark.sign().to_owned(), beside, href: href(&cell.text) })
         });
         self.rows.push(cells.collect::<Option<_>>()?);
         Some(())

@@ -8,10 +8,10 @@ pub mod levels;
 pub mod orders;
 pub mod table;
 pub mod word;
+mod yardstick;
 
 use shardlab_view::prelude::*;
 
-use crate::layout::beside::By;
 use crate::player::fact::Session;
 use crate::player::fact::tenant::transactions;
 use crate::player::fact::tenant::transactions::fact::{DatabaseFact, MachineFact, Role, database};
@@ -24,7 +24,7 @@ pub const BENCH: Bench = Bench {
     sheet: Some(sheet),
     until: &["blocked", "aborted", "committed"],
     runs_on: true,
-    busy: By::Commits,
+    yardstick: Some(&yardstick::COMMITS),
     first: "database a: repeatable-read, x = 10, y = 20",
     ..Bench::PLAIN
 };

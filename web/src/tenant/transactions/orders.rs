@@ -10,7 +10,7 @@ use shardlab_view::prelude::*;
 use super::databases;
 use crate::player::fact::tenant::transactions::outcome::{Outcome, Tally};
 use crate::player::fact::{Interleavings, Session};
-use crate::player::{Player, link_of};
+use crate::player::{PATIENCE, Player, link_of};
 use crate::views::chart::tables;
 
 /// So many orders are run at most; if there are more, so many are drawn by chance.
@@ -37,9 +37,13 @@ impl Found {
     /// Runs the next order.
     fn next(&mut self, all: &Interleavings) {
         let (text, mut inks) = (all.text(self.run, self.most < self.total), Vec::new());
-        let mut session = Session::open(&text);
-        while !session.compute(10_000) {}
+        let mut session = Session::open_for(&text, &PATIENCE);
         session.seek(session.end());
+        while !session.compute(10_000) {}
+        // The text has something beside its database that takes long, and the stage says so.
+        if session.halted().is_some() {
+            return self.most = self.run;
+        }
         for (at, fact) in databases(&session).iter().enumerate() {
             if self.databases.len() == at {
                 self.databases.push((super::word::title(fact), Tally::default()));
