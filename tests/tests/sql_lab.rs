@@ -589,3 +589,14 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
         assert!(rows < patience::ROWS + 500_000, "{endless} went on for {rows} rows");
     }
 }
+
+#[test]
+fn a_statement_at_the_very_end_is_told_that_no_answer_comes() {
+    let told = |end| {
+        Session::open(&format!("sql 2 shards\nann: run \"select 1\"\nend {end}\n")).diagnostics()
+    };
+    assert!(
+        matches!(&told("1s")[..], [it] if it.mild && it.message.contains("no answer will come"))
+    );
+    assert_eq!(told("2s"), []);
+}

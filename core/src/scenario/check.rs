@@ -226,6 +226,13 @@ pub(super) fn names(
             let message = format!("The run ends at {end}: {what} will not happen.");
             say(problems, about(statement, message, true));
         }
+        if statement.what.is_step()
+            && scenario.end.is_some_and(|end| statement.when == When::At(end))
+        {
+            let message =
+                "The run ends at this very moment: no answer will come. A later end gives it time.";
+            say(problems, about(statement, String::from(message), true));
+        }
         if on_paper && needs_machines(&statement.what) {
             let message = "A placement analysis has no machines: only join, leave, weight, split, merge and move change anything.";
             say(problems, about(statement, String::from(message), true));

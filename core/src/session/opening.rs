@@ -169,7 +169,7 @@ impl Session {
         let key_cache =
             if waits { KeyCache::default() } else { KeyCache::full(&scenario, &files, &known) };
         let script = Script { watch: self.script.watch, ..Script::new(scenario, files, key_cache) };
-        let now = self.goal();
+        let now = self.denied.unwrap_or(self.goal());
         match self
             .script
             .agrees_until(&script)

@@ -138,8 +138,10 @@ pub struct Column {
     name: Option<String>,
     /// The number of the next cell in its row.
     at: usize,
-    /// How many cells of any column had several lines.
-    tall: usize,
+    /// How many rows have ended.
+    rows: usize,
+    /// The first row in which any cell had several lines, from one.
+    tall: Option<usize>,
 }
 
 impl Column {
@@ -150,7 +152,7 @@ impl Column {
         let number = column.parse::<usize>().ok();
         let wanted = number.map_or(usize::MAX, |number| number.saturating_sub(1));
         let name = number.is_none().then(|| String::from(column));
-        Self { cells: Cells::new(first), wanted, name, at: 0, tall: 0 }
+        Self { cells: Cells::new(first), wanted, name, at: 0, rows: 0, tall: None }
     }
 
     /// The next cell that is not empty; nothing if the piece is used up. The last piece may be empty.
@@ -158,7 +160,10 @@ impl Column {
         loop {
             let ends_row = self.cells.next(piece, is_last)?;
             let at = self.at;
-            self.tall += usize::from(self.cells.cell().contains(&b'\n'));
+            if self.tall.is_none() && self.cells.cell().contains(&b'\n') {
+                self.tall = Some(self.rows + 1);
+            }
+            self.rows += usize::from(ends_row);
             self.at = if ends_row { 0 } else { at + 1 };
             if let Some(name) = &self.name {
                 if self.wanted == usize::MAX && self.cells.cell() == name.as_bytes() {
@@ -179,9 +184,9 @@ impl Column {
         self.at = 0;
     }
 
-    /// How many cells had several lines so far. A quotation mark too many makes one of all rows up to the next.
+    /// The first row with a cell of several lines, from one. A quotation mark too many makes one of all rows up to the next.
     #[must_use]
-    pub fn tall(&self) -> usize {
+    pub fn tall(&self) -> Option<usize> {
         self.tall
     }
 
@@ -236,7 +241,9 @@ mod tests {
 
     #[test]
     fn rows_that_a_quotation_mark_swallows_are_noticed_in_any_column() {
-        for (table, tall) in [("a,b\nc,d\n", 0), ("a,b\n\"c,d\ne,f\n", 1), ("a,\"b\nc,d\n", 1)] {
+        for (table, tall) in
+            [("a,b\nc,d\n", None), ("a,b\n\"c,d\ne,f\n", Some(2)), ("a,\"b\nc,d\n", Some(1))]
+        {
             let (mut column, mut rest) = (Column::new(table.as_bytes(), "1"), table.as_bytes());
             while column.next(&mut rest, true).is_some() {}
             assert_eq!(column.tall(), tall, "{table}");

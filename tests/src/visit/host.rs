@@ -204,6 +204,19 @@ pub(super) fn starts_without_a_connection(visit: &mut Visit<'_>) -> Result<(), S
     offline.and(renewed)
 }
 
+pub(super) fn gives_memory_back(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = super::lab::open(visit, RING)?;
+    let window = &lab.0.window;
+    // As much as a run of a million events takes.
+    let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
+        setTimeout(() => { location.hash = ''; }, 200)";
+    window.run_async(grow, &[])?;
+    window.wait_until("!window.isOld && document.querySelector('.hero [data-role=storage]')")?;
+    let size = "return (await wasmBindings.default()).memory.buffer.byteLength";
+    let bytes = window.run_async(size, &[])?.as_u64().unwrap_or(u64::MAX);
+    ensure(bytes < 64 << 20, format!("the start page holds {bytes} bytes"))
+}
+
 pub(super) fn obeys_its_policy(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.open("")?;
     let refused = "const refused = [];

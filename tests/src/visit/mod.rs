@@ -134,6 +134,7 @@ pub const OF_FINISHED: &[(&str, Make)] = &[
         "the page starts without a connection, and is renewed with one",
         host::starts_without_a_connection,
     ),
+    ("memory comes back when a large run is left", host::gives_memory_back),
     ("the page obeys its own policy", host::obeys_its_policy),
 ];
 

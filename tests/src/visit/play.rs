@@ -61,7 +61,7 @@ pub(super) fn runs_until(visit: &mut Visit<'_>) -> Result<(), String> {
         speed.dispatchEvent(new Event('input', { bubbles: true }));";
     lab.0.window.run(speed, &[])?;
     lab.0.window.run_async(&script.replace("crash", "zzz"), &[])?;
-    lab.until("the end to be told of", |lab| lab.is_told("No event of this run says “zzz”"))?;
+    lab.until("the end to be told of", |lab| lab.is_told("No later event says “zzz”"))?;
     ensure(lab.moment()? == 5_000_000, "the run did not go to its end")
 }
 

@@ -164,6 +164,10 @@ fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.type_text("delivered")?;
     lab.0.window.key("Enter")?;
     lab.until("the run to stop at an event", |lab| Ok(lab.moment()? > 0 && !lab.plays()?))?;
+    lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
+    lab.0.window.wait_until(
+        "document.querySelectorAll('.stages [data-role=survey]:has(rect, circle)').length === 6",
+    )?;
     captions_cover_nothing(lab.0)
 }
 

@@ -115,7 +115,7 @@ pub fn Hero(
                 </div>
                 <dl class="figures">
                     <Figure name="Nodes running" value=Signal::memo(move || { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) meaning="rest" />
-                    <Figure name="Keys moved" value=Signal::memo(move || (unit::percent(share_moved()), share_moved() == 0.0)) meaning="moved" />
+                    <Figure name="Last join moved" value=Signal::memo(move || (unit::percent(share_moved()), share_moved() == 0.0)) meaning="moved" />
                     <Figure name="Unavailable" value=Signal::memo(move || counted(facts.get().2)) meaning="waiting" />
                     <Figure name="Data loss" value=Signal::memo(move || counted(facts.get().3)) meaning="fault" />
                 </dl>

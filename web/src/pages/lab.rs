@@ -123,7 +123,7 @@ pub fn Lab(
     });
     effect(move || {
         if let Some(words) = player.missed.get() {
-            let words = format!("No event of this run says “{words}”; it has gone to its end.");
+            let words = format!("No later event says “{words}”; it has gone to its end.");
             notice.set(Some(Notice::new(Tone::Plain, words)));
         }
     });

@@ -162,11 +162,10 @@ impl Intake {
                     unit::grouped(odd as u64)
                 );
             }
-            let tall = column.as_ref().map_or(0, csv::Column::tall);
-            if tall > 0 {
+            let tall = column.as_ref().and_then(csv::Column::tall);
+            if let Some(row) = tall {
                 words = format!(
-                    "{words} It has {} of several lines: if that is not meant, a quotation mark is missing, and keys with it.",
-                    unit::amount(tall as f64, "cells")
+                    "A cell in row {row} has several lines: if that is not meant, a quotation mark is missing, and keys with it. {words}"
                 );
             }
             if count == FILE_KEYS_MAX {
@@ -181,7 +180,7 @@ impl Intake {
             if asked.as_ref() != Some(&wanted) {
                 self.player.rewrite(&Edit::LoadFile(&name, &wanted));
             }
-            self.tell(if tall > 0 { Tone::Plain } else { Tone::Good }, words);
+            self.tell(if tall.is_some() { Tone::Fault } else { Tone::Good }, words);
         });
     }
 }

@@ -12,7 +12,7 @@ use crate::player::fact::tenant::sql::fact::SqlFact;
 use crate::player::fact::tenant::sql::order;
 use crate::player::fact::tenant::sql::order::Left;
 use crate::player::fact::tenant::sql::rehearse::rehearse;
-use crate::player::fact::{Edit, Time};
+use crate::player::fact::{Edit, Session, Time};
 use crate::player::{PATIENCE, Player};
 
 /// Who asks from the page: each has a session.
@@ -105,7 +105,12 @@ pub fn field(
     let person = RwSignal::new(PEOPLE[0].to_owned());
     let long = RwSignal::new(None::<Long>);
     let add = move |Long { person, text, statements }: Long| {
+        // This one has been tried, and where all else has run, nothing is left to ask about.
+        let is_known = player.read(Session::is_complete);
         run(player, &person, &text);
+        if is_known {
+            player.insist();
+        }
         if statements == 1 {
             player.run_until(&format!("{person}, after"), &[]);
         } else {
@@ -116,14 +121,7 @@ pub fn field(
         let it = long.get_untracked();
         long.set(None);
         let _ = element(area).map(|area| area.focus());
-        if let Some(it) = it.filter(|_| is_wanted) {
-            // Who wants this one has not asked for another before which the run waits.
-            let was_halted = player.halted.get_untracked().is_some();
-            add(it);
-            if !was_halted {
-                player.insist();
-            }
-        }
+        it.filter(|_| is_wanted).map(add);
     };
     let send = move |area: HtmlTextAreaElement| {
         let (mut text, person) = (area.value(), person.get_untracked());

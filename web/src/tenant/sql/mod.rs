@@ -9,7 +9,9 @@ pub mod rehearsal;
 pub mod tables;
 
 use shardlab_view::prelude::*;
+use wasm_bindgen::JsCast;
 
+use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Session;
 use crate::player::fact::tenant::sql;
@@ -52,6 +54,9 @@ fn halted(player: Player) -> View {
     let is_here = RwSignal::new(false);
     ask::with_rare(move || is_here.set(true));
     let decide = move |is_wanted: bool| {
+        // The button goes, and the keyboard stays near.
+        let stage = document().get_element_by_id("stage");
+        let _ = stage.map(|it| it.unchecked_into::<web_sys::HtmlElement>().focus());
         if is_wanted {
             player.insist();
             player.play_on();
@@ -63,7 +68,16 @@ fn halted(player: Player) -> View {
         player.text.track();
         is_here.get().then(|| untrack(|| rehearsal::panel(player, None, decide.into())))
     };
-    view! { <div class="halted" data-role="halted">{panel}</div> }
+    let said = move || {
+        let at = unit::moment(player.halted.get()?.0);
+        Some(format!("A statement at {at} takes long, and the run waits before it"))
+    };
+    view! {
+        <details class="halted" data-role="halted" open=true>
+            <summary><span role="status">{said}</span></summary>
+            {panel}
+        </details>
+    }
 }
 
 /// Its name, what is off, and where rows lie.

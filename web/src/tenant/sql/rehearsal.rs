@@ -8,8 +8,8 @@ use web_sys::MessageEvent;
 
 use crate::layout::unit;
 use crate::player::Player;
+use crate::player::fact::Session;
 use crate::player::fact::tenant::sql::rehearse::WORK;
-use crate::player::fact::{Session, Time};
 use crate::worker::{field, hire, object};
 
 /// A statement that takes long.
@@ -126,7 +126,7 @@ pub fn panel(player: Player, long: Option<&Long>, decide: Callback<bool>) -> Vie
     }
     let ended = Signal::memo(move || match now.get() {
         State::Ended(words) => Some(words),
-        State::Cancelled => Some(format!("{STANDS} for as long as it takes.")),
+        State::Cancelled => Some(format!("Cancelled. {STANDS} for as long as it takes.")),
         _ => None,
     });
     let gone = move || match now.get() {
@@ -145,14 +145,14 @@ pub fn panel(player: Player, long: Option<&Long>, decide: Callback<bool>) -> Vie
     };
     let halt = player.halted.get_untracked().filter(|_| long.is_none());
     let (meanwhile, anyway) = match halt {
-        Some(_) => ("A worker runs the text meanwhile.", "Run it here"),
+        Some(_) => (
+            "A worker runs the text meanwhile. Run here, it holds the page until it is done.",
+            "Run it here",
+        ),
         None => (
             "This statement takes long. It is tried on a copy of the shards first.",
             "Add it to the run",
         ),
-    };
-    let waits = |at: Time| {
-        format!("A statement at {} takes long, and the run waits before it. ", unit::moment(at.0))
     };
     let cancel = move |_| match halt {
         Some(_) if ended.with_untracked(Option::is_none) => now.set(State::Cancelled),
@@ -162,7 +162,7 @@ pub fn panel(player: Player, long: Option<&Long>, decide: Callback<bool>) -> Vie
     let can_undo = halt.is_some() && player.read(Session::can_undo);
     view! {
         <div class="sql-long" data-role="sql-long">
-            <p role="status">{halt.map(waits)}{move || ended.get().unwrap_or_else(|| meanwhile.to_owned())}</p>
+            <p role="status">{move || ended.get().unwrap_or_else(|| meanwhile.to_owned())}</p>
             {gone}
             <div class="button-row">
                 <button type="button" class="button small" title=halt.is_none().then_some("Cancel (Escape)") data-role="sql-cancel"
