@@ -40,9 +40,28 @@ pub(super) fn works_by_keys_alone(visit: &mut Visit<'_>) -> Result<(), String> {
 
 pub(super) fn fits_a_narrow_screen(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.window.resize(360, 740)?;
-    let seen = narrow(visit);
+    // What a window leaves to the page differs by engine: each meets a low phone and a high one among these.
+    let seen = narrow(visit).and_then(|()| {
+        [660, 820, 900].into_iter().try_for_each(|high| panels_have_room(visit, high))
+    });
     visit.window.resize(1400, 900)?;
     seen
+}
+
+/// A tab that is pressed shows a good piece of its panel.
+fn panels_have_room(visit: &mut Visit<'_>, height: u32) -> Result<(), String> {
+    visit.window.resize(360, height)?;
+    let Lab(visit) = lab::open(visit, RING)?;
+    let in_sight = "return Math.max(...[...document.querySelectorAll('.lab .side')]
+        .map(it => it.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
+    for tab in ["results", "script"] {
+        visit.window.run("scrollTo(0, 0)", &[])?;
+        visit.window.click(&format!("#tab-{tab}"))?;
+        let seen = visit.window.run_async(&format!("await {RESTED}; {in_sight}"), &[])?;
+        let words = format!("in a window {height} px high, {seen} px of the tab {tab} are seen");
+        ensure(seen.as_f64() >= Some(200.0), words)?;
+    }
+    Ok(())
 }
 
 /// At 400 % a window of 1280 by 1024 has 320 by 256 pixels; a frame is that small in every engine. Nothing scrolls
