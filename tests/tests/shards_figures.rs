@@ -74,6 +74,45 @@ fn a_shard_is_reached_halfway_to_an_owner_that_lags_and_after_its_old_owner_was_
     ));
 }
 
+/// Each machine of the old owner is off for a while, so that clients ask for the configuration, and hear of the order.
+#[test]
+fn a_shard_that_is_ordered_to_a_group_that_is_off_is_reached_where_it_was() {
+    let day = |seed: u32, way: &str, then: &str| {
+        held(&format!(
+            "seed {seed}\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
+             shards 6 machines, 2 groups, 1 shard, moves {way}, timeout 100ms, deadline 2s\n\
+             traffic c: 60/s, 50% get 50% put, keys uniform of 100, 5 clients\nat 1s crash n4 n5 n6\nat 1500ms move s0 to g2\n\
+             at 2s crash n1\nat 2500ms restart n1\nat 3s crash n2\nat 3500ms restart n2\nat 4s crash n3\nat 4500ms restart n3\n\
+             end 14s\nexpect linearizable\nexpect available > 95%\n{then}\n"
+        ))
+    };
+    for (seed, way) in (1..).zip(["catch-up", "atomic-slot", "catch-up, forward"]) {
+        day(seed, way, "expect shard-moves = 0\nexpect failed = 0");
+        // The move ends after all, and the clients follow it: the old owner is not needed any more.
+        let back = "at 7s restart n4 n5 n6\nat 10s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
+        day(seed, way, back);
+    }
+}
+
+#[test]
+fn an_owner_of_long_ago_does_not_keep_a_client_from_the_one_that_serves() {
+    let day = |way: &str, then: &str| {
+        held(&format!(
+            "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
+             shards 3 machines, 3 groups, 1 shard, 1 replica, moves {way}, timeout 100ms, deadline 2s\n\
+             traffic c: 20/s, 50% get 50% put, keys uniform of 100, 2 clients\nat 500ms move s0 to g2\n{then}\n\
+             end 8s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
+        ))
+    };
+    // The first owner passes calls on, and they do not arrive.
+    day("catch-up, forward", "at 2s cut n1 | n2\nat 3s crash n2\nat 3500ms restart n2");
+    // The first owner is gone, the third is off, and the second serves.
+    day(
+        "catch-up",
+        "at 2s crash n1 n3\nat 2500ms move s0 to g3\nat 3s crash n2\nat 3500ms restart n2",
+    );
+}
+
 #[test]
 fn a_copy_in_the_dark_keeps_to_its_limit_and_stands_still_when_told() {
     let moved = |orders: &str, dark: &str| {

@@ -3,6 +3,7 @@
 //! What is meant for that group then fails at once, so what stands in line behind it is not held up. After a rest one
 //! operation may try again; a single timeout opens the breaker anew, and an answer closes it.
 
+use super::configuration::Group;
 use crate::base::vec_map::VecMap;
 use crate::base::{Span, Time};
 use crate::raft::host::GroupId;
@@ -26,10 +27,14 @@ impl Breaker {
 
     /// A group has not answered in time.
     pub(super) fn silence(&mut self, group: GroupId, now: Time) {
-        if self.patience.is_some() {
-            let it = self.silent.of(group);
-            *it = (it.0.saturating_add(1), now);
-        }
+        let it = self.silent.of(group);
+        *it = (it.0.saturating_add(1), now);
+    }
+
+    /// True if a group has been silent once for each of its machines, or for as long as there is patience.
+    pub(super) fn is_down(&self, group: &Group) -> bool {
+        let enough = self.patience.unwrap_or(u32::MAX).min(group.machines.len() as u32);
+        self.silent.get(&group.id).is_some_and(|(count, _)| *count >= enough)
     }
 
     /// A group has answered.
@@ -40,7 +45,7 @@ impl Breaker {
     /// The groups that are not to be asked now.
     pub(super) fn open(&self, now: Time) -> impl Iterator<Item = GroupId> + '_ {
         let is_open = move |(count, last): &(u32, Time)| {
-            Some(*count) >= self.patience && now.since(*last) < REST
+            self.patience.is_some_and(|patience| *count >= patience) && now.since(*last) < REST
         };
         self.silent.iter().filter(move |(_, it)| is_open(it)).map(|(group, _)| *group)
     }

@@ -3,6 +3,7 @@
 //! It goes by the last configuration that it has heard of. A group that does not serve the shard refuses, and
 //! the client asks a controller and tries again, under the same number: so what it wants happens once,
 //! wherever the shard is by then. Where an earlier owner still serves it, the client goes there (`whereabouts`).
+//! An owner that is down cannot say so: then the client tries the one that it knew before.
 
 use super::breaker::Breaker;
 use super::configuration::{Configuration, Group, ShardId};
@@ -44,6 +45,8 @@ pub struct ByConfiguration {
     leaders: VecMap<GroupId, NodeId>,
     /// Shards that it asks for at an earlier owner.
     detours: VecMap<ShardId, Group>,
+    /// Shards that it has seen change hands, each with the earliest owner that may still serve it.
+    earlier: Arc<VecMap<ShardId, Group>>,
     /// How often it has asked a controller.
     asked: usize,
     belief: Belief,
@@ -115,7 +118,13 @@ impl ByConfiguration {
         let (shard, refuser) = (self.region(key).unwrap_or(said.shard), said.group);
         let holder = sent.refusals.of(shard).lead(number, said, self.configuration.number);
         let holder = holder.filter(|it| self.breaker.open(now).all(|silent| silent != it.id));
-        match holder.filter(|it| Some(it.id) != self.configuration.owner(shard)) {
+        let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
+        if self.earlier.get(&shard).is_some_and(|it| it.id == refuser) {
+            let earlier = Arc::make_mut(&mut self.earlier);
+            earlier.remove(&shard);
+            holder.into_iter().for_each(|next| drop(earlier.insert(shard, next.clone())));
+        }
+        match holder {
             Some(holder) => {
                 self.detours.insert(shard, holder.clone());
                 holder.id != refuser
@@ -130,6 +139,50 @@ impl ByConfiguration {
     /// A group does not answer: the owners will tell whether it still matters.
     fn end_detours(&mut self, group: GroupId) {
         self.detours.retain(|_, it| it.id != group);
+    }
+
+    /// A group has let a timeout go by.
+    fn miss(&mut self, group: GroupId, now: Time) {
+        self.breaker.silence(group, now);
+        self.end_detours(group);
+        self.go_round(group);
+    }
+
+    /// If a group is down, what was to come to it may still be served where it was.
+    fn go_round(&mut self, group: GroupId) {
+        if !self.configuration.group(group).is_some_and(|it| self.breaker.is_down(it)) {
+            return;
+        }
+        for (shard, earlier) in self.earlier.iter() {
+            if self.configuration.owner(*shard) == Some(group) {
+                self.detours.at(*shard, || earlier.clone());
+            }
+        }
+    }
+
+    /// A machine has answered for a shard. If it leads the owner, nobody before that one matters any more.
+    fn settle(&mut self, shard: ShardId, by: NodeId) {
+        let leader = || self.leaders.get(&self.configuration.owner(shard)?);
+        if self.earlier.contains_key(&shard)
+            && !self.detours.contains_key(&shard)
+            && leader() == Some(&by)
+        {
+            Arc::make_mut(&mut self.earlier).remove(&shard);
+        }
+    }
+
+    /// Goes by a newer configuration from now on.
+    fn adopt(&mut self, next: Arc<Configuration>) {
+        let last = core::mem::replace(&mut self.configuration, next);
+        for shard in last.shards() {
+            let (had, has) = (last.owner(shard), self.configuration.owner(shard));
+            let is_kept = || self.earlier.get(&shard).is_some_and(|it| Some(it.id) != has);
+            if let Some(had) =
+                had.filter(|_| had != has && !is_kept()).and_then(|it| last.group(it))
+            {
+                Arc::make_mut(&mut self.earlier).insert(shard, had.clone());
+            }
+        }
     }
 
     /// The region of a key, as far as it knows; nothing if keys go by their hashes.
@@ -197,6 +250,7 @@ impl Reach for ByConfiguration {
             configuration: config.store.first.clone(),
             leaders: VecMap::new(),
             detours: VecMap::new(),
+            earlier: Arc::default(),
             asked: 0,
             belief: Belief::default(),
             breaker: Breaker::new(config.store.breaker),
@@ -296,6 +350,7 @@ impl Reach for ByConfiguration {
                     return None;
                 };
                 scan.hear(&rows)?;
+                rows.parts.iter().for_each(|part| self.settle(ShardId(*part as u16), from));
                 let store = &self.configuration;
                 let owner = rows.parts.first().and_then(|it| self.server(ShardId(*it as u16)));
                 owner.into_iter().for_each(|group| self.breaker.answer(group));
@@ -308,8 +363,9 @@ impl Reach for ByConfiguration {
                 Some((op, Heard::Further))
             }
             Message::Answer { op, outcome } => {
-                let group = self.group(&open.get(&op)?.call.call.what.key);
-                group.into_iter().for_each(|group| self.breaker.answer(group));
+                let shard = self.configuration.shard(&open.get(&op)?.call.call.what.key);
+                self.server(shard).into_iter().for_each(|group| self.breaker.answer(group));
+                self.settle(shard, from);
                 Some((op, Heard::Ended([outcome])))
             }
             Message::NotLeader { op, group, leader } => {
@@ -322,8 +378,7 @@ impl Reach for ByConfiguration {
                 // A group whose machines answer for as long as a timeout, and have no leader, is as good as silent.
                 if turn.now.since(sent.since) >= self.timeout {
                     sent.since = turn.now;
-                    self.breaker.silence(group, turn.now);
-                    self.end_detours(group);
+                    self.miss(group, turn.now);
                 }
                 sent.silent.remove(&group);
                 match leader {
@@ -349,7 +404,16 @@ impl Reach for ByConfiguration {
                 if let Some(last) = list.last()
                     && last.number > self.configuration.number
                 {
-                    self.configuration = last.clone();
+                    self.adopt(last.clone());
+                }
+                // A group that passes a call on says so in this way: it does not serve the shard any more.
+                if !self.store.controllers.contains(&from) {
+                    for operation in open.values() {
+                        let shard = self.configuration.shard(&operation.call.call.what.key);
+                        if self.detours.remove(&shard).is_some() {
+                            Arc::make_mut(&mut self.earlier).remove(&shard);
+                        }
+                    }
                 }
                 None
             }
@@ -385,9 +449,8 @@ impl Reach for ByConfiguration {
             silent.insert(group, ());
         }
         for group in silent.keys() {
-            self.breaker.silence(*group, turn.now);
             self.turn_to_next(*group);
-            self.end_detours(*group);
+            self.miss(*group, turn.now);
         }
         self.ask(turn);
     }
@@ -395,7 +458,7 @@ impl Reach for ByConfiguration {
     fn spares(&self, [op]: &[Op; 1], now: Time) -> bool {
         let scatters = self.configuration.scatters(op.verb);
         let is_needed = |group: GroupId| match scatters {
-            true => self.configuration.owners.contains(&Some(group)),
+            true => self.configuration.shards().any(|it| self.server(it) == Some(group)),
             false => self.group(&op.key) == Some(group),
         };
         self.breaker.open(now).any(is_needed)

@@ -40,7 +40,7 @@ fn one(player: Player, of: &str, fact: &ConfigurationFact) -> View {
     view! {
         <li data-role="configuration">
             <p>
-                <b>{fact.number.to_string()}</b>" "{fact.reason.clone()}" "
+                <b>{word::to_store(of, &fact.number.to_string())}</b>" "{fact.reason.clone()}" "
                 <button type="button" class="link" on:click=go>{unit::moment(at)}</button>
             </p>
             {(!fact.moves.is_empty()).then(|| view! {
