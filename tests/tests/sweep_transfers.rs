@@ -74,6 +74,15 @@ const MOVING: [&str; 7] = [
     "3 replicas, two-phase, at-first, 1 mover",
 ];
 
+/// Parallel commits with snapshots.
+const UNLOGGED: [&str; 5] = [
+    "parallel, hybrid 20ms",
+    "parallel, hybrid 20ms, at-first, across 3",
+    "parallel, hybrid 20ms, at-client",
+    "3 replicas, parallel, hybrid 20ms, across 3",
+    "3 replicas, parallel, hybrid 20ms, at-first",
+];
+
 /// What befalls them.
 const MIXES: [&str; 4] = [
     "crash blackout pause cut one-way lose duplicate reorder slow tear double",
@@ -240,6 +249,11 @@ fn whatever_the_seed_accounts_move_and_none_is_lost() {
     sweep(DAYS / 6, |seed| audited_day(seed, MOVING[seed as usize % MOVING.len()], ""));
 }
 
+#[test]
+fn whatever_the_seed_parallel_commits_have_snapshots() {
+    sweep(DAYS / 6, |seed| audited_day(seed, UNLOGGED[seed as usize % UNLOGGED.len()], ""));
+}
+
 fn sweep(days: u64, of: fn(u64) -> String) {
     let number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse().ok());
     if let Some(seed) = number("SEED") {
@@ -309,6 +323,7 @@ fn each_wrong_audit_is_found_and_mistakes_in_groups() {
         ("calvin", "expect one-snapshot", "one-snapshot"),
         ("queued", "expect fresh-audits", "fresh-audits"),
         ("percolator, hybrid 20ms, at-first", "bug wall-stamps", "one-snapshot"),
+        ("parallel, hybrid 20ms", "bug wall-stamps", "one-snapshot"),
         ("percolator, hybrid 20ms", "skew c -100ms", "fresh-audits"),
         ("percolator, commit-wait 20ms", "bug no-commit-wait", "fresh-audits"),
         ("two-phase, lock-wait, at-first", "expect lock-cycles = 0", "lock-cycles"),

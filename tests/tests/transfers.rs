@@ -93,6 +93,8 @@ fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() 
         "percolator, at-first",
         "saga",
         "saga, at-first",
+        "parallel, hybrid 2ms",
+        "calvin",
     ];
     for (how, shards) in ways.into_iter().flat_map(|how| [(how, 2), (how, 5)]) {
         let session = run(&one(how, shards, "end 1s\n"));
@@ -100,6 +102,14 @@ fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() 
         let wanted = price.formulas.expect("it has some").map(|it| i64::from(it.1) * 1_000_000);
         let found = ["transfer-messages", "transfer-writes"].map(|name| number(&session, name));
         assert_eq!((price.shards, found), ((shards, shards), wanted), "{how}");
+    }
+    for (from, to, wanted) in [("1 2 3", "4", Some(20)), ("1 2", "3 4", None)] {
+        let pay = format!("at 10ms pay 30 from {from} to {to}");
+        let session = run(&format!("transfers 4 shards, 4 accounts, calvin\n{pay}\nend 1s\n"));
+        let price = session.final_views::<Process>().find_map(Price::of).expect("one is committed");
+        assert_eq!(price.formulas.map(|it| it[0].1), wanted);
+        let sent = number(&session, "transfer-messages") / 1_000_000;
+        assert_eq!(sent, i64::from(wanted.unwrap_or(16)));
     }
     let mixed = run(&one("two-phase", 3, "at 500ms pay 1 from 2 to 3\nend 1s\n"));
     let price = mixed.final_views::<Process>().find_map(Price::of).expect("two are committed");

@@ -89,6 +89,9 @@ fn audits_see_one_snapshot_after_a_crash_at_any_moment() {
             crash_everywhere(&format!("{protocol}, {clock}"), OF_AUDITS);
         }
     }
+    for place in ["", ", at-first", ", at-client"] {
+        crash_everywhere(&format!("parallel, hybrid 2ms{place}"), OF_AUDITS);
+    }
     crash_everywhere("calvin, snapshot-reads", OF_AUDITS);
     crash_everywhere("two-phase, lock-order, hybrid 2ms", OF_AUDITS);
 }
@@ -99,6 +102,7 @@ fn groups_do_not_block_when_a_replica_falls_for_good_at_any_moment() {
         crash_everywhere(&format!("{how}, 3 replicas"), OF_AUDITS);
     }
     crash_everywhere("parallel, 3 replicas", "");
+    crash_everywhere("parallel, hybrid 2ms, 3 replicas", OF_AUDITS);
 }
 
 #[test]
@@ -129,6 +133,37 @@ fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
         expect audits = 1
         expect one-snapshot";
     assert_eq!(wrong(text), NOTHING);
+}
+
+/// Both shards promise, by clocks that are far apart, and the coordinator falls for good. Each shard finds the commit's timestamp
+/// for itself, also after a crash. The audit reads between both clocks, so it has either all of the transfer or nothing.
+#[test]
+fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
+    for (ahead, falls) in [("n1", ""), ("n2", ""), ("n1", "n1"), ("n1", "n2"), ("n2", "n1")] {
+        let crash = format!("at 200ms crash {falls}\nat 300ms restart {falls}");
+        let text = format!(
+            "transfers 2 shards, 2 accounts, parallel, hybrid 1ms
+            network latency 10ms
+            skew {ahead} 3s
+            at 100ms pay 30 from 1 to 2
+            at 125ms crash coordinator
+            {}
+            at 2s audit
+            at 4s audit
+            end 5s
+            expect audits = 2
+            expect doubt-time > 0ms
+            expect one-snapshot",
+            if falls.is_empty() { "" } else { &crash }
+        );
+        let mut session = run(&text.replace("            ", ""));
+        assert_eq!(broken(&session), NOTHING, "{text}");
+        for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
+            session.seek(Time(at));
+            let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
+            assert_eq!(bank.audit, sums, "{text}");
+        }
+    }
 }
 
 /// n1 is cut off, and its clock is slow: it believes that it leads while its group commits a transfer. The auditor hears only n1.
@@ -239,7 +274,9 @@ fn a_snapshot_that_is_too_old_fails() {
 fn options_that_do_not_go_together_are_refused() {
     for how in [
         "saga, snapshot-reads",
-        "parallel, hybrid 1ms",
+        "saga, hybrid 1ms",
+        "parallel, snapshot-reads",
+        "parallel, commit-wait 1ms",
         "commit-wait 100ms",
         "percolator, lock-wait",
         "calvin, at-first",

@@ -1,6 +1,6 @@
 //! The answer of a run in a sentence or two: who is faster and by how much, and who was wrong.
 
-use super::beside::{Cell, Figure};
+use super::beside::{Cell, Figure, Mark};
 use super::unit;
 
 /// How the requests to one party ended.
@@ -190,15 +190,28 @@ pub fn of_expected(heads: &[Figure], names: &[String], wanted: &[String]) -> Str
     let sentence = |figure: &Figure| {
         let cells: Vec<(&Cell, &String)> =
             figure.cells.iter().zip(names).filter(|(cell, _)| cell.is_there).collect();
-        let least = cells.iter().min_by_key(|(cell, _)| cell.value)?;
-        let most = cells.iter().max_by_key(|(cell, _)| cell.value)?;
+        // A figure beyond the best one does not count: who leaves all keys on one node moves none.
+        let has = |mark| cells.iter().any(|(cell, _)| cell.mark == Some(mark));
+        let is_ranked = has(Mark::Best) && has(Mark::Worst);
+        let ends = || cells.iter().filter(|(cell, _)| !is_ranked || cell.mark.is_some());
+        let least = ends().min_by_key(|(cell, _)| cell.value)?;
+        let most = ends().max_by_key(|(cell, _)| cell.value)?;
         if least.0.shown == most.0.shown {
             return None;
         }
         let what = figure.title();
         let with = |(cell, name): &(&Cell, &String)| format!("{} with {name}", cell.shown);
         let said = if cells.len() > ROOM {
-            format!("from {} to {}", with(least), with(most))
+            let like = |end: &Cell| cells.iter().filter(|it| it.0.shown == end.shown).count() - 1;
+            let end = |end: &(&Cell, &String)| match like(end.0) {
+                0 => with(end),
+                more => format!("{} and {more} more", with(end)),
+            };
+            let is_odd = |(_, rest): &(_, &(&Cell, &String))| like(rest.0) + 2 == cells.len();
+            match [(least, most), (most, least)].into_iter().find(is_odd) {
+                Some((odd, rest)) => format!("{}, {} with all others", with(odd), rest.0.shown),
+                None => format!("from {} to {}", end(least), end(most)),
+            }
         } else {
             let all: Vec<String> = cells.iter().map(with).collect();
             row(&all.iter().map(String::as_str).collect::<Vec<_>>())
@@ -330,5 +343,16 @@ mod tests {
             of_expected(&heads, &names, &wanted),
             "Write cost: 7 with a and 4 with b. Keys moved: from 9 % with a to 89 % with c."
         );
+        let said = |values: [(i64, Option<Mark>); 4]| {
+            let cell = |(value, mark): (i64, _)| Cell { mark, ..cell((&value.to_string(), value)) };
+            let moved = Figure { cells: values.map(cell).into(), ..figure("moved", Vec::new()) };
+            of_expected(&[moved], &names, &wanted)
+        };
+        let plain = |values: [i64; 4]| said(values.map(|it| (it, None)));
+        assert_eq!(plain([1, 0, 1, 1]), "Keys moved: 0 with b, 1 with all others.");
+        assert_eq!(plain([0, 0, 0, 1]), "Keys moved: 1 with d, 0 with all others.");
+        assert_eq!(plain([0, 0, 1, 2]), "Keys moved: from 0 with a and 1 more to 2 with d.");
+        let marked = [(0, None), (9, Some(Mark::Best)), (20, None), (89, Some(Mark::Worst))];
+        assert_eq!(said(marked), "Keys moved: from 9 with b to 89 with d.");
     }
 }

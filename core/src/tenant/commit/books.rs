@@ -34,6 +34,8 @@ pub struct Promise {
     pub work: Arc<Work>,
     /// Since when, by the shard's clock.
     pub since: Time,
+    /// Under parallel commits with clocks: the least timestamp by which it may commit. Else 0.
+    pub stamp: u64,
 }
 
 /// What became of the step of a saga.

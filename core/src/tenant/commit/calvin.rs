@@ -131,7 +131,7 @@ impl Node {
                 notes.push((txn, What::Refused(End::Short)));
                 return Some(false);
             }
-            self.jot(Kept::Promised(Promise { work, since: turn.now }), turn);
+            self.jot(Kept::Promised(Promise { work, since: turn.now, stamp: 0 }), turn);
             turn.arm(Timer::Doubt(txn), self.setting.timeout);
             notes.push((txn, What::Prepared));
         }

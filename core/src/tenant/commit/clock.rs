@@ -39,9 +39,21 @@ impl Node {
         stamp_at(wall).max(self.stamp.max(self.books.stamps) + 1)
     }
 
+    /// The timestamp that is logged with a promise: there is one only where no coordinator logs that of the commit.
+    pub(super) fn promise_stamp(&self, wall: Time) -> u64 {
+        match (self.setting.protocol, self.setting.clock) {
+            (Protocol::Parallel, Clock::Hybrid(_)) if self.has(Bug::WallStamps) => stamp_at(wall),
+            (Protocol::Parallel, Clock::Hybrid(_)) => self.hybrid_now(wall),
+            _ => 0,
+        }
+    }
+
     /// Votes, with a timestamp if clocks give them.
     pub(super) fn send_vote(&mut self, to: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) {
-        let stamp = (self.setting.clock != Clock::Oracle).then(|| self.hybrid_now(turn.wall));
+        let stamp = (self.setting.clock != Clock::Oracle).then(|| match self.setting.protocol {
+            Protocol::Parallel => self.books.logged_stamp(txn),
+            _ => self.hybrid_now(turn.wall),
+        });
         let vote = match (self.books.given(txn), stamp) {
             (Some(balance), _) => Message::Leaves(txn, balance, stamp.unwrap_or(0)),
             (None, None) => Message::Vote(txn, end),

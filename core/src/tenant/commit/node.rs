@@ -36,8 +36,8 @@ pub struct Node {
     pub(super) covered: VecMap<Txn, VecMap<NodeId, bool>>,
     /// Records that are collected for one write.
     batch: Option<Vec<Kept>>,
-    /// Of transfers that it is in doubt about: the other shards that have promised their parts.
-    pub(super) recalled: VecMap<Txn, Vec<NodeId>>,
+    /// Of transfers that it is in doubt about: the other shards that have promised their parts, and by which timestamps.
+    pub(super) recalled: VecMap<Txn, VecMap<NodeId, u64>>,
     /// What it has spent since its last note: messages, and writes that something waited for.
     spent: (u32, u32),
 }
@@ -202,8 +202,17 @@ impl Node {
         turn.arm(Timer::Waited(txn), self.setting.timeout);
     }
 
+    fn hear_vote(&mut self, from: NodeId, txn: Txn, (end, stamp): (End, u64), turn: Out<'_, '_>) {
+        self.stamp = self.stamp.max(stamp);
+        if self.setting.protocol == Protocol::Parallel {
+            self.vote_parallel(from, txn, (end, stamp), turn);
+        } else if self.vote(from, txn, end, turn) {
+            self.stamp_commit(txn, turn);
+        }
+    }
+
     /// A vote; true if it was the last one that was missing.
-    fn vote(&mut self, from: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) -> bool {
+    pub(super) fn vote(&mut self, from: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) -> bool {
         let Some(open) = self.open.get_mut(&txn).filter(|open| open.phase == Phase::Voting) else {
             return false;
         };
@@ -268,21 +277,8 @@ impl Node {
     pub(super) fn hear(&mut self, from: NodeId, message: Message, turn: Out<'_, '_>) {
         match message {
             Message::Pay(transfer, life) => self.pay(from, transfer, life, turn),
-            Message::Vote(txn, end) => {
-                let is_open = self.open.contains_key(&txn);
-                if !is_open && self.setting.protocol == Protocol::Parallel {
-                    self.recalled(from, txn, end, turn);
-                } else if self.vote(from, txn, end, turn) {
-                    match self.setting.protocol {
-                        Protocol::Parallel => self.commit_unlogged(txn, turn),
-                        _ => self.stamp_commit(txn, turn),
-                    }
-                }
-            }
-            Message::VoteAt(txn, end, stamp) => {
-                self.stamp = self.stamp.max(stamp);
-                self.hear(from, Message::Vote(txn, end), turn);
-            }
+            Message::Vote(txn, end) => self.hear_vote(from, txn, (end, 0), turn),
+            Message::VoteAt(txn, end, stamp) => self.hear_vote(from, txn, (end, stamp), turn),
             Message::Leaves(txn, balance, stamp) => self.leaves(from, txn, (balance, stamp), turn),
             Message::Done(txn, ok) => match self.setting.protocol {
                 Protocol::Percolator => self.primary_done(from, txn, ok, turn),

@@ -3,21 +3,50 @@
 //! So the client has its answer one write earlier than under two-phase commit, and the coordinator needs no log. The price is paid
 //! by those in doubt: they ask all other shards. One that has promised nothing writes down that it never will, and with that
 //! the transfer is aborted. For the same reason a coordinator cannot give up because it has waited for long enough: it asks, too.
+//!
+//! With hybrid clocks each promise is logged with a timestamp, and the commit has the highest of them. So whoever has heard from all
+//! shards finds the same one. CockroachDB stages a record with a timestamp that is chosen before, and takes the slow way if a
+//! write is pushed above it.
 
-use super::books::Kept;
+use super::books::{Books, Kept};
 use super::message::{End, Message, Timer, Txn, What, Work};
 use super::node::{Node, Out};
 use crate::base::NodeId;
 use alloc::vec::Vec;
 
+impl Books {
+    /// The timestamp of its promise, or of the commit that has come of it; 0 if there is none.
+    pub(super) fn logged_stamp(&self, txn: Txn) -> u64 {
+        let promised = self.promises.get(&txn).map(|it| it.stamp);
+        promised.or_else(|| *self.outcomes.get(&txn)?).unwrap_or(0)
+    }
+}
+
 impl Node {
+    /// A vote comes to a coordinator, or to a shard that has asked for it.
+    pub(super) fn vote_parallel(
+        &mut self,
+        from: NodeId,
+        txn: Txn,
+        (end, stamp): (End, u64),
+        turn: Out<'_, '_>,
+    ) {
+        let Some(open) = self.open.get_mut(&txn) else {
+            return self.recalled(from, txn, (end, stamp), turn);
+        };
+        open.stamp = open.stamp.max(stamp);
+        if self.vote(from, txn, end, turn) {
+            self.commit_unlogged(txn, turn);
+        }
+    }
+
     /// All have promised.
-    pub(super) fn commit_unlogged(&mut self, txn: Txn, turn: Out<'_, '_>) {
+    fn commit_unlogged(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.remove(&txn) else { return };
         turn.disarm(Timer::Waited(txn));
         self.answer(open.from, txn, End::Committed, turn);
         for (shard, ..) in open.parts {
-            self.send(shard, Message::Decide(txn, true, 0), turn);
+            self.send(shard, Message::Decide(txn, true, open.stamp), turn);
         }
         self.note(txn, What::Decided(true), turn);
     }
@@ -47,7 +76,7 @@ impl Node {
         };
         // The record that this rests on may still be on its way.
         turn.fence();
-        self.send(from, Message::Vote(txn, end), turn);
+        self.send_vote(from, txn, end, turn);
     }
 
     /// A shard in doubt asks all others.
@@ -61,7 +90,7 @@ impl Node {
         let own = turn.id;
         if *work.shards == [own] {
             // There is nobody to ask: its own promise is all of them.
-            return self.recalled(own, txn, End::Committed, turn);
+            return self.recalled(own, txn, (End::Committed, 0), turn);
         }
         for shard in work.shards.iter().filter(|shard| **shard != own) {
             self.send(*shard, Message::Recall(txn), turn);
@@ -70,18 +99,17 @@ impl Node {
     }
 
     /// A shard in doubt hears whether another one has promised.
-    pub(super) fn recalled(&mut self, from: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) {
+    fn recalled(&mut self, from: NodeId, txn: Txn, (end, stamp): (End, u64), turn: Out<'_, '_>) {
         let Some(work) = self.books.promises.get(&txn).map(|it| it.work.clone()) else { return };
-        let known = self.recalled.at(txn, Vec::new);
-        if !known.contains(&from) {
-            known.push(from);
-        }
+        let known = self.recalled.of(txn);
+        known.insert(from, stamp);
         let others = work.shards.iter().filter(|shard| **shard != turn.id);
-        let all = others.clone().all(|shard| known.contains(shard));
+        let all = others.clone().all(|shard| known.contains_key(shard));
         if end == End::Committed && !all {
             return;
         }
-        if let Some(what) = self.end(txn, (end == End::Committed, 0), turn) {
+        let stamp = known.values().copied().fold(self.books.logged_stamp(txn), u64::max);
+        if let Some(what) = self.end(txn, (end == End::Committed, stamp), turn) {
             self.note(txn, what, turn);
         }
     }

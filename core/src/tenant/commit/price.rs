@@ -2,11 +2,13 @@
 
 use super::Process;
 use super::ledger::Ledger;
+use super::message::{Leg, Transfer};
 use super::spec::{Protocol, Spec};
 use crate::base::Span;
 use crate::base::number::{Number, part};
 use crate::tenant::View;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 /// Corbett and others, Spanner (OSDI 2012), table 4: participants, and mean and 99th percentile in microseconds.
 pub const SPANNER: [(u32, [u64; 2]); 5] = [
@@ -33,8 +35,9 @@ pub struct Price {
     pub times: [Span; 2],
 }
 
-/// A timestamp of an oracle costs two messages, and a coordinator at a shard saves those to that one.
-fn formulas(spec: &Spec, n: u32) -> Option<[(&'static str, u32); 2]> {
+/// A timestamp of an oracle costs two messages, and a coordinator at a shard saves those to that one. Of the `n` shards `payers` give money,
+/// if that is the same in all transfers.
+fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, u32); 2]> {
     let (asks, at_first) = (spec.has_oracle(), spec.at_first);
     let (twice, once) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
     Some(match (spec.protocol, asks, at_first) {
@@ -49,7 +52,12 @@ fn formulas(spec: &Spec, n: u32) -> Option<[(&'static str, u32); 2]> {
         (Protocol::Percolator, true, false) => [("3n + 5", 3 * n + 5), once],
         (Protocol::Saga, _, true) => [("2n − 2", 2 * n - 2), once],
         (Protocol::Saga, _, false) => [("2n", 2 * n), once],
-        // What Calvin's shards tell each other depends on how many of them pay.
+        // The order and a confirmation for each shard; one that pays tells all others and the sequencer whether it can.
+        (Protocol::Calvin, ..) => match payers? {
+            1 => [("3n", 3 * n), ("1", 1)],
+            payers if payers + 1 == n => [("n² + n", n * n + n), ("1", 1)],
+            _ => return None,
+        },
         _ => return None,
     })
 }
@@ -65,6 +73,12 @@ impl Price {
             counts.stories.iter().map(|it| setting.shards_of(&it.transfer.legs).len() as u32);
         let shards = (sizes.clone().min()?, sizes.max()?);
         let is_one_kind = shards.0 == shards.1 && !counts.has_moves();
+        let payers = |transfer: &Transfer| {
+            let taken: Vec<Leg> = transfer.legs.iter().filter(|leg| leg.by < 0).copied().collect();
+            setting.shards_of(&taken).len() as u32
+        };
+        let mut payers = counts.stories.iter().map(|it| payers(&it.transfer));
+        let payers = payers.next().filter(|first| payers.all(|it| it == *first));
         let name =
             Some(view.site.name()).filter(|it| !it.is_empty()).unwrap_or(spec.protocol.word());
         Some(Self {
@@ -72,7 +86,7 @@ impl Price {
             shards,
             counts: [counts.sent, counts.forced]
                 .map(|all| Number::ratio(part(all, counts.committed()))),
-            formulas: formulas(spec, shards.0).filter(|_| is_one_kind),
+            formulas: formulas(spec, shards.0, payers).filter(|_| is_one_kind),
             times: [counts.latency.mean(), counts.latency.quantile(990)],
         })
     }

@@ -67,7 +67,8 @@ impl Node {
             self.send_vote(from, txn, why, turn);
             return self.note(txn, What::Refused(why), turn);
         }
-        let promise = Kept::Promised(Promise { work: self.books.filled(work), since: turn.now });
+        let (work, stamp) = (self.books.filled(work), self.promise_stamp(turn.wall));
+        let promise = Kept::Promised(Promise { work, since: turn.now, stamp });
         if self.has(Bug::PrepareUnlogged) {
             self.books.write(&promise);
         } else {

@@ -180,15 +180,20 @@ impl Spec {
     pub fn clash(&self, head: &Head) -> Option<&'static str> {
         let is_stamped = matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
         let is_calvin = self.protocol == Protocol::Calvin;
+        let is_parallel = self.protocol == Protocol::Parallel;
         Some(match self.clock {
-            Clock::Hybrid(_) | Clock::CommitWait(_) if !is_stamped => {
-                "Clocks give timestamps to two-phase and percolator only."
+            Clock::Hybrid(_) if !is_stamped && !is_parallel => {
+                "Hybrid clocks give timestamps to two-phase, percolator and parallel only."
             }
+            Clock::CommitWait(_) if !is_stamped => "A commit wait needs two-phase or percolator.",
             Clock::CommitWait(bound) if bound.0 >= head.timeout.0.0 / 4 => {
                 "A commit may wait four times that bound: the timeout must be longer."
             }
-            _ if self.snapshots && !is_stamped && !is_calvin => {
-                "Snapshot reads need two-phase, percolator or calvin."
+            Clock::Oracle if self.snapshots && is_parallel => {
+                "Parallel commits do not wait for an oracle. For snapshot reads give them clocks: hybrid 5ms."
+            }
+            Clock::Oracle if self.snapshots && !is_stamped && !is_calvin => {
+                "Snapshot reads need two-phase, percolator, parallel or calvin."
             }
             _ if self.locking != Locking::Refuse && self.protocol != Protocol::TwoPhase => {
                 "How to wait for locks is a choice of two-phase only."

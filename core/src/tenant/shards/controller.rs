@@ -2,7 +2,8 @@
 //!
 //! A group joins in two steps. The first configuration that has it gives it nothing, so that its machines can
 //! make replicas and elect a leader; once it says that it is ready, the next one gives it its share. Otherwise
-//! shards would wait in the dark for a group that does not exist yet.
+//! shards would wait in the dark for a group that does not exist yet. The shares of others that still join are left where
+//! they lie, so no shard moves twice when many groups join at once.
 
 mod regions;
 #[cfg(test)]
@@ -294,7 +295,7 @@ impl Controller {
                 let mut groups = last.groups.to_vec();
                 let waits = |group: &&mut Group| group.id == *id && group.capacity == 0;
                 groups.iter_mut().find(waits).ok_or(Refusal::Member)?.capacity = capacity;
-                let owners = last.rebalanced(&groups);
+                let owners = self.shared_out(&last, &groups);
                 (Reason::Ready(*id), groups.into(), owners)
             }
             Order::Leave(which) => {
@@ -369,6 +370,18 @@ impl Controller {
         let next = Arc::new(Configuration { number, reason, owners, groups, regions, estate });
         self.configurations.push(next.clone());
         Ok(next)
+    }
+
+    /// The owners once all these groups are ready, but for what is to go to those that are not.
+    fn shared_out(&self, last: &Configuration, groups: &[Group]) -> Arc<[Option<GroupId>]> {
+        let ready = |group: &Group| self.groups.get(&group.id).unwrap_or(group).clone();
+        let planned = last.rebalanced(&groups.iter().map(ready).collect::<Vec<_>>());
+        let joins = |id| groups.iter().any(|it| Some(it.id) == id && it.capacity == 0);
+        planned
+            .iter()
+            .zip(&*last.owners)
+            .map(|(to, from)| if joins(*to) { *from } else { *to })
+            .collect()
     }
 
     /// The groups, once one of them has a replica on another machine.

@@ -1,6 +1,7 @@
 //! Orders, one by one.
 
 use super::*;
+use crate::base::Rng;
 use crate::placement::rebalance::rebalance;
 use crate::tenant::shards::estate::Estate;
 use alloc::vec;
@@ -45,6 +46,45 @@ fn numbers_have_no_gaps_and_an_order_counts_once() {
     let moved = controller.order(9, &Order::Move(shard, GroupId(3))).expect("it moves");
     assert_eq!((moved.number, moved.owner(shard)), (4, Some(GroupId(3))));
     assert_eq!(controller.after(0).len(), 4);
+}
+
+#[test]
+fn groups_that_join_together_move_no_shard_twice_in_whatever_order_they_are_ready() {
+    let mut rng = Rng::derive(7, 3);
+    for _ in 0..300 {
+        let (old, shards) = (rng.between(1, 6) as u32, rng.between(1, 60) as usize);
+        let mut controller = founded(old, shards);
+        let mut waiting: Vec<GroupId> =
+            (1..=rng.between(2, 8) as u32).map(|it| GroupId(old + it)).collect();
+        for id in &waiting {
+            controller.order(id.0.into(), &join(Which::Group(*id))).expect("it joins");
+        }
+        let first = controller.last().cloned().expect("it is founded");
+        let (mut last, mut moves) = (first.clone(), 0);
+        while !waiting.is_empty() {
+            let id = waiting.remove(rng.below(waiting.len() as u64) as usize);
+            let next =
+                controller.order(100 + u64::from(id.0), &Order::Ready(id)).expect("it is ready");
+            assert!(next.owners.iter().all(|it| it.is_some_and(|it| !waiting.contains(&it))));
+            moves += last.moves(&next).len();
+            last = next;
+        }
+        let at_once = first.rebalanced(&last.groups);
+        assert_eq!(moves, at_once.iter().zip(&*first.owners).filter(|(a, b)| a != b).count());
+        assert_eq!(last.rebalanced(&last.groups), last.owners);
+    }
+}
+
+#[test]
+fn the_share_of_a_group_that_is_never_ready_is_dealt_out_when_it_leaves() {
+    let mut controller = founded(1, 12);
+    for id in [2, 3] {
+        controller.order(id.into(), &join(Which::Group(GroupId(id)))).expect("it joins");
+    }
+    let share = |it: &Configuration| it.owners.iter().filter(|it| **it == Some(GroupId(2))).count();
+    assert_eq!(share(&controller.order(4, &Order::Ready(GroupId(2))).expect("it is ready")), 4);
+    let leave = Order::Leave(Which::Group(GroupId(3)));
+    assert_eq!(share(&controller.order(5, &leave).expect("it leaves")), 6);
 }
 
 #[test]
