@@ -94,6 +94,18 @@ fn a_shard_that_is_ordered_to_a_group_that_is_off_is_reached_where_it_was() {
     }
 }
 
+/// The breaker of the new owner is open, and no scan needs that group.
+#[test]
+fn a_scan_is_not_spared_for_a_group_that_serves_nothing_yet() {
+    held(
+        "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{n3}\"\n\
+         shards 6 machines, 2 groups, 1 shard, moves catch-up, timeout 100ms, deadline 2s, breaker 2\n\
+         traffic c: 60/s, 100% scan, keys uniform of 100, 5 clients\nat 1s crash n4 n5 n6\nat 1500ms move s0 to g2\n\
+         at 2s crash n1\nat 2500ms restart n1\nat 3s crash n2\nat 3500ms restart n2\nat 4s crash n3\nat 4500ms restart n3\n\
+         end 14s\nexpect shard-moves = 0\nexpect available > 72%\n",
+    );
+}
+
 #[test]
 fn an_owner_of_long_ago_does_not_keep_a_client_from_the_one_that_serves() {
     let day = |way: &str, then: &str| {

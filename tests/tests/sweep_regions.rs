@@ -153,7 +153,7 @@ fn whatever_the_seed_a_snapshot_has_what_was_there() {
 
 #[test]
 fn each_mistake_about_versions_is_found() {
-    for mistake in ["lose-versions", "forget-reads"] {
+    for mistake in ["lose-versions", "forget-reads", "split-unseals"] {
         let text = |seed| day_with_versions(seed, &format!("bug {mistake}\n"));
         let found = (1..=60)
             .find(|seed| played(*seed, &text(*seed)).1.iter().any(|it| it.contains("true-past")));

@@ -4,7 +4,7 @@
 //! no promise, and it waits for no disk: after a crash the same order leads to the same answer.
 
 use super::books::{Kept, Promise};
-use super::message::{End, Leg, Message, Timer, Transfer, Txn, What};
+use super::message::{End, Message, Timer, Transfer, Txn, What};
 use super::node::{Node, Out};
 use super::sequencer::Ordered;
 use crate::base::NodeId;
@@ -14,8 +14,7 @@ use alloc::vec::Vec;
 impl Node {
     /// The shards that give money and have not said whether they have it.
     fn unread(&self, transfer: &Transfer) -> Vec<NodeId> {
-        let taken: Vec<Leg> = transfer.legs.iter().filter(|leg| leg.by < 0).copied().collect();
-        let mut shards = self.setting.shards_of(&taken);
+        let mut shards = self.setting.payers(&transfer.legs);
         let heard = self.covered.get(&transfer.txn);
         shards.retain(|shard| heard.is_none_or(|heard| !heard.contains_key(shard)));
         shards

@@ -19,7 +19,7 @@ pub struct Open {
     pub parts: Vec<Part>,
     /// How far it is.
     pub phase: Phase,
-    /// The timestamp of its commit, once it has one.
+    /// The timestamp of its commit, once it has one; under parallel commits that of the highest vote so far.
     pub stamp: u64,
 }
 

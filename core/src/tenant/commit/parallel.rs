@@ -5,8 +5,8 @@
 //! the transfer is aborted. For the same reason a coordinator cannot give up because it has waited for long enough: it asks, too.
 //!
 //! With hybrid clocks each promise is logged with a timestamp, and the commit has the highest of them. So whoever has heard from all
-//! shards finds the same one. CockroachDB stages a record with a timestamp that is chosen before, and takes the slow way if a
-//! write is pushed above it.
+//! shards finds the same one, as in TiKV's async commit. CockroachDB stages a record with a timestamp that is chosen before, and
+//! takes the slow way if a write is pushed above it.
 
 use super::books::{Books, Kept};
 use super::message::{End, Message, Timer, Txn, What, Work};

@@ -2,13 +2,11 @@
 
 use super::Process;
 use super::ledger::Ledger;
-use super::message::{Leg, Transfer};
 use super::spec::{Protocol, Spec};
 use crate::base::Span;
 use crate::base::number::{Number, part};
 use crate::tenant::View;
 use alloc::string::String;
-use alloc::vec::Vec;
 
 /// Corbett and others, Spanner (OSDI 2012), table 4: participants, and mean and 99th percentile in microseconds.
 pub const SPANNER: [(u32, [u64; 2]); 5] = [
@@ -73,11 +71,8 @@ impl Price {
             counts.stories.iter().map(|it| setting.shards_of(&it.transfer.legs).len() as u32);
         let shards = (sizes.clone().min()?, sizes.max()?);
         let is_one_kind = shards.0 == shards.1 && !counts.has_moves();
-        let payers = |transfer: &Transfer| {
-            let taken: Vec<Leg> = transfer.legs.iter().filter(|leg| leg.by < 0).copied().collect();
-            setting.shards_of(&taken).len() as u32
-        };
-        let mut payers = counts.stories.iter().map(|it| payers(&it.transfer));
+        let mut payers =
+            counts.stories.iter().map(|it| setting.payers(&it.transfer.legs).len() as u32);
         let payers = payers.next().filter(|first| payers.all(|it| it == *first));
         let name =
             Some(view.site.name()).filter(|it| !it.is_empty()).unwrap_or(spec.protocol.word());

@@ -60,6 +60,13 @@ impl Setting {
         }
     }
 
+    /// The shards that give money in a transfer.
+    #[must_use]
+    pub fn payers(&self, legs: &[Leg]) -> Vec<NodeId> {
+        let taken: Vec<Leg> = legs.iter().filter(|leg| leg.by < 0).copied().collect();
+        self.shards_of(&taken)
+    }
+
     /// The shards that take part in a transfer, in the order of its accounts.
     #[must_use]
     pub fn shards_of(&self, legs: &[Leg]) -> Vec<NodeId> {

@@ -28,6 +28,8 @@ pub enum Bug {
     LoseVersions = 9,
     /// A region moves without the memory of which moments were read.
     ForgetReads = 10,
+    /// A region is cut, and the new one has no memory of which moments were read.
+    SplitUnseals = 11,
 }
 
 /// All of them, with the word that the language has for each and what it does.
@@ -66,6 +68,11 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         Bug::ForgetReads,
         "forget-reads",
         "a region moves without the memory of which moments were read",
+    ),
+    (
+        Bug::SplitUnseals,
+        "split-unseals",
+        "a region is cut, and the new one has no memory of which moments were read",
     ),
 ];
 

@@ -3,7 +3,8 @@
 //! A group joins in two steps. The first configuration that has it gives it nothing, so that its machines can
 //! make replicas and elect a leader; once it says that it is ready, the next one gives it its share. Otherwise
 //! shards would wait in the dark for a group that does not exist yet. The shares of others that still join are left where
-//! they lie, so no shard moves twice when many groups join at once.
+//! they lie, so no shard moves twice when many groups join at once. A group that leaves does not wait for those that join, as they may
+//! never be ready: its shards go to those that are, and some move again. One that is never ready leaves the others uneven until it leaves.
 
 mod regions;
 #[cfg(test)]

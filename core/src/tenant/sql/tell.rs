@@ -14,13 +14,16 @@ use alloc::vec::Vec;
 /// The longest text of a statement that is told as a whole.
 const LONG: usize = 90;
 
-/// A text, cut if it is long.
+/// A text, cut if it is long: between two words, unless that would drop more than a third.
 #[must_use]
 pub fn short(text: &str) -> String {
     let plain: Vec<&str> = text.split_whitespace().collect();
     let plain = plain.join(" ");
     match plain.char_indices().nth(LONG) {
-        Some((at, _)) => format!("{}…", &plain[..at]),
+        Some((at, _)) => {
+            let gap = plain.as_bytes()[..=at].iter().rposition(|it| *it == b' ');
+            format!("{}…", &plain[..gap.filter(|gap| gap * 3 >= at * 2).unwrap_or(at)])
+        }
         None => plain,
     }
 }
@@ -200,4 +203,16 @@ pub fn mark(note: &Note) -> Mark {
 #[must_use]
 pub fn bytes(count: u64) -> String {
     Number::bytes(count).shown().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_statement_is_cut_between_words_where_there_are_any() {
+        assert_eq!(short(&"abcdef ".repeat(20)), "abcdef ".repeat(12) + "abcdef…");
+        assert_eq!(short(&"abcdefg ".repeat(20)), "abcdefg ".repeat(10) + "abcdefg…");
+        assert_eq!(short(&format!("a {}", "é".repeat(99))), format!("a {}…", "é".repeat(88)));
+    }
 }

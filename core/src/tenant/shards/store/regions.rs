@@ -32,6 +32,7 @@ impl Store {
         let Some(held) = self.shards.get_mut(&old) else { return };
         let (left, right) = held.data.cut(first);
         let right = if self.bugs.has(Bug::SplitForgets) { right.without_clients() } else { right };
+        let right = if self.bugs.has(Bug::SplitUnseals) { right.unsealed() } else { right };
         held.data = Arc::new(left);
         let part = Shard { phase: held.phase, data: Arc::new(right) };
         self.shards.insert(new, part);
