@@ -179,6 +179,7 @@ fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
         return box('[data-role=course]').bottom <= box('.lane-course svg').top + 1";
     ensure(lab.0.window.run(beside, &[])? == true, "the choice of a number lies over its curve")?;
     lab.0.window.click("#tab-log")?;
+    lab.0.window.find("[data-role='section-log'] .fold-body")?;
     lab.0.window.click("[data-role='until-log']")?;
     lab.0.window.type_text("delivered")?;
     lab.0.window.key("Enter")?;

@@ -68,6 +68,8 @@ pub fn Lab(
     let open = |name| RwSignal::new(store::recall(name).map_or(!is_tight, |it| it != "no"));
     let (script_open, inspector_open) = (open("open.script"), open("open.inspector"));
     let tab = RwSignal::new("script");
+    // On a phone the log has a tab, and who chooses that wants to see it.
+    let is_log_tab = Signal::memo(move || tab.get() == "log");
     let sight = player.sight;
     let turn = move |to: StageMode| sight.set(to.or_back(sight.get_untracked()));
     let beside = RwSignal::new(None::<Beside>);
@@ -316,7 +318,10 @@ pub fn Lab(
                         </div>
                         <div id="panel-log" class="side-part">
                             <Until player=player narrow=true />
-                            <Fold name="log" title="Log" open=false><Trace player=player /></Fold>
+                            {move || {
+                                let open = is_log_tab.get();
+                                untrack(|| view! { <Fold name="log" title="Log" open=open><Trace player=player /></Fold> })
+                            }}
                             <Fold name="branches" title="Branches" note=kept open=false><Branches player=player beside=beside /></Fold>
                         </div>
                     </section>
