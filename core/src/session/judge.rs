@@ -470,7 +470,7 @@ fn reason(claim: &Claim, measured: &str, holds: Option<bool>, missing: bool) -> 
     match holds {
         None => format!("So far {measured}: {}.", meaning(claim)),
         Some(_) if matches!(claim, Claim::Law(..)) => {
-            format!("Measured {measured}. {}", gloss(claim))
+            format!("Measured: {measured}. {}", gloss(claim))
         }
         Some(_) => format!("Measured {measured}: {}", gloss(claim)),
     }

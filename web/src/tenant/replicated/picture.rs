@@ -21,13 +21,18 @@ pub(super) fn logs(stage: &Element) -> String {
             let at = one.get_bounding_client_rect();
             let in_row =
                 one.parent_element().is_some_and(|row| row.class_list().contains("log-row"));
+            // A line of what the leader knows begins at the first entry: what is in sight of it counts.
+            let (left, right) = match in_row && one.class_list().contains("log-known") {
+                true => (at.left().max(names), at.right().min(room.right())),
+                false => (at.left(), at.right()),
+            };
             // What is scrolled out of sight, or half under the names, is not seen.
             let name = one.class_list().contains("log-name");
             let hidden = in_row
                 && (at.bottom() > room.bottom() + 1.0
-                    || at.right() > room.right() + 1.0
-                    || !name && at.left() < names - 1.0);
-            if at.width() > 0.0
+                    || right > room.right() + 1.0
+                    || !name && left < names - 1.0);
+            if right > left
                 && !hidden
                 && let Ok(Some(style)) = window().get_computed_style(&one)
             {
@@ -35,8 +40,8 @@ pub(super) fn logs(stage: &Element) -> String {
                     &mut marks,
                     &one,
                     &style,
-                    (at.left() - origin.left(), at.top() - origin.top()),
-                    &at,
+                    (left - origin.left(), at.top() - origin.top()),
+                    (right - left, at.height()),
                 );
             }
         }
@@ -53,15 +58,14 @@ fn mark(
     marks: &mut String,
     one: &Element,
     style: &CssStyleDeclaration,
-    at: (f64, f64),
-    size: &DomRect,
+    (x, y): (f64, f64),
+    (width, height): (f64, f64),
 ) {
     let value = |name: &str| style.get_property_value(name).unwrap_or_default();
     let length = |name: &str, without: f64| {
         let length = js_sys::parse_float(&value(name));
         if length.is_finite() { length } else { without }
     };
-    let ((x, y), (width, height)) = (at, (size.width(), size.height()));
     let class = one.class_name();
     if class.contains("log-next") {
         let (low, middle) = (y + height, x + width / 2.0);
