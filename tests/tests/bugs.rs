@@ -72,7 +72,7 @@ fn whole(text: &str, seed: u64) -> Session {
     let mut session = Session::open(&text);
     // A day of all faults may have some that do nothing in its text; that is remarked.
     assert!(session.diagnostics().iter().all(|it| it.mild), "{:?}", session.diagnostics());
-    while !session.compute(100_000) {}
+    session.run_through();
     session
 }
 

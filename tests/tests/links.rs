@@ -51,7 +51,7 @@ fn every_golden_text_still_gives_its_trace() {
     let mut file = held();
     for Golden { trace, text, .. } in golden() {
         let mut session = Session::open(&text);
-        while !session.compute(100_000) {}
+        session.run_through();
         let found = format!("{:016x}", session.hash());
         if std::env::var_os("UPDATE").is_some() {
             file = file.replace(&trace, &found);

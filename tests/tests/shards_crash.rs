@@ -36,7 +36,7 @@ fn played(text: &str) -> Session {
     let mut session = Session::open(text);
     let problems = session.diagnostics();
     assert!(problems.iter().all(|problem| problem.mild), "{problems:?}");
-    while !session.compute(1_000_000) {}
+    session.run_through();
     session
 }
 

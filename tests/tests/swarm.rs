@@ -82,7 +82,7 @@ fn play(text: &str) -> Session {
     let idle = |it: &Diagnostic| it.mild && it.message.contains("whatever it weighs");
     let problems = session.diagnostics();
     assert!(problems.iter().all(idle), "{problems:?}\n{text}");
-    while !session.compute(100_000) {}
+    session.run_through();
     session
 }
 
@@ -233,7 +233,7 @@ fn a_nemesis_as_text_takes_no_more_disks_than_a_map_bears() {
              nemesis crash wipe, every 300ms..1s, lasting 300ms..2s, until 12s\nexpect durable\n"
         );
         let mut session = Session::open(&text);
-        while !session.compute(10_000) {}
+        session.run_through();
         lost += session.lanes().faults.iter().filter(|mark| mark.text.contains("disk")).count();
         if session.verdicts()[0].holds != Some(true) {
             problems.push(seed);
@@ -256,7 +256,7 @@ fn a_mix_as_text_makes_no_read_of_a_map_wrong() {
              expect durable\nexpect fresh\nexpect lost = 0\n"
         );
         let mut session = Session::open(&text);
-        while !session.compute(10_000) {}
+        session.run_through();
         checked += session.event_count();
         if session.verdicts().iter().any(|verdict| verdict.holds != Some(true)) {
             problems.push(seed);

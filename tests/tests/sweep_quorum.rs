@@ -114,7 +114,7 @@ impl Seen {
         let mut session = Session::open(&day(seed));
         let problems = session.diagnostics();
         assert!(problems.is_empty(), "{problems:?}");
-        while !session.compute(1_000_000) {}
+        session.run_through();
         for verdict in session.verdicts() {
             match verdict.holds {
                 Some(true) => {}

@@ -99,7 +99,7 @@ impl Seen {
         let mut session = Session::open(&day(seed));
         let problems = session.diagnostics();
         assert!(problems.is_empty(), "{problems:?}");
-        while !session.compute(1_000_000) {}
+        session.run_through();
         for verdict in session.verdicts() {
             if verdict.holds != Some(true) {
                 let line = format!("seed {seed}: {}: {}", verdict.text, verdict.reason);

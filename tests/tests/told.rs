@@ -48,7 +48,7 @@ struct Told {
 /// Lets a text tell all that it can; the sentences also go to a file, if one is given.
 fn told(text: &str, mut file: Option<String>) -> (Told, Option<String>) {
     let mut session = Session::open(text);
-    while !session.compute(100_000) {}
+    session.run_through();
     let mut told = Told { events: session.event_count(), ..Told::default() };
     let mut line = String::new();
     let mut from = 0;

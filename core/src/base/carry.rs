@@ -7,6 +7,7 @@ use super::vec_map::VecMap;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use smallvec::SmallVec;
 
 /// So many pointers may stand behind each other.
 const DEPTH: u8 = 32;
@@ -195,6 +196,16 @@ impl<T: Carry> Carry for Vec<T> {
 }
 
 impl<T: Carry> Carry for Arc<[T]> {
+    fn pack(&self, out: &mut Vec<u8>) {
+        pack_all(self.len() as u64, self.iter(), out);
+    }
+
+    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
+        Vec::unpack(bytes).map(Self::from)
+    }
+}
+
+impl<T: Carry> Carry for SmallVec<[T; 1]> {
     fn pack(&self, out: &mut Vec<u8>) {
         pack_all(self.len() as u64, self.iter(), out);
     }

@@ -42,7 +42,7 @@ impl<K: Ord + Clone, V: Clone, const FEW: usize> Layered<K, V, FEW> {
     /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &K) -> Option<&V> {
-        self.own.get(key).or_else(|| self.shared.get(key))
+        self.own.seek(key).or_else(|| self.shared.seek(key))
     }
 
     /// Gives a key a value.

@@ -33,6 +33,16 @@ impl<K: Ord, V> VecMap<K, V> {
         self.find(key).ok().map(|at| &self.0[at].1)
     }
 
+    /// The same in a row that was not looked at for long. A short one is read from its beginning: that waits for memory
+    /// once, and a search at each of its steps.
+    #[must_use]
+    pub fn seek(&self, key: &K) -> Option<&V> {
+        if self.0.len() > 64 {
+            return self.get(key);
+        }
+        self.0.iter().find(|(known, _)| known == key).map(|(_, value)| value)
+    }
+
     /// The value of a key, to be changed.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         let at = self.find(key).ok()?;

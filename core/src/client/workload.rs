@@ -71,6 +71,8 @@ pub struct Keys {
     /// The first keys by name, as a table has them: what stands there often is asked for often. And their hash, as
     /// every client has them.
     listed: (Arc<[Key]>, u64),
+    /// The first keys of the pattern, as a store has them. They change nothing but how quickly keys are made and compared.
+    shared: Arc<[Key]>,
 }
 
 /// Which of the keys.
@@ -141,6 +143,7 @@ impl Keys {
             weights: Arc::new(weights),
             read: Arc::new(Pattern::new(pattern, 1)),
             listed: (Arc::default(), 0),
+            shared: Arc::default(),
         }
     }
 
@@ -152,11 +155,20 @@ impl Keys {
         Self { listed: (keys.into(), hash), ..Self::new(pattern, count, choice) }
     }
 
+    /// The same choice, which gives copies of these keys as far as they are those of its pattern.
+    #[must_use]
+    pub fn sharing(self, keys: &[Key]) -> Self {
+        let same =
+            (0..).zip(keys).take_while(|(number, key)| self.read.text(*number) == key.text());
+        Self { shared: keys[..same.count()].into(), ..self }
+    }
+
     /// The key of that number.
     #[must_use]
     pub fn key(&self, number: u64) -> Key {
-        let listed = usize::try_from(number).ok().and_then(|at| self.listed.0.get(at));
-        listed.cloned().unwrap_or_else(|| Key::new(&self.read.text(number)))
+        let at = usize::try_from(number).ok();
+        let known = at.and_then(|at| self.listed.0.get(at).or_else(|| self.shared.get(at)));
+        known.cloned().unwrap_or_else(|| Key::new(&self.read.text(number)))
     }
 
     /// The number of the new key of a client that has made so many.
@@ -295,6 +307,16 @@ impl Workload {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn keys_are_the_same_whatever_they_are_shared_with() {
+        let plain = Keys::new("k{n}", 10, Choice::Uniform);
+        let loaded = [plain.key(0), plain.key(1), Key::new("other"), plain.key(3)];
+        let keys = plain.clone().sharing(&loaded);
+        assert!((0..12).all(|number| keys.key(number) == plain.key(number)));
+        assert!(core::ptr::eq(keys.key(1).text(), loaded[1].text()));
+        assert_eq!(Fold::of(&keys), Fold::of(&plain));
+    }
 
     fn counts(choice: Choice) -> Vec<u32> {
         let keys = Keys::new("k{n}", 100, choice);

@@ -11,6 +11,8 @@ use alloc::sync::Arc;
 pub struct Log<P: Payload> {
     base: EntryId,
     entries: Shelf<Slot<P>>,
+    /// The term of the last entry, or of the base: every heartbeat asks for it.
+    last_term: Term,
     bytes: u64,
 }
 
@@ -19,6 +21,8 @@ pub struct Log<P: Payload> {
 struct Slot<P: Payload> {
     among: Arc<[Entry<P>]>,
     at: u32,
+    /// The entry's, so that it is known without a look at the entry.
+    term: Term,
 }
 
 impl<P: Payload> Slot<P> {
@@ -39,11 +43,15 @@ fn bytes_of<'s, P: Payload + 's>(slots: impl Iterator<Item = &'s Slot<P>>) -> u6
 
 impl<P: Payload> Default for Log<P> {
     fn default() -> Self {
-        Self { base: EntryId::default(), entries: Shelf::default(), bytes: 0 }
+        Self::behind(EntryId::default())
     }
 }
 
 impl<P: Payload> Log<P> {
+    fn behind(base: EntryId) -> Self {
+        Self { base, entries: Shelf::default(), last_term: base.term, bytes: 0 }
+    }
+
     /// What is before the first entry.
     #[must_use]
     pub fn base(&self) -> EntryId {
@@ -54,7 +62,7 @@ impl<P: Payload> Log<P> {
     #[must_use]
     pub fn last(&self) -> EntryId {
         let index = Index(self.base.index.0 + self.entries.len() as u64);
-        EntryId::new(index, self.entries.last().map_or(self.base.term, |slot| slot.entry().term))
+        EntryId::new(index, self.last_term)
     }
 
     /// How many bytes the entries take.
@@ -91,7 +99,10 @@ impl<P: Payload> Log<P> {
         if index == self.base.index {
             return Some(self.base.term);
         }
-        self.get(index).map(|entry| entry.term)
+        if index == self.last().index {
+            return Some(self.last_term);
+        }
+        self.entries.get(self.place(index)?).map(|slot| slot.term)
     }
 
     /// True if the log holds that very entry.
@@ -136,8 +147,9 @@ impl<P: Payload> Log<P> {
     /// Adds entries at the end.
     pub fn append(&mut self, entries: &Arc<[Entry<P>]>) {
         self.bytes += entries.iter().map(Entry::bytes).sum::<u64>();
-        for at in 0..entries.len() as u32 {
-            self.entries.push(Slot { among: entries.clone(), at });
+        for (at, entry) in (0..).zip(entries.iter()) {
+            self.entries.push(Slot { among: entries.clone(), at, term: entry.term });
+            self.last_term = entry.term;
         }
     }
 
@@ -147,6 +159,7 @@ impl<P: Payload> Log<P> {
         if kept < self.entries.len() {
             self.bytes -= bytes_of(self.entries.from(kept));
             self.entries.truncate(kept);
+            self.last_term = self.entries.last().map_or(self.base.term, |slot| slot.term);
         }
     }
 
@@ -161,7 +174,7 @@ impl<P: Payload> Log<P> {
 
     /// Begins anew behind a mark.
     pub fn restart(&mut self, base: EntryId) {
-        *self = Self { base, entries: Shelf::default(), bytes: 0 };
+        *self = Self::behind(base);
     }
 
     /// The last entry at or before a place whose term is not greater than one: where two logs could

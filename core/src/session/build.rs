@@ -22,6 +22,9 @@ use alloc::vec::Vec;
 
 pub(super) type Out<'o> = &'o mut Vec<Event<Process>>;
 
+/// So many of the keys that are loaded are shared with clients; to check more would hold a screen.
+const SHARED_MAX: usize = 10_000;
+
 /// How links behave before any statement about them.
 #[must_use]
 pub fn base_links(_: &Scenario) -> LinkProfile {
@@ -173,7 +176,7 @@ impl Builder for Site<'_> {
         source::key_set(&self.script.scenario, &self.spec.name, &self.script.files)
     }
 
-    fn items(&self, most: usize) -> Vec<Item> {
+    fn items(&mut self, most: usize) -> Vec<Item> {
         let loads = source::loads_of(&self.script.scenario, &self.spec.name).into_iter();
         let each = loads.flat_map(|load| {
             (0..).zip(source::keys(load, &self.script.files)).map(|(number, key)| {
@@ -181,7 +184,9 @@ impl Builder for Site<'_> {
                 Item::loaded(&String::from_utf8_lossy(&key), value)
             })
         });
-        each.take(most).collect()
+        let items: Vec<Item> = each.take(most).collect();
+        self.run.loaded = items.iter().take(SHARED_MAX).map(|item| item.key.clone()).collect();
+        items
     }
 
     fn survey(&self) -> Given {

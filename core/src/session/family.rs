@@ -82,7 +82,7 @@ impl Family {
         let session = self
             .running
             .get_or_insert_with(|| Session::open_in_steps_with(text, self.files.clone()));
-        if !session.compute(most) {
+        if !session.compute_onwards(most) {
             return None;
         }
         let amount = quantity(value).map(|quantity| {

@@ -221,6 +221,20 @@ impl Session {
         is_over && self.wanted.is_none() && self.judging.is_none()
     }
 
+    /// Works out all of the run for somebody who wants to know how it went. No checkpoints are made on the way: any moment
+    /// can still be looked at, but is played from the start.
+    pub fn run_through(&mut self) {
+        while !self.compute_onwards(100_000) {}
+    }
+
+    /// [`Self::compute`] without checkpoints.
+    pub(super) fn compute_onwards(&mut self, most: u32) -> bool {
+        self.timeline.is_one_way = true;
+        let is_over = self.compute(most);
+        self.timeline.is_one_way = false;
+        is_over
+    }
+
     /// Begins the run, now that all is there.
     fn start(&mut self) {
         if let Some(filling) = self.filling.take() {

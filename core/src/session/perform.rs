@@ -308,7 +308,7 @@ pub(super) fn traffic(run: &mut Run, script: &Script, spec: &TrafficSpec, out: O
     let count = spec.count.unwrap_or(if loaded > 0 { loaded } else { 1_000 });
     let mut rows = rows(scenario, &script.files);
     let keys = match rows.is_empty() {
-        true => Keys::new(pattern, count, spec.choice),
+        true => Keys::new(pattern, count, spec.choice).sharing(&run.loaded),
         false => {
             rows.truncate(spec.count.map_or(usize::MAX, |count| count as usize));
             Keys::listed(rows, pattern, spec.choice)

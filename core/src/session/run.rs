@@ -13,6 +13,7 @@ use crate::base::{NodeId, Role, Span, Time};
 use crate::scenario::{Command, When};
 use crate::sim::trace::EVENTS_MAX;
 use crate::sim::{Event, Fault, Kind, Power, World};
+use crate::store::Key;
 use crate::tenant::measures::Measures;
 use crate::tenant::{Built, Laws, Note, Process, Request, ScriptNote};
 use alloc::collections::VecDeque;
@@ -128,6 +129,8 @@ pub struct Run {
     pub ended: Option<Time>,
     /// Set if it ended because a limit was reached: what was undecided by then stays undecided.
     pub truncated: Option<Truncation>,
+    /// The keys that were last given to a store, for clients to share.
+    pub(super) loaded: Arc<[Key]>,
     /// Whom the word `leader` meant last, when something befell it.
     pub(super) led: Vec<NodeId>,
     /// The occasions on which a statement changed nothing.
@@ -162,6 +165,7 @@ impl Run {
             caption: None,
             ended: None,
             truncated: None,
+            loaded: Arc::default(),
             led: Vec::new(),
             idle: Vec::new(),
             carried: alloc::vec![0; script.triggers.len()],

@@ -58,8 +58,6 @@ enum Stage {
 
 /// So many texts are tried at most.
 const TRIES_MAX: u32 = 2_000;
-/// A run is worked out in slices of so many events.
-const SLICE: u32 = 100_000;
 
 /// Words without which there is nothing to fail.
 const KEPT: [&str; 6] = ["title", "summary", "tags", "seed", "expect", "bug"];
@@ -314,7 +312,7 @@ fn joined(lines: &[String]) -> String {
 }
 
 fn run(mut session: Session) -> Session {
-    while !session.compute(SLICE) {}
+    session.run_through();
     session
 }
 

@@ -26,6 +26,8 @@ pub struct Timeline {
     /// What is left to do of the start.
     starting: Option<Start>,
     halt: Halt,
+    /// Nobody means to go back, so no further checkpoints are made.
+    pub is_one_way: bool,
 }
 
 /// What becomes of an event that takes too long for who waits.
@@ -105,6 +107,7 @@ impl Timeline {
             events,
             starting: Some(Start::default()),
             halt: Halt::None,
+            is_one_way: false,
         }
     }
 
@@ -237,7 +240,7 @@ impl Timeline {
             return false;
         }
         self.record();
-        if !self.front.is_working() && self.wants_checkpoint(script) {
+        if !self.is_one_way && !self.front.is_working() && self.wants_checkpoint(script) {
             self.checkpoints.push(self.front.clone());
             let most = if self.front.work() < HEAVY { checkpoints(script) } else { HEAVY_MAX };
             while self.checkpoints.len() > most {
@@ -496,6 +499,8 @@ impl Marks {
 #[cfg(test)]
 mod tests {
     use super::{CHECKPOINTS_MAX, CLOSE_MAX, Run};
+    use crate::base::Time;
+    use crate::session::Session;
     use crate::session::measure::computed;
     use alloc::vec::Vec;
 
@@ -511,6 +516,20 @@ mod tests {
             let places: Vec<u64> = places.collect();
             let longest = places.windows(2).map(|two| two[1] - two[0]).max().unwrap_or(all);
             assert!(all > 400_000 && longest * 10 < all / most as u64 * 12, "{places:?}");
+        }
+    }
+
+    #[test]
+    fn a_run_that_is_run_through_has_no_checkpoints_and_is_the_same_at_any_moment() {
+        let text = "shards 3 machines\ntraffic c: 500/s, 20 clients\nat 2s crash n1\nend 5s\n";
+        let (mut usual, mut quick) = (computed(text, u32::MAX), Session::open(text));
+        quick.run_through();
+        assert!(usual.timeline.checkpoints.len() > 3 && quick.timeline.checkpoints.len() == 1);
+        assert_eq!((usual.hash(), usual.final_metrics()), (quick.hash(), quick.final_metrics()));
+        for moment in [4_000_000, 1_500_000] {
+            usual.seek(Time(moment));
+            quick.seek(Time(moment));
+            assert_eq!(usual.view.world.hash(), quick.view.world.hash());
         }
     }
 }

@@ -170,7 +170,7 @@ pub trait Builder {
     /// All keys that the text loads into the cluster.
     fn key_set(&self) -> KeySet;
     /// The first so many items that the text loads into the cluster.
-    fn items(&self, most: usize) -> Vec<Item>;
+    fn items(&mut self, most: usize) -> Vec<Item>;
     /// What a survey begins with.
     fn survey(&self) -> Given;
     /// Gives a node a number and a place in the table. Its machine has to be added in the same order.

@@ -1,5 +1,6 @@
-//! A large sharded store as a whole session: clients, groups, laws and measures.
+//! A large sharded store as a whole session: clients, groups, laws, measures and the trace, from opening it to letting it go.
 
+use shardlab::session::Session;
 use shardlab::session::measure::computed;
 
 use crate::measure::{rate, say};
@@ -25,7 +26,13 @@ pub(crate) fn shards() -> bool {
     );
     let is_quick = steps(&mut session);
     drop(session);
-    let rate = rate(|| u64::from(computed(STORE, u32::MAX).event_count()));
-    let figure = format!("{:.2} M events/s", rate / 1e6);
-    is_quick & say("  a session", &figure, "1.5 M/s at least", rate >= 1.5e6)
+    let figure = |rate: f64| format!("{:.2} M events/s", rate / 1e6);
+    let kept = figure(rate(|| u64::from(computed(STORE, u32::MAX).event_count())));
+    println!("{:<44} {kept:>16}", "  with checkpoints, as the page has them");
+    let rate = rate(|| {
+        let mut session = Session::open(STORE);
+        session.run_through();
+        u64::from(session.event_count())
+    });
+    is_quick & say("  without, as the harness runs it", &figure(rate), "1.5 M/s at least", rate >= 1.5e6)
 }

@@ -27,7 +27,7 @@ fn measure<const N: usize>(
         format!("transfers {} shards, 32 accounts = 100000, 3 replicas, {how}", shards.max(2));
     let load = format!("every 250ms from 1s until 26s pay 60 from 1 to {to}\nend 27s");
     let mut session = Session::open(&format!("{world}\n{bank}\n{load}\n"));
-    while !session.compute(1_000_000) {}
+    session.run_through();
     let (metrics, mut values) = (session.final_metrics(), [0.0; N]);
     for (value, word) in values.iter_mut().zip(words) {
         let found = metrics.iter().find(|metric| metric.name == word);

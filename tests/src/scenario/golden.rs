@@ -46,7 +46,7 @@ impl<'a> Golden<'a> {
         for problem in session.diagnostics() {
             let _ = writeln!(lines, "! line {}: {}", problem.line, problem.message);
         }
-        while !session.compute(100_000) {}
+        session.run_through();
         let mut next = 0;
         loop {
             let events = session.events(next, 4_096);

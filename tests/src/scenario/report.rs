@@ -10,9 +10,6 @@ use super::mark::Mark;
 use super::open::open;
 use crate::say;
 
-/// Events computed at a stretch between two looks at the clock or at the progress.
-const STRETCH: u32 = 100_000;
-
 /// What stands in a row of a table, each with its column.
 type Cells<'t> = Vec<(usize, &'t str)>;
 
@@ -72,7 +69,7 @@ pub fn understood(file: &str, text: &str) -> Result<Session, String> {
 pub fn report(file: &str, text: &str) -> Result<Report, String> {
     let started = Instant::now();
     let mut session = understood(file, text)?;
-    while !session.compute(STRETCH) {}
+    session.run_through();
     let mut remarks = session.diagnostics();
     let known = remarks.len();
     remarks.extend(session.remarks());

@@ -70,7 +70,7 @@ fn print(report: &Report, wish: &Run) {
 
 fn write_trace(file: &Path, source: &str, text: &str) -> Result<(), String> {
     let mut session = open(source, text)?;
-    while !session.compute(100_000) {}
+    session.run_through();
     place::write(file, trace(&session))
 }
 

@@ -116,7 +116,7 @@ fn part(asked: Option<Share>) -> Result<Share, String> {
 
 /// The shortest text in which the first expectation that fails in this one still fails.
 fn shrunk(mut session: Session) -> String {
-    while !session.compute(SLICE) {}
+    session.run_through();
     let verdicts = session.verdicts();
     let fails = |verdict: &&Verdict| outcome(verdict) == FAILS;
     let Some(broken) = verdicts.iter().find(fails) else {
@@ -139,9 +139,6 @@ fn shrunk(mut session: Session) -> String {
         shrink.text()
     )
 }
-
-/// Runs are worked out in slices of so many events.
-const SLICE: u32 = 1_000_000;
 
 /// The JSON line of one seed: of the text as it is written, which runs as `seeded`.
 fn line(name: &str, text: &str, seeded: &str, digest: &str, range: Range) -> Result<Value, String> {

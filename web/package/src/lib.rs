@@ -14,8 +14,6 @@ use wasm_bindgen::prelude::*;
 
 use report::{Parsed, Report, SeedReport};
 
-/// Events of one portion while a run is computed to its end.
-const PORTION: u32 = 50_000;
 /// Seeds of one call of `sweep`, at most.
 const SEEDS_MAX: u32 = 100_000;
 
@@ -25,7 +23,7 @@ fn complete(text: &str) -> Session {
 }
 
 fn to_its_end(mut session: Session) -> Session {
-    while !session.compute(PORTION) {}
+    session.run_through();
     session
 }
 

@@ -8,7 +8,8 @@ use crate::raft::Timer as RaftTimer;
 /// When which alarm of which group is due, on the machine's monotonic clock.
 #[derive(Clone, Debug)]
 pub(super) struct Alarms {
-    due: PagedSet<(Time, GroupId, RaftTimer)>,
+    /// By [`key`]: the next one is the last, which is taken out without moving others.
+    due: PagedSet<u128>,
     of: ByGroup<[Option<Time>; 4]>,
     /// What the machine's alarm is set for.
     set: Option<Time>,
@@ -16,6 +17,15 @@ pub(super) struct Alarms {
     now: Time,
     /// Heartbeats are due at multiples of this.
     beat: Span,
+}
+
+/// The alarms that a group has, each at its place.
+const TIMERS: [RaftTimer; 4] =
+    [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::Quorum, RaftTimer::Transfer];
+
+/// One number for an alarm: the sooner, the greater.
+fn key(due: Time, group: GroupId, slot: usize) -> u128 {
+    !(u128::from(due.0) << 64 | u128::from(group.0) << 32 | slot as u128)
 }
 
 /// An alarm's place among those of its group; a landed write is no alarm.
@@ -86,25 +96,29 @@ impl Alarms {
         let Some(at) = slot(timer) else { return };
         let known = &mut self.of.at(group, || [None; 4])[at];
         if let Some(before) = core::mem::replace(known, due) {
-            self.due.remove(&(before, group, timer));
+            self.due.remove(&key(before, group, at));
         }
         if let Some(due) = due {
-            self.due.insert((due, group, timer));
+            self.due.insert(key(due, group, at));
         }
     }
 
     /// Takes all alarms of a group back.
     pub(super) fn forget(&mut self, group: GroupId) {
-        let timers = [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::Quorum];
-        for timer in timers.into_iter().chain([RaftTimer::Transfer]) {
+        for timer in TIMERS {
             self.disarm(group, timer);
         }
-        self.of.remove(&group);
+    }
+
+    /// The alarm that is due first.
+    fn soonest(&self) -> Option<(Time, GroupId, RaftTimer)> {
+        let key = !*self.due.iter().next_back()?;
+        Some((Time((key >> 64) as u64), GroupId((key >> 32) as u32), TIMERS[key as usize % 4]))
     }
 
     /// Takes the next alarm that is due out.
     pub(super) fn next(&mut self) -> Option<(GroupId, RaftTimer)> {
-        let (due, group, timer) = *self.due.first()?;
+        let (due, group, timer) = self.soonest()?;
         if due > self.now {
             return None;
         }
@@ -115,7 +129,7 @@ impl Alarms {
     /// When the first alarm is due. One of a candidacy that has been put off meanwhile moves on.
     pub(super) fn first(&mut self, stands: impl Fn(GroupId) -> Option<Time>) -> Option<Time> {
         loop {
-            let (due, group, timer) = *self.due.first()?;
+            let (due, group, timer) = self.soonest()?;
             match (timer == RaftTimer::Election).then(|| stands(group)).flatten() {
                 Some(later) if later > due => self.put(group, timer, Some(later)),
                 _ => return Some(due),

@@ -14,7 +14,7 @@ impl<A: App> Machine for Host<A> {
     type Config = Arc<Config>;
     type Durable = Durable<A>;
     type Write = Write<A>;
-    type Message = Envelope<A>;
+    type Message = Arc<Envelope<A>>;
     type Timer = Timer;
     type Request = Request<A>;
     type Reply = Reply;
@@ -59,11 +59,11 @@ impl<A: App> Machine for Host<A> {
         durable.bytes()
     }
 
-    fn message_bytes(message: &Envelope<A>) -> u64 {
+    fn message_bytes(message: &Arc<Envelope<A>>) -> u64 {
         message.bytes()
     }
 
-    fn message_entries(message: &Envelope<A>) -> u64 {
+    fn message_entries(message: &Arc<Envelope<A>>) -> u64 {
         message.entries()
     }
 

@@ -8,8 +8,8 @@ use crate::raft::entry::Payload;
 use crate::raft::entry::Portable;
 use crate::raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::raft::{EntryId, Message, Note as RaftNote, ReplicaId, Term};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
+use smallvec::SmallVec;
 
 /// All that a host says to another one at the end of a turn.
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -18,8 +18,8 @@ pub struct Envelope<P: Payload> {
     pub life: u64,
     /// The sender vouches for its quiet groups.
     pub pulse: Option<Pulse>,
-    /// What groups say, in order.
-    pub items: Arc<[(GroupId, Item<P>)]>,
+    /// What groups say, in order. Mostly it is one thing.
+    pub items: SmallVec<[(GroupId, Item<P>); 1]>,
 }
 
 carried!(struct Envelope<P> where P: Portable { life, pulse, items });

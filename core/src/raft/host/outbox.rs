@@ -5,7 +5,9 @@ use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span};
 use crate::machine::RequestId;
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use smallvec::SmallVec;
 
 /// What goes to one peer.
 #[derive(Clone, Debug)]
@@ -159,7 +161,12 @@ impl<A: App> Outbox<A> {
         for (to, letter) in letters.iter_mut() {
             let (pulse, mut items) = (letter.pulse, core::mem::take(&mut letter.items));
             if pulse.is_some() || !items.is_empty() {
-                turn.send(*to, Envelope { life, pulse, items: items.drain(..).collect() });
+                // A trace keeps it, so it takes no more room than it needs.
+                let all = match items.len() {
+                    0 | 1 => items.pop().map_or_else(SmallVec::new, |one| SmallVec::from([one])),
+                    _ => SmallVec::from_vec(items.drain(..).collect()),
+                };
+                turn.send(*to, Arc::new(Envelope { life, pulse, items: all }));
             }
             self.spare.push(items);
         }

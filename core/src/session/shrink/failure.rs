@@ -131,7 +131,7 @@ impl Away {
     pub(super) fn during(session: &mut Session) -> Self {
         let (mut worst, mut seen) = (Self::Few, 0);
         loop {
-            let ended = session.compute(1);
+            let ended = session.compute_onwards(1);
             let trace = session.timeline.trace();
             let new = (seen..).map_while(|seq| trace.get(seq)).inspect(|_| seen += 1);
             let changed = |kind: &Kind<_>| {

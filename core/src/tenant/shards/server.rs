@@ -149,6 +149,8 @@ pub struct Server {
     planner: weigh::Planner,
     /// Room for what the host says, kept from turn to turn.
     room: Vec<Effect<Host<Shards>>>,
+    /// And for the groups that are attended to after that.
+    attended: VecDeque<GroupId>,
 }
 
 /// So many calls wait at a machine; more are refused.
@@ -204,6 +206,7 @@ impl Server {
             tallies: VecMap::new(),
             planner: weigh::Planner::new(turn.now),
             room: Vec::new(),
+            attended: VecDeque::new(),
         };
         server.settle(effects, None, turn);
         if durable.emptied && durable.name.is_none() {
@@ -227,7 +230,6 @@ impl Server {
     pub fn step(&mut self, input: Input<super::Process>, turn: &mut ProcessTurn<'_>) {
         match input {
             Input::Message { from, message: Message::Groups(message) } => {
-                let message = Arc::unwrap_or_clone(message);
                 return self.drive(Input::Message { from, message }, None, turn);
             }
             Input::Message { from, message: Message::Call(group, call) } => {
@@ -299,7 +301,7 @@ impl Server {
         client: Option<(GroupId, NodeId, &Arc<Call>)>,
         turn: &mut ProcessTurn<'_>,
     ) {
-        let mut led = Vec::new();
+        let mut led = core::mem::take(&mut self.attended);
         for effect in &effects {
             match effect {
                 Effect::Reply { reply: host::Reply::Group(reply), .. } => {
@@ -314,14 +316,14 @@ impl Server {
                 Effect::Note(host::Note::Raft(group, raft::Note::Became { role, term, .. })) => {
                     let (group, role, term) = (*group, *role, *term);
                     turn.note(Note::Became { group, role, term });
-                    led.push(group);
+                    led.push_back(group);
                 }
                 _ => {}
             }
         }
         while let Some((group, mark, what)) = self.host.take_applied() {
             if self.led(group).is_some() && !led.contains(&group) {
-                led.push(group);
+                led.push_back(group);
             }
             self.answer(group, mark, &what, turn);
             self.confirm(group, &what, turn);
@@ -330,9 +332,10 @@ impl Server {
             }
         }
         self.close(turn);
-        for group in led {
+        while let Some(group) = led.pop_front() {
             self.attend(group, turn);
         }
+        self.attended = led;
         self.go_on(turn);
         for effect in effects.drain(..) {
             say(effect, turn);
@@ -552,7 +555,7 @@ impl Server {
 /// Says what a host says. Its notes and replies were read.
 fn say(effect: Effect<Host<Shards>>, turn: &mut ProcessTurn<'_>) {
     match effect {
-        Effect::Send { to, message } => turn.send(to, Message::Groups(Arc::new(message))),
+        Effect::Send { to, message } => turn.send(to, Message::Groups(message)),
         Effect::Arm { timer, after } => turn.arm(Timer::Groups(timer), after),
         Effect::Disarm(timer) => turn.disarm(Timer::Groups(timer)),
         Effect::Fetch { timer, bytes } => turn.fetch(Timer::Groups(timer), bytes),
