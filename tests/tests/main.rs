@@ -46,6 +46,7 @@ mod swarm;
 mod swarm_groups;
 mod swarm_quorum;
 mod swarm_raft;
+mod sweep_locks;
 mod sweep_quorum;
 mod sweep_raft;
 mod sweep_regions;

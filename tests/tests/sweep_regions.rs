@@ -62,7 +62,7 @@ fn orders(seed: u64) -> String {
 }
 
 /// The text of a day.
-fn day(seed: u64, more: &str) -> String {
+pub(crate) fn day(seed: u64, more: &str) -> String {
     let store = STORES[(seed % STORES.len() as u64) as usize];
     let mix = MIXES[(seed / STORES.len() as u64 % MIXES.len() as u64) as usize];
     let way = WAYS[((seed + seed / 5) % WAYS.len() as u64) as usize];
@@ -124,7 +124,7 @@ fn each_mistake_about_regions_is_found() {
 }
 
 /// A day on which regions keep versions, and clients read snapshots and scan. Clocks are wrong.
-fn day_with_versions(seed: u64, more: &str) -> String {
+pub(crate) fn day_with_versions(seed: u64, more: &str) -> String {
     let (ago, verify) = ([0, 300, 900][(seed % 7 % 3) as usize], more.is_empty() && seed % 11 < 5);
     let options = format!(
         ", versions 1s, reads snapshot {ago}ms ago{}{}, moves",

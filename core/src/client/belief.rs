@@ -82,6 +82,7 @@ impl Belief {
             Outcome::Written(item) | Outcome::Found(item) => item.value.clone(),
             Outcome::Differs(value) => value.clone(),
             Outcome::Absent => Value::Gone,
+            Outcome::Committed => op.value.clone().unwrap_or(Value::Gone),
             Outcome::Refused | Outcome::Unknown | Outcome::Rows(_) => return,
         };
         self.heard.push((op.key.position(), value));

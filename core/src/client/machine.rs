@@ -171,10 +171,8 @@ impl<R: Reach> Client<R> {
             Writes::AfterRead => (Op::get(op.key.clone()), Some(Box::new(op))),
             Writes::Blind | Writes::Inserts => (op, None),
         };
-        self.take(
-            Waiting { ops: [op].into(), way: None, asked: None, since: turn.now, then },
-            turn,
-        );
+        let ops = self.reach.widen(op, work, &mut self.made, turn.rng);
+        self.take(Waiting { ops, way: None, asked: None, since: turn.now, then }, turn);
     }
 
     fn take(&mut self, waiting: Waiting<R>, turn: &mut ReachTurn<'_, R>) {

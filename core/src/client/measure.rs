@@ -152,7 +152,7 @@ impl Measures {
         let open = self.open.remove(&(node, op))?;
         let took = now.since(open.at) + open.waited;
         if open.deletes {
-            self.absence.end(&open.key, *outcome == Outcome::Unknown);
+            self.absence.end(&open.key, matches!(outcome, Outcome::Unknown | Outcome::Committed));
         }
         let mut missed = None;
         let found = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
@@ -173,7 +173,11 @@ impl Measures {
                 missed = self.missed(&open.key, None, open.newest, open.at);
             }
             Outcome::Rows(rows) => missed = self.scanned(&open, rows, common),
-            Outcome::Absent | Outcome::Differs(_) | Outcome::Refused | Outcome::Unknown => {}
+            Outcome::Absent
+            | Outcome::Differs(_)
+            | Outcome::Refused
+            | Outcome::Unknown
+            | Outcome::Committed => {}
         }
         // Of a read of the past only the age is told.
         let bad = missed.is_some() && !open.is_of_past;

@@ -156,6 +156,8 @@ pub enum Outcome {
     Unknown,
     /// A scan found these.
     Rows(Arc<Rows>),
+    /// A write is acknowledged together with another one, and has no version yet.
+    Committed,
 }
 
 carried!(hashed Outcome {
@@ -166,6 +168,7 @@ carried!(hashed Outcome {
     4 Refused,
     5 Unknown,
     6 Rows(a),
+    7 Committed,
 });
 
 impl Outcome {
@@ -182,7 +185,7 @@ impl Outcome {
             Self::Found(item) => item.bytes(),
             Self::Rows(rows) => rows.bytes(),
             Self::Differs(value) => value.bytes(),
-            Self::Written(_) | Self::Absent | Self::Refused | Self::Unknown => 8,
+            Self::Written(_) | Self::Absent | Self::Refused | Self::Unknown | Self::Committed => 8,
         }
     }
 }

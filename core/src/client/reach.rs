@@ -115,6 +115,11 @@ pub trait Reach: Clone + Debug + Sized {
         Op { verb, key, value, expected: None }
     }
 
+    /// What is asked together with an operation of a workload.
+    fn widen(&mut self, op: Op, _work: &Workload, _made: &mut u64, _rng: &mut Rng) -> Self::Ops {
+        [op].into()
+    }
+
     /// Begins an operation: all that stays the same however often it is sent.
     fn begin(
         &mut self,

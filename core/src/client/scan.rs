@@ -147,7 +147,7 @@ impl Scan {
     }
 
     /// Ends a round with its last answer.
-    pub fn turn(&mut self, last: &Rows) -> Heard<[Outcome; 1]> {
+    pub fn turn<A: From<[Outcome; 1]>>(&mut self, last: &Rows) -> Heard<A> {
         self.count -= self.round.len() as u16;
         self.found.append(&mut self.round);
         self.again();
@@ -156,6 +156,6 @@ impl Scan {
             return Heard::Further;
         }
         let found = core::mem::take(&mut self.found);
-        Heard::Ended([Outcome::Rows(Rows::new(&self.first, found, None, Vec::new()))])
+        Heard::Ended([Outcome::Rows(Rows::new(&self.first, found, None, Vec::new()))].into())
     }
 }

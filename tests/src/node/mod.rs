@@ -328,7 +328,7 @@ impl<S: Service> Talk<S> {
                 let value: Json = serde_json::from_str(text).unwrap_or(Json::Null);
                 self.reply(&client, &number, json!({ "type": "read_ok", "value": value }));
             }
-            Outcome::Written(_) => {
+            Outcome::Written(_) | Outcome::Committed => {
                 let kind = if cas { "cas_ok" } else { "write_ok" };
                 self.reply(&client, &number, json!({ "type": kind }));
             }

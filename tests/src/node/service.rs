@@ -130,7 +130,7 @@ impl Service for Sharded {
     fn client(&self, count: u32) -> shards::Config {
         use shards::reach::{ClientConfig, Start};
         let Built { first, controllers, .. } = self.built(count).1;
-        let start = Start { controllers, first, breaker: None, reads: None };
+        let start = Start { controllers, first, breaker: None, reads: None, pairs: 0 };
         shards::Config::Client(Arc::new(ClientConfig::new(PATIENCE, start)))
     }
 

@@ -302,7 +302,7 @@ impl Page {
         let output = match outcome {
             Outcome::Found(item) => Output::Found(self.value(&item.value)),
             Outcome::Absent => Output::Found(ABSENT),
-            Outcome::Written(_) => Output::Done,
+            Outcome::Written(_) | Outcome::Committed => Output::Done,
             Outcome::Differs(value) => Output::Found(self.value(value)),
             Outcome::Refused => Output::Never,
             Outcome::Unknown | Outcome::Rows(_) => Output::Unknown,

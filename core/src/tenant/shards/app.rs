@@ -4,8 +4,8 @@
 use super::configuration::{Configuration, ShardId};
 use super::controller::{Controller, Order, Refusal};
 use super::copy::{Installation, Piece};
-use super::data::{Call, Done, Stamp};
-use super::store::{Adoption, Founding, Parcel, Snapshot, Store, Taken};
+use super::data::{Call, Done, Lock, Stamp};
+use super::store::{Adoption, Founding, Parcel, Snapshot, Stepped, Store, Taken};
 use crate::base::carry::carried;
 use crate::base::hash::{Fold, tagged};
 use crate::client::Outcome;
@@ -91,6 +91,10 @@ pub enum Happened {
     Read(Arc<Snapshot>),
     /// So many versions were let go, which no read from that moment on finds.
     Collected(Stamp, u64),
+    /// A step of a write of two keys was done.
+    Stepped(Arc<Stepped>),
+    /// A call has met this lock, and was not done.
+    Locked(Arc<Lock>),
 }
 
 tagged!(Happened {
@@ -109,6 +113,8 @@ tagged!(Happened {
     12 Differs(a),
     13 Read(a),
     14 Collected(a, b),
+    15 Stepped(a),
+    16 Locked(a),
 });
 
 /// The state of a replica: that of the controller, or of a group that holds shards.
@@ -180,13 +186,17 @@ impl App for Shards {
                 true => Happened::Founded(founding.clone()),
                 false => Happened::Nothing,
             },
-            Command::Call(call) => match call.at.filter(|_| call.what.verb.reads()) {
-                Some(at) => {
-                    let read = store.read(call, at).map(Arc::new);
-                    read.map_or_else(Happened::NotServed, Happened::Read)
-                }
-                None => called(store.call(call)),
-            },
+            Command::Call(call) => {
+                let done = match (&call.step, call.at.filter(|_| call.what.verb.reads())) {
+                    (Some(step), _) => store.step(call, step),
+                    (None, Some(at)) => {
+                        let read = store.read(call, at).map(Arc::new);
+                        read.map_or_else(Happened::NotServed, Happened::Read)
+                    }
+                    (None, None) => called(store.call(call)),
+                };
+                store.unless_locked(call, done)
+            }
             Command::Collect(horizon) => Happened::Collected(*horizon, store.collect(*horizon)),
             Command::Adopt(next) => match store.adopt(next) {
                 Some(adoption) => Happened::Adopted(Arc::new(adoption)),
@@ -219,6 +229,7 @@ fn called(result: Result<(ShardId, Done), ShardId>) -> Happened {
         Ok((shard, Done::Now(outcome))) => Happened::Done { shard, again: false, outcome },
         Ok((shard, Done::Before(outcome))) => Happened::Done { shard, again: true, outcome },
         Ok((_, Done::Stale)) => Happened::Nothing,
+        Ok((_, Done::Locked(lock))) => Happened::Locked(lock),
         Err(shard) => Happened::NotServed(shard),
     }
 }

@@ -30,6 +30,8 @@ pub enum Bug {
     ForgetReads = 10,
     /// A region is cut, and the new one has no memory of which moments were read.
     SplitUnseals = 11,
+    /// A region is cut, and the new one does not get the locks of its keys.
+    SplitUnlocks = 12,
 }
 
 /// All of them, with the word that the language has for each and what it does.
@@ -73,6 +75,11 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         Bug::SplitUnseals,
         "split-unseals",
         "a region is cut, and the new one has no memory of which moments were read",
+    ),
+    (
+        Bug::SplitUnlocks,
+        "split-unlocks",
+        "a region is cut, and the new one does not get the locks of its keys",
     ),
 ];
 

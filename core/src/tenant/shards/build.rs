@@ -11,7 +11,7 @@ use super::data::Data;
 use super::estate::{Estate, Zones};
 use super::measure::Measures;
 use super::orders::{self, Deed, shard_meant, shard_named};
-use super::reach::{ClientConfig, Start};
+use super::reach::{ClientConfig, Start, is_pair};
 use super::region::plan::Cause;
 use super::region::table::Table;
 use super::server::ServerConfig;
@@ -188,7 +188,13 @@ impl Setup for Spec {
 
     fn client(&self, _: &str, built: &Built, builder: &impl Builder) -> Option<AnyConfig> {
         let (controllers, first) = (built.controllers.clone(), built.first.clone());
-        let start = Start { controllers, first, breaker: self.breaker, reads: self.reads };
+        let start = Start {
+            controllers,
+            first,
+            breaker: self.breaker,
+            reads: self.reads,
+            pairs: self.pairs,
+        };
         let config = ClientConfig::new(builder.cluster().head.timeout, start);
         Some(Config::Client(Arc::new(config)).into())
     }
@@ -276,9 +282,12 @@ impl Setup for Spec {
         let op = match operation {
             Operation::Get(key) => Op::get(key.clone()),
             Operation::Put(key, value) => Op::put(key.clone(), value.clone()),
-            // A shard is one log: what is about several keys would need several.
+            // A shard is one log: what is about several keys needs locks, and only a pair has them.
             Operation::Call(ops, None) => match &**ops {
                 [op] => op.clone(),
+                [one, other] if is_pair(one, other) => {
+                    return Some(Request::Pair([one.clone(), other.clone()].into()).into());
+                }
                 _ => return None,
             },
             Operation::Call(ops, Some(way)) => match &**ops {
@@ -392,6 +401,7 @@ impl Spec {
             foundings: here.map(founding).collect(),
             loaded: if node == teller { items.into() } else { Arc::default() },
             poll: self.poll,
+            lock_ttl: self.lock_ttl,
             way: self.way,
             verifies: self.verifies,
             policy: self.policy(),

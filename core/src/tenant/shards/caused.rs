@@ -13,7 +13,9 @@ impl Reads<Note> for Process {
             }
             Message::Answer { op, .. }
             | Message::NotLeader { op, .. }
+            | Message::Locked(op, _)
             | Message::NotServed { op, .. } => Errand::Answer(*op),
+            Message::Stepped(it) => Errand::Answer(it.call.op),
             Message::Groups(_)
             | Message::Forward(_)
             | Message::Ask { .. }

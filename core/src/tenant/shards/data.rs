@@ -3,9 +3,11 @@
 //! Both travel together. A client that asks again after the shard has moved gets the first answer, and
 //! nothing happens twice.
 
+mod locks;
 mod parts;
 mod past;
 
+pub use locks::{Fate, Lock, PairId, Step};
 pub use past::{Stamp, Window, is_next};
 
 use super::configuration::ShardId;
@@ -36,15 +38,17 @@ pub struct Call {
     pub region: Option<ShardId>,
     /// Where versions are kept: the moment that a read is about, or what the leader's clock showed for a write.
     pub at: Option<Stamp>,
+    /// What it does to its key, if it is a part of a write of two keys.
+    pub step: Option<Arc<Step>>,
 }
 
-carried!(struct Call { client, op, what, region, at });
+carried!(struct Call { client, op, what, region, at, step });
 
 impl Call {
     /// How many bytes it takes beside who asks.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.what.bytes() + self.at.map_or(0, |_| 8)
+        self.what.bytes() + self.at.map_or(0, |_| 8) + self.step.as_ref().map_or(0, |_| 16)
     }
 }
 
@@ -57,6 +61,9 @@ impl Hash for Call {
         if let Some(at) = self.at {
             at.hash(state);
         }
+        if let Some(step) = &self.step {
+            step.hash(state);
+        }
     }
 }
 
@@ -65,6 +72,7 @@ impl Hash for Call {
 pub struct Data {
     items: Arc<CowMap<Item>>,
     past: Option<Arc<past::Past>>,
+    locks: Option<Arc<locks::Locks>>,
     window: Window,
     told: Layered<ClientId, (u32, Outcome), 4>,
     /// Writes so far: the version of the last one. It goes on at the next owner.
@@ -73,7 +81,7 @@ pub struct Data {
     digest: u64,
 }
 
-carried!(struct Data { items, past, window, told, version, bytes, digest });
+carried!(struct Data { items, past, locks, window, told, version, bytes, digest });
 
 /// What a shard has beside its keys: a new owner that has it can serve.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,15 +90,18 @@ pub struct Ending {
     version: u64,
     /// Between which moments it can be read.
     pub window: Window,
+    locks: Option<Arc<locks::Locks>>,
 }
 
-carried!(struct Ending { told, version, window });
+carried!(struct Ending { told, version, window, locks });
 
 impl Ending {
     /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        20 * self.told.len() as u64 + if self.window == Window::default() { 0 } else { 16 }
+        20 * self.told.len() as u64
+            + if self.window == Window::default() { 0 } else { 16 }
+            + self.locks.as_ref().map_or(0, |it| it.bytes())
     }
 }
 
@@ -103,6 +114,8 @@ pub enum Done {
     Before(Outcome),
     /// The client has gone on since then, and waits for nothing.
     Stale,
+    /// This lock is in the way, and nothing was done.
+    Locked(Arc<Lock>),
 }
 
 impl Data {
@@ -136,7 +149,8 @@ impl Data {
     /// How many bytes it takes on a disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        16 + self.bytes + self.kept().1 + 20 * self.told.len() as u64
+        let locks = self.locks.as_ref().map_or(0, |it| it.bytes());
+        16 + locks + self.bytes + self.kept().1 + 20 * self.told.len() as u64
     }
 
     /// A number that tells two contents apart.
@@ -166,7 +180,8 @@ impl Data {
     /// What it has beside its keys.
     #[must_use]
     pub fn ending(&self) -> Ending {
-        Ending { told: self.told.flat(), version: self.version, window: self.window }
+        let locks = self.locks.clone();
+        Ending { told: self.told.flat(), version: self.version, window: self.window, locks }
     }
 
     /// What a copy lacks next that has come so far, of about so many bytes, and how far it is then. Nothing if
@@ -216,6 +231,7 @@ impl Data {
         self.told = ending.told.clone().into();
         self.collect(ending.window);
         self.version = ending.version;
+        self.locks.clone_from(&ending.locks);
     }
 
     /// Its first so many keys from one on.
@@ -233,6 +249,9 @@ impl Data {
                 return Done::Stale;
             }
         }
+        if let Some(lock) = self.lock(&call.what.key) {
+            return Done::Locked(lock.clone());
+        }
         let outcome = self.act(&call.what, call.at);
         self.told.insert(call.client, (call.op, outcome.clone()));
         self.digest = Fold::of(&(self.digest, call));
@@ -249,12 +268,17 @@ impl Data {
         let Some(value) = op.written(now) else {
             return item.map_or(Outcome::Absent, |item| Outcome::Found(Arc::new(item.clone())));
         };
+        Outcome::Written(Arc::new(self.write(&op.key, value, at)))
+    }
+
+    /// Gives a key its next version, by a leader whose clock shows that if versions are kept.
+    fn write(&mut self, key: &Key, value: Value, at: Option<Stamp>) -> Item {
         self.version = at.map_or(self.version + 1, |now| self.next_version(now));
-        let item = Item { key: op.key.clone(), version: Version(self.version), value };
+        let item = Item { key: key.clone(), version: Version(self.version), value };
         if let Some(older) = self.put(item.clone()).filter(|_| at.is_some()) {
             self.keep(older);
         }
-        Outcome::Written(Arc::new(item))
+        item
     }
 
     /// Makes an item the newest of its key, and gives the one that was.
@@ -275,7 +299,7 @@ mod tests {
         let text = |value: &str| Value::Text(value.into());
         let what =
             Op { verb, key: Key::new("x"), value: value.map(text), expected: expected.map(text) };
-        Call { client: 1, op, what, region: None, at: None }
+        Call { client: 1, op, what, region: None, at: None, step: None }
     }
 
     #[test]

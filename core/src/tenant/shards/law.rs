@@ -1,7 +1,9 @@
-//! The laws of a sharded store: who serves a shard, what is left behind, and what reads of the past find.
+//! The laws of a sharded store: who serves a shard, what is left behind, what reads of the past find, and what becomes of pairs.
 
+mod pairs;
 mod snapshots;
 
+use self::pairs::Pairs;
 use self::snapshots::Snapshots;
 use super::app::Happened;
 use super::configuration::{Group, ShardId};
@@ -38,6 +40,7 @@ pub struct Laws {
     machines: VecMap<GroupId, Vec<NodeId>>,
     /// Nothing unless versions are kept.
     snapshots: Option<Snapshots>,
+    pairs: Pairs,
 }
 
 impl Laws {
@@ -54,7 +57,9 @@ impl Laws {
                 if !self.applied.is_news(*group, *index) {
                     return Watched::default();
                 }
-                let broken = |it: &Self| (it.twice.is_some(), it.misread().is_some());
+                let broken = |it: &Self| {
+                    (it.twice.is_some(), it.misread().is_some(), it.pairs.wrong.is_some())
+                };
                 let before = broken(self);
                 self.applied(*group, what, moment.seq);
                 Watched { broken: before != broken(self), counted: false }
@@ -104,6 +109,7 @@ impl Laws {
     }
 
     fn applied(&mut self, group: GroupId, what: &Happened, seq: u32) {
+        self.pairs.applied(what, seq);
         match what {
             Happened::Configured(next) => {
                 for group in next.groups.iter() {
@@ -125,6 +131,11 @@ impl Laws {
                 self.snapshots.iter_mut().for_each(|it| it.written(item, seq));
             }
             Happened::Read(read) => self.snapshots.iter_mut().for_each(|it| it.read(read, seq)),
+            Happened::Stepped(it) => {
+                if let Some((snapshots, (item, at))) = self.snapshots.as_mut().zip(it.written()) {
+                    snapshots.written_at(&item, at, seq);
+                }
+            }
             Happened::Adopted(adoption) => {
                 for shard in &adoption.stopped {
                     self.stops(*shard, group);
@@ -164,6 +175,10 @@ pub enum Law {
     Settled,
     /// A read of a moment finds what was there then, and no write comes beneath it later.
     TruePast,
+    /// Of a write of two keys both are written as of one moment, or neither.
+    WholePairs,
+    /// At the end every lock was committed or rolled back.
+    Unlocked,
 }
 
 type Of<'p> = Known<'p, Laws, Measures>;
@@ -203,6 +218,8 @@ impl Law {
             "one-owner" => Self::OneOwner,
             "settled" => Self::Settled,
             "true-past" => Self::TruePast,
+            "whole-pairs" => Self::WholePairs,
+            "unlocked" => Self::Unlocked,
             _ => return None,
         })
     }
@@ -210,7 +227,7 @@ impl Law {
     /// True if only the end of a run counts.
     #[must_use]
     pub fn is_at_end(self) -> bool {
-        self == Self::Settled
+        matches!(self, Self::Settled | Self::Unlocked)
     }
 
     /// True if it holds so far.
@@ -220,6 +237,8 @@ impl Law {
             Self::OneOwner => of.laws.twice.is_none(),
             Self::Settled => unsettled(of.measures).is_none(),
             Self::TruePast => of.laws.misread().is_none(),
+            Self::WholePairs => of.laws.pairs.wrong.is_none(),
+            Self::Unlocked => of.measures.locks.open.is_empty(),
         }
     }
 
@@ -228,6 +247,9 @@ impl Law {
     pub fn idle(self, of: Of<'_>) -> Option<&'static str> {
         if self == Self::TruePast {
             return (of.laws.reads() == 0).then_some("no read of a snapshot was answered");
+        }
+        if let Self::WholePairs | Self::Unlocked = self {
+            return (of.measures.locks.set == 0).then_some("no key was locked");
         }
         // Groups go to the next configuration for a cut, too, and for a replica that moves.
         let is_changed = of.measures.reshaped() != (0, 0) || of.measures.replica_moves() > 0;
@@ -258,6 +280,22 @@ impl Law {
                     format!("{} found what was there then", many(reads, "snapshot read"))
                 }
             },
+            Self::WholePairs => match each.iter().find_map(|of| of.laws.pairs.wrong.as_ref()) {
+                Some((why, _)) => String::from(&**why),
+                None => {
+                    let pairs: u64 = each.iter().map(|of| of.measures.locks.committed()).sum();
+                    format!("{} committed, none by half", many(pairs, "pair"))
+                }
+            },
+            Self::Unlocked => match each.iter().find_map(|of| of.measures.locks.open.first()) {
+                Some(lock) => {
+                    format!("the lock on {} was neither committed nor rolled back", lock.key.text())
+                }
+                None => {
+                    let locks: u64 = each.iter().map(|of| of.measures.locks.set).sum();
+                    format!("{} set, none left", many(locks, "lock"))
+                }
+            },
         }
     }
 
@@ -266,9 +304,12 @@ impl Law {
     pub fn evidence(self, each: &[Of<'_>]) -> Vec<u32> {
         match self {
             Self::OneOwner => each.iter().filter_map(|of| of.laws.twice.map(|it| it.seq)).collect(),
-            Self::Settled => Vec::new(),
-            Self::TruePast => {
-                let wrong = each.iter().filter_map(|of| of.laws.misread());
+            Self::Settled | Self::Unlocked => Vec::new(),
+            Self::TruePast | Self::WholePairs => {
+                let wrong = each.iter().filter_map(|of| match self {
+                    Self::TruePast => of.laws.misread(),
+                    _ => of.laws.pairs.wrong.as_ref(),
+                });
                 let mut events: Vec<u32> = wrong.flat_map(|(_, events)| *events).collect();
                 events.dedup();
                 events

@@ -4,6 +4,7 @@
 //! has happened. Keys are counted by group, not by machine, as a group holds what a majority of it has.
 
 mod leaders;
+mod locks;
 mod regions;
 mod work;
 
@@ -145,6 +146,8 @@ pub struct Measures {
     /// Old versions that were let go, and reads that were refused for that.
     collected: u64,
     too_old: u64,
+    /// What became of locks.
+    pub locks: locks::Locks,
     /// How long machines have worked on what is about no key.
     pub overhead: Span,
     /// The event by which a shard was dark for longest.
@@ -430,6 +433,7 @@ impl Measure for Measures {
         if !self.applied.is_news(group, index) {
             return;
         }
+        self.locks.fold(what);
         match what {
             Happened::Configured(next) => self.configured(next, at, seq, common),
             Happened::Founded(founding) => self.founded(founding, at, common),
@@ -439,6 +443,11 @@ impl Measure for Measures {
             Happened::Read(read) => {
                 self.too_old += u64::from(read.outcome == Outcome::Refused);
                 self.did((group, read.shard), &read.outcome, at, common);
+            }
+            Happened::Stepped(it) => {
+                if let Some((item, _)) = it.written() {
+                    self.did((group, it.shard), &Outcome::Written(Arc::new(item)), at, common);
+                }
             }
             Happened::Collected(_, count) => self.collected += count,
             Happened::NotServed(_) => self.turned_away += u64::from(!self.manner.forwards),
@@ -453,13 +462,16 @@ impl Measure for Measures {
                 self.groups.of(group).awaits.retain(|other| other != shard);
             }
             Happened::Released(parcel, stops) => self.released(parcel, *stops, at, common),
-            Happened::Done { .. } | Happened::Refused(..) | Happened::Nothing => {}
+            Happened::Done { .. }
+            | Happened::Refused(..)
+            | Happened::Locked(_)
+            | Happened::Nothing => {}
         }
         if group != CONTROLLER {
             let bytes = common.ledger.holding(in_ledger(group)).bytes;
             self.monitor.committed(
                 (group, index),
-                matches!(what, Happened::Done { .. } | Happened::Read(_)),
+                matches!(what, Happened::Done { .. } | Happened::Read(_) | Happened::Stepped(_)),
                 bytes,
                 at,
             );
@@ -588,7 +600,9 @@ impl Measure for Measures {
                 Number::ratio(each.clone().map(|m| m.group_load(now)).max().unwrap_or(0))
             }
             _ => {
-                let at = GAUGES.iter().position(|it| it.word == word)?;
+                let Some(at) = GAUGES.iter().position(|it| it.word == word) else {
+                    return locks::Locks::number(word, &mut each.clone().map(|m| &m.locks));
+                };
                 let most = |m: &Self| m.readings(now).iter().map(|it| it.values[at]).max();
                 (GAUGES[at].number)(each.clone().filter_map(most).max()?)
             }

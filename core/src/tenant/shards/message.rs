@@ -8,6 +8,7 @@ use super::data::Call;
 use super::region::apart::Ground;
 use super::region::balance::Step;
 use super::region::plan::{Opinion, Report};
+use super::store::Stepped;
 use super::whereabouts::Whereabouts;
 use crate::base::carry::carried;
 use crate::base::hash::tagged;
@@ -183,6 +184,10 @@ pub enum Message {
     Retire(GroupId, Index),
     /// Old owner to new owner: a client wants this.
     Forward(Box<Forward>),
+    /// Machine to client, or to a leader that has asked: a step of a write of two keys came to this.
+    Stepped(Arc<Stepped>),
+    /// Machine to client: the call of that number has met a lock on this key.
+    Locked(u32, Key),
 }
 
 carried!(hashed Message {
@@ -209,6 +214,8 @@ carried!(hashed Message {
     20 Spare(a),
     21 Retire(a, b),
     22 Forward(a),
+    23 Stepped(a),
+    24 Locked(a, b),
 });
 
 /// What a message takes beside what it carries.
@@ -239,7 +246,7 @@ impl Message {
             | Self::Retire(..)
             | Self::Elsewhere { .. } => HEADER + 8,
             Self::Weighed(report) => HEADER + 32 * report.shards.len() as u64,
-            Self::Order(..) => HEADER + 24,
+            Self::Order(..) | Self::Stepped(_) | Self::Locked(..) => HEADER + 24,
         }
     }
 
@@ -271,7 +278,8 @@ impl Message {
             Self::Call(_, call) if call.what.verb.reads() => "read",
             Self::Call(..) => "write",
             Self::Forward(_) => "forwarded",
-            Self::Answer { .. } => "answer",
+            Self::Answer { .. } | Self::Stepped(_) => "answer",
+            Self::Locked(..) => "locked",
             Self::NotLeader { .. } | Self::Elsewhere { .. } => "elsewhere",
             Self::NotServed { .. } => "not served",
             Self::Ask { .. } => "configuration?",
@@ -301,8 +309,11 @@ impl Message {
                 Self::first(envelope).map_or(Form::Pulse, raft::Message::form)
             }
             Self::Call(..) | Self::Forward(_) | Self::Fetch { .. } => Form::Ask,
-            Self::Answer { .. } => Form::Tell,
-            Self::NotLeader { .. } | Self::NotServed { .. } | Self::Elsewhere { .. } => Form::No,
+            Self::Answer { .. } | Self::Stepped(_) => Form::Tell,
+            Self::NotLeader { .. }
+            | Self::NotServed { .. }
+            | Self::Elsewhere { .. }
+            | Self::Locked(..) => Form::No,
             Self::Ask { .. }
             | Self::Order(..)
             | Self::Configurations(_)
@@ -362,6 +373,8 @@ pub enum Request {
     Order(u64, Arc<Order>),
     /// To a client: read this as it was so long ago.
     Past(Op, Span),
+    /// To a client: write both keys, or neither.
+    Pair(Box<[Op; 2]>),
 }
 
 tagged!(Request {
@@ -369,6 +382,7 @@ tagged!(Request {
     1 Work(a),
     2 Order(a, b),
     3 Past(a, b),
+    4 Pair(a),
 });
 
 /// Trace annotations of machines.

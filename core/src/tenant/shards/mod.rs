@@ -18,7 +18,7 @@
 //! again at the new owner is not done twice (`data`). It goes in pieces (`copy`), by one of five ways (`way`). The
 //! time in which nobody serves it is the *dark time*; other shards do not feel it.
 //!
-//! What is left out: reads without the log, and writes of several keys.
+//! What is left out: reads without the log, and operations on several keys other than a write of two (`data::locks`).
 //!
 //! **Invariant:** a machine here sees inputs only; a shard's old owner deletes it only after the new one has
 //! it on a majority of its disks.

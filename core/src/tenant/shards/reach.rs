@@ -5,6 +5,9 @@
 //! wherever the shard is by then. Where an earlier owner still serves it, the client goes there (`whereabouts`).
 //! An owner that is down cannot say so: then the client tries the one that it knew before.
 
+mod pair;
+
+pub use self::pair::{Few, is_pair};
 use super::breaker::Breaker;
 use super::configuration::{Configuration, Group, ShardId};
 use super::data::{Call, ClientId, Stamp};
@@ -34,6 +37,8 @@ pub struct Start {
     pub breaker: Option<u32>,
     /// It reads what was there so long ago.
     pub reads: Option<Span>,
+    /// Of a million puts of its workload, so many write a second key, too.
+    pub pairs: u32,
 }
 
 /// The way to a sharded store.
@@ -66,6 +71,8 @@ pub struct Sent {
     silent: VecMap<GroupId, ()>,
     /// Who has refused it, for each shard that it is about.
     refusals: VecMap<ShardId, Refusals>,
+    /// The moment of the lock on the primary, if it writes two keys.
+    locked: Stamp,
 }
 
 /// Sent to other leaders so often without a pause, it takes one.
@@ -171,6 +178,13 @@ impl ByConfiguration {
         }
     }
 
+    /// A machine has answered a call about a key.
+    fn answered(&mut self, key: &Key, by: NodeId) {
+        let shard = self.configuration.shard(key);
+        self.server(shard).into_iter().for_each(|group| self.breaker.answer(group));
+        self.settle(shard, by);
+    }
+
     /// Goes by a newer configuration from now on.
     fn adopt(&mut self, next: Arc<Configuration>) {
         let last = core::mem::replace(&mut self.configuration, next);
@@ -234,8 +248,8 @@ impl Reach for ByConfiguration {
     type Process = Process;
     type Note = Note;
     type Config = Start;
-    type Ops = [Op; 1];
-    type Answer = [Outcome; 1];
+    type Ops = Few<Op>;
+    type Answer = Few<Outcome>;
     type Way = Span;
     type Call = Sent;
 
@@ -269,8 +283,9 @@ impl Reach for ByConfiguration {
 
     fn wish(request: Request) -> Wish<Self> {
         match request {
-            Request::Do(op) => Wish::Do([op], None),
-            Request::Past(op, ago) => Wish::Do([op], Some(ago)),
+            Request::Do(op) => Wish::Do([op].into(), None),
+            Request::Pair(ops) => Wish::Do(Few::Two(ops), None),
+            Request::Past(op, ago) => Wish::Do([op].into(), Some(ago)),
             Request::Work(work) => Wish::Work(work),
             Request::Order(..) => Wish::Other,
         }
@@ -286,21 +301,32 @@ impl Reach for ByConfiguration {
         self.belief.compose((verb, key), work, made, rng)
     }
 
+    fn widen(&mut self, op: Op, work: &Workload, made: &mut u64, rng: &mut Rng) -> Few<Op> {
+        if self.store.pairs > 0 && op.verb == Verb::Put && rng.chance(self.store.pairs) {
+            let key = work.keys.key(work.keys.draw(Verb::Put, rng, *made, work.turn));
+            if key != op.key {
+                return Few::Two(Box::new([op, self.compose((Verb::Put, key), work, made, rng)]));
+            }
+        }
+        [op].into()
+    }
+
     fn begin(
         &mut self,
         op: u32,
-        ops: &[Op; 1],
+        ops: &Few<Op>,
         ago: Option<Span>,
         turn: &mut ProcessTurn<'_>,
     ) -> Sent {
-        let [what] = ops.clone();
+        let (what, step) = pair::first(ops);
         let region = self.region(&what.key);
         // Every try and every round of a scan is about the same moment.
         let ago = ago.or(self.store.reads).filter(|_| what.verb.reads());
         let at = ago.map(|ago| Stamp::before(turn.wall, ago));
         let (scan, silent) = (Scan::of(&what), VecMap::new());
         Sent {
-            call: Arc::new(Call { client: self.client, op, what, region, at }),
+            call: Arc::new(Call { client: self.client, op, what, region, at, step }),
+            locked: Stamp(0),
             hops: 0,
             since: turn.now,
             scan,
@@ -321,7 +347,7 @@ impl Reach for ByConfiguration {
                     let (what, region) = (Op::scan(scan.from.clone(), scan.count), Some(*shard));
                     self.call(
                         *group,
-                        Arc::new(Call { client: self.client, op, what, region, at }),
+                        Arc::new(Call { client: self.client, op, what, region, at, step: None }),
                         turn,
                     );
                 }
@@ -343,7 +369,7 @@ impl Reach for ByConfiguration {
         message: Message,
         open: &mut VecMap<u32, Operation<Self>>,
         turn: &mut ProcessTurn<'_>,
-    ) -> Option<(u32, Heard<[Outcome; 1]>)> {
+    ) -> Option<(u32, Heard<Few<Outcome>>)> {
         match message {
             Message::Answer { op, outcome: Outcome::Rows(rows) } => {
                 let Sent { scan: Some(scan), silent, .. } = &mut open.get_mut(&op)?.call else {
@@ -363,10 +389,18 @@ impl Reach for ByConfiguration {
                 Some((op, Heard::Further))
             }
             Message::Answer { op, outcome } => {
-                let shard = self.configuration.shard(&open.get(&op)?.call.call.what.key);
-                self.server(shard).into_iter().for_each(|group| self.breaker.answer(group));
-                self.settle(shard, from);
-                Some((op, Heard::Ended([outcome])))
+                self.answered(&open.get(&op)?.call.call.what.key, from);
+                Some((op, Heard::Ended([outcome].into())))
+            }
+            Message::Stepped(it) => {
+                let op = it.call.op;
+                Some((op, self.stepped(from, &it, open.get_mut(&op)?, turn)?))
+            }
+            Message::Locked(op, key) => {
+                let sent = &mut open.get_mut(&op)?.call;
+                sent.silent.retain(|group, ()| self.leaders.get(group) != Some(&from));
+                self.answered(&key, from);
+                Some((op, Heard::Failed(PAUSE)))
             }
             Message::NotLeader { op, group, leader } => {
                 let sent = &mut open.get_mut(&op)?.call;
@@ -455,11 +489,12 @@ impl Reach for ByConfiguration {
         self.ask(turn);
     }
 
-    fn spares(&self, [op]: &[Op; 1], now: Time) -> bool {
-        let scatters = self.configuration.scatters(op.verb);
+    fn spares(&self, ops: &Few<Op>, now: Time) -> bool {
+        let ops = ops.as_ref();
+        let scatters = ops.iter().any(|op| self.configuration.scatters(op.verb));
         let is_needed = |group: GroupId| match scatters {
             true => self.configuration.shards().any(|it| self.server(it) == Some(group)),
-            false => self.group(&op.key) == Some(group),
+            false => ops.iter().any(|op| self.group(&op.key) == Some(group)),
         };
         self.breaker.open(now).any(is_needed)
     }

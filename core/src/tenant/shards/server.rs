@@ -13,6 +13,7 @@ mod forward;
 mod give;
 mod order;
 mod replica;
+mod resolve;
 mod take;
 mod weigh;
 
@@ -59,6 +60,8 @@ pub struct ServerConfig {
     pub loaded: Arc<[Item]>,
     /// How often it asks for configurations.
     pub poll: Span,
+    /// A lock that has stood for so long is resolved.
+    pub lock_ttl: Span,
     /// How its groups give shards away.
     pub way: Way,
     /// The last piece of each has a checksum of all its keys.
@@ -143,6 +146,8 @@ pub struct Server {
     pauses: VecMap<(GroupId, ShardId), Time>,
     /// These writes.
     still: Vec<double::Still>,
+    /// The locks of the groups that are led here.
+    watched: Vec<resolve::Watched>,
     /// How busy the shards are that are led here.
     tallies: VecMap<(GroupId, ShardId), Tally>,
     /// What groups have said to the controller, if that is led here.
@@ -201,6 +206,7 @@ impl Server {
             doubling: Vec::new(),
             pauses: VecMap::new(),
             still: Vec::new(),
+            watched: Vec::new(),
             tallies: VecMap::new(),
             planner: weigh::Planner::new(turn.now),
             room: Vec::new(),
@@ -447,7 +453,11 @@ impl Server {
         let is_it = |open: &Open| open.group == group && open.mark == mark;
         let at = self.open.iter().position(is_it);
         let open = at.map(|at| self.open.swap_remove(at));
-        if self.follow_write(group, open.as_ref().map(|it| (it.client, it.call.op)), what, turn) {
+        let waits = open.as_ref().map(|it| (it.client, it.call.op));
+        if let Happened::Stepped(_) | Happened::Locked(_) = what {
+            return self.answer_lock(group, waits, what, turn);
+        }
+        if self.follow_write(group, waits, what, turn) {
             return;
         }
         let Some(Open { client, call, .. }) = open else { return };
@@ -528,7 +538,9 @@ impl Server {
             Message::Lead(group, to) => self.ask_raft(group, RaftRequest::Transfer(to)),
             Message::Spare(group) => self.spare(from, group, turn),
             Message::Retire(group, index) => self.retire(group, index, turn),
+            Message::Stepped(it) => self.checked(&it, turn.id),
             Message::Groups(_)
+            | Message::Locked(..)
             | Message::Call(..)
             | Message::Forward(_)
             | Message::Answer { .. }

@@ -64,6 +64,10 @@ pub struct Spec {
     pub reads: Option<Span>,
     /// A call for a shard that moves waits, or is passed on.
     pub forwards: bool,
+    /// Of a million puts of traffic, so many write a second key, too.
+    pub pairs: u32,
+    /// A lock that has stood for so long is resolved.
+    pub lock_ttl: Span,
 }
 
 /// Reads `snapshot`, or `snapshot 2s ago`.
@@ -103,6 +107,8 @@ impl Default for Spec {
             versions: None,
             reads: None,
             forwards: false,
+            pairs: 0,
+            lock_ttl: Span::seconds(1),
         }
     }
 }
@@ -145,6 +151,14 @@ impl Spec {
             "forward" => {
                 reader.take();
                 self.forwards = true;
+            }
+            "pairs" => {
+                reader.take();
+                self.pairs = reader.share("how many puts write two keys, such as 30%")?;
+            }
+            "lock-ttl" => {
+                reader.take();
+                self.lock_ttl = reader.time("how long a lock may stand, such as 1s")?;
             }
             "versions" => {
                 reader.take();
@@ -211,7 +225,7 @@ impl Spec {
             other => {
                 return reader.refuse(format!(
                     "\"{other}\" is nothing that a sharded store has. It has: machines, groups, shards, regions, \
-                     replicas, controllers, poll 100ms, moves catch-up, verify, forward, versions 5s, reads snapshot, snapshot every 64kB, breaker 3, timeout, deadline."
+                     replicas, controllers, poll 100ms, moves catch-up, verify, forward, versions 5s, reads snapshot, pairs 30%, lock-ttl 1s, snapshot every 64kB, breaker 3, timeout, deadline."
                 ));
             }
         };

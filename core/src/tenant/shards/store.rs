@@ -16,6 +16,7 @@
 
 mod cancel;
 mod incoming;
+mod locks;
 mod past;
 mod regions;
 mod scan;
@@ -23,6 +24,7 @@ mod scan;
 mod tests;
 
 use self::incoming::Copy;
+pub use self::locks::Stepped;
 pub use self::past::Snapshot;
 use super::bugs::{Bug, Bugs};
 use super::configuration::{Configuration, ShardId};

@@ -1,5 +1,7 @@
 //! What happens in a sharded store, in words.
 
+mod locks;
+
 use super::app::Happened;
 use super::configuration::{CONTROLLER, Configuration, Reason, ShardId};
 use super::controller::{Order, Refusal, Which};
@@ -167,12 +169,14 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         }
         Message::Call(id, call) => match call.at {
             Some(at) => format!("{}: {} as of {}", group(*id), op(&call.what), at.span()),
-            None => format!("{}: {}", group(*id), op(&call.what)),
+            None => format!("{}: {}", group(*id), locks::call(call)),
         },
         Message::Forward(it) => {
-            format!("{}, for {}: {}", group(it.group), nodes.name(it.client), op(&it.call.what))
+            format!("{}, for {}: {}", group(it.group), nodes.name(it.client), locks::call(&it.call))
         }
         Message::Answer { outcome, .. } => outcome_text(outcome),
+        Message::Stepped(it) => locks::fate(it),
+        Message::Locked(_, key) => format!("{} is locked by another write", key.text()),
         Message::NotLeader { group: id, leader, .. } | Message::Elsewhere { group: id, leader } => {
             match leader {
                 Some(leader) => format!("{} leads {}", nodes.name(*leader), group(*id)),
@@ -250,6 +254,7 @@ pub fn timer(timer: Timer) -> &'static str {
 pub fn request(request: &Request) -> String {
     match request {
         Request::Do(it) => op(it),
+        Request::Pair(it) => format!("{} and {}", op(&it[0]), op(&it[1])),
         Request::Past(it, ago) => format!("{} as it was {ago} ago", op(it)),
         Request::Work(Some(_)) => String::from("work"),
         Request::Work(None) => String::from("stop working"),
@@ -421,6 +426,12 @@ fn applied(id: GroupId, what: &Happened, nodes: &NodeTable) -> (Lane, &'static s
                 format!("{}, s{} as of {at}: {}", group(id), it.shard.0, snapshot(it)),
             )
         }
+        Happened::Stepped(it) => locks::applied(&group(id), it),
+        Happened::Locked(lock) => (
+            Lane::Wire,
+            "locked",
+            format!("{}: a call meets the lock on {}", group(id), lock.key.text()),
+        ),
         Happened::Collected(horizon, count) => {
             let (versions, horizon) = (many(*count, "old version"), horizon.span());
             (Lane::Wire, "collected", format!("{} collects {versions} up to {horizon}", group(id)))
@@ -474,6 +485,7 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
             Happened::Released(..) => "shard-deleted",
             Happened::Kept(..) => "move-cancelled",
             Happened::Differs(_) => "copy-differs",
+            Happened::Stepped(it) => locks::happening(it)?,
             _ => return None,
         },
         Note::Became { .. }

@@ -42,6 +42,14 @@ pub const OPTIONS: &[Entry] = &[
     ),
     ("versions", "regions keep old versions of their keys for so long (MVCC): versions 5s"),
     ("reads", "clients read what was there at one moment of their clocks: reads snapshot 2s ago"),
+    (
+        "pairs",
+        "so many puts of traffic write two keys under locks, as \"put x 1 and put y 2\" does: pairs 30%",
+    ),
+    (
+        "lock-ttl",
+        "a lock that has stood for so long is rolled back, unless its primary was committed: lock-ttl 1s",
+    ),
     ("snapshot", "how large a log may grow: snapshot every 64kB"),
     (
         "breaker",
@@ -78,6 +86,9 @@ pub const EVENTS: &[Entry] = &[
     ("move-cancelled", "a shard that was to move stays with its group"),
     ("region-cut", "a region has become two"),
     ("region-joined", "two regions have become one"),
+    ("pair-locked", "both keys of a write of two keys are locked"),
+    ("pair-committed", "the primary of a write of two keys is committed"),
+    ("lock-resolved", "a leader has rolled a lock forward or back"),
     ("shard-deleted", "the old owner deletes a shard that it has given away"),
 ];
 
@@ -98,6 +109,12 @@ pub const METRICS: &[Entry] = &[
     ("forwarded", "calls that a group passed on, as it had given the shard away"),
     ("collected-versions", "old versions of keys that were let go"),
     ("too-old", "snapshot reads that were refused, as the versions of their moment were collected"),
+    ("committed-pairs", "writes of two keys whose primary was committed"),
+    ("locks-met", "calls that met a lock, and were not done"),
+    ("locks-forward", "locks that a leader rolled forward, as their primary was committed"),
+    ("locks-back", "locks that a leader rolled back"),
+    ("locks-cut", "locks that stood in the new half of a region when it was cut"),
+    ("locks-moved", "locks that came to a new owner with their shard"),
     ("write-outage", "how long nobody could write a shard, as its group had no leader, at most"),
     ("keys-hit", "the share of all keys that nobody could write for longer than a second so"),
     (
@@ -161,6 +178,11 @@ pub const LAWS: &[Entry] = &[
         "true-past",
         "a snapshot read finds what was there at its moment, and no write comes beneath it later",
     ),
+    (
+        "whole-pairs",
+        "of a write of two keys both are written as of one moment, or neither, and no snapshot has half of it",
+    ),
+    ("unlocked", "every lock was committed or rolled back, at the end"),
 ];
 
 /// What one may expect at first.

@@ -11,6 +11,7 @@
 //! **Invariant:** of the versions of a key up to the horizon only the newest is kept.
 
 use super::Data;
+use super::locks::{Locks, counts};
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::{Span, Time};
@@ -186,26 +187,32 @@ impl Data {
     /// What a key held at a moment.
     pub fn get_at(&mut self, key: &Key, at: Stamp) -> Option<Outcome> {
         self.seal(at)?;
-        let found = self.item(key).and_then(|newest| held(self.older(key), newest, at));
+        let locks = self.locks.as_deref();
+        let found = self.item(key).and_then(|newest| held(self.older(key), newest, locks, at));
         Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Arc::new(item.clone()))))
     }
 
     /// The first so many keys from one on that had a value at a moment.
     pub fn scan_at(&mut self, from: &Key, count: u16, at: Stamp) -> Option<Vec<Item>> {
         self.seal(at)?;
-        let past = self.past.as_deref();
+        let (past, locks) = (self.past.as_deref(), self.locks.as_deref());
         let found = Arc::make_mut(&mut self.items).by_text(from.text()).filter_map(|newest| {
             let older = past.and_then(|past| past.older.get(&newest.key));
-            held(older.map_or(&[], |it| &it.items), newest, at)
+            held(older.map_or(&[], |it| &it.items), newest, locks, at)
         });
         Some(found.take(count.into()).cloned().collect())
     }
 }
 
 /// The version that counted at a moment, unless it says that the key was deleted.
-fn held<'i>(older: &'i [Item], newest: &'i Item, at: Stamp) -> Option<&'i Item> {
+fn held<'i>(
+    older: &'i [Item],
+    newest: &'i Item,
+    locks: Option<&Locks>,
+    at: Stamp,
+) -> Option<&'i Item> {
     let mut all = older.iter().chain([newest]).rev();
-    all.find(|it| Stamp::of(it.version) <= at).filter(|it| it.value != Value::Gone)
+    all.find(|it| counts(locks, it, at)).filter(|it| it.value != Value::Gone)
 }
 
 #[cfg(test)]
@@ -217,7 +224,14 @@ mod tests {
 
     fn put(data: &mut Data, key: &str, value: &str, at: u64) {
         let what = Op::put(Key::new(key), Value::Text(value.into()));
-        data.apply(&Call { client: data.version, op: 1, what, region: None, at: Some(Stamp(at)) });
+        data.apply(&Call {
+            client: data.version,
+            op: 1,
+            what,
+            region: None,
+            at: Some(Stamp(at)),
+            step: None,
+        });
     }
 
     fn get(data: &mut Data, key: &str, at: u64) -> Option<alloc::string::String> {

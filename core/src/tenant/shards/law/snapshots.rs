@@ -2,7 +2,7 @@
 //! collection: a read must find what these writes had made by its moment, and no later write may come beneath it.
 
 use crate::base::shelf::Shelf;
-use crate::client::{Outcome, Verb};
+use crate::client::Outcome;
 use crate::store::{CowMap, Item, Key, Keyed, Value};
 use crate::tenant::shards::data::Stamp;
 use crate::tenant::shards::store::Snapshot;
@@ -11,11 +11,11 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-/// The writes of a key, in the order in which they were committed.
+/// The writes of a key, in the order in which they were committed, each with the moment from which it counts.
 #[derive(Clone, Debug)]
 struct Writes {
     key: Key,
-    items: Vec<Item>,
+    items: Vec<(Stamp, Item)>,
 }
 
 impl Keyed for Writes {
@@ -26,7 +26,7 @@ impl Keyed for Writes {
 
 impl Writes {
     fn at(&self, at: Stamp) -> Option<&Item> {
-        let last = self.items.iter().rev().find(|it| Stamp::of(it.version) <= at);
+        let last = self.items.iter().rev().find(|it| it.0 <= at).map(|it| &it.1);
         last.filter(|it| it.value != Value::Gone)
     }
 }
@@ -41,31 +41,23 @@ pub(super) struct Snapshots {
     pub(super) wrong: Option<(Arc<str>, [u32; 2])>,
 }
 
-/// True if a read says what a key held.
-fn covers(read: &Snapshot, key: &Key) -> bool {
-    match (&read.outcome, read.what.verb) {
-        (Outcome::Rows(rows), Verb::Scan(count)) => {
-            key.text() >= rows.from.text()
-                && rows.next.as_ref().is_none_or(|next| key.text() < next.text())
-                && rows.reaches(count, key)
-        }
-        _ => *key == read.what.key,
-    }
-}
-
 fn shown(item: Option<&Item>) -> String {
     item.map_or_else(|| String::from("nothing"), |it| it.value.shown())
 }
 
 impl Snapshots {
     pub(super) fn written(&mut self, item: &Item, seq: u32) {
-        let (key, at) = (&item.key, Stamp::of(item.version));
+        self.written_at(item, Stamp::of(item.version), seq);
+    }
+
+    pub(super) fn written_at(&mut self, item: &Item, at: Stamp, seq: u32) {
+        let key = &item.key;
         self.writes
             .at(key, || Writes { key: key.clone(), items: Vec::new() })
             .items
-            .push(item.clone());
+            .push((at, item.clone()));
         let mut late = self.reads.from(0).rev().take_while(|(.., latest)| *latest >= at);
-        if let Some((read, before, _)) = late.find(|(it, ..)| it.at >= at && covers(it, key)) {
+        if let Some((read, before, _)) = late.find(|(it, ..)| it.at >= at && it.covers(key)) {
             let (key, at, read) = (key.text(), at.span(), read.at.span());
             let why = format!("{key} was read as of {read}, and then written as of {at}");
             self.wrong.get_or_insert((why.into(), [*before, seq]));
@@ -88,8 +80,7 @@ impl Snapshots {
             Outcome::Found(item) => self.writes.get(key).and_then(|it| differs(it, Some(item))),
             Outcome::Absent => self.writes.get(key).and_then(|it| differs(it, None)),
             Outcome::Rows(rows) => {
-                let mut all =
-                    self.writes.by_text(key.text()).take_while(|it| covers(read, &it.key));
+                let mut all = self.writes.by_text(key.text()).take_while(|it| read.covers(&it.key));
                 all.find_map(|it| differs(it, rows.get(&it.key)))
             }
             _ => return,

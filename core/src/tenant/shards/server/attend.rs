@@ -160,6 +160,7 @@ impl Server {
         self.tell_disk(turn);
         self.tend_replicas(turn);
         self.collect(turn);
+        self.tend_locks(turn);
         self.decide(turn);
         self.attend_all(turn);
     }

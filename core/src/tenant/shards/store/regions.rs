@@ -33,6 +33,7 @@ impl Store {
         let (left, right) = held.data.cut(first);
         let right = if self.bugs.has(Bug::SplitForgets) { right.without_clients() } else { right };
         let right = if self.bugs.has(Bug::SplitUnseals) { right.unsealed() } else { right };
+        let right = if self.bugs.has(Bug::SplitUnlocks) { right.unlocked() } else { right };
         held.data = Arc::new(left);
         let part = Shard { phase: held.phase, data: Arc::new(right) };
         self.shards.insert(new, part);

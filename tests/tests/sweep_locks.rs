@@ -1,0 +1,110 @@
+//! The bad days of regions, on which clients write two keys at once. Whatever the seed, each such write is whole, and no lock
+//! is left. A cut that forgets locks is found by such days.
+//!
+//! `DAYS=500 cargo test -p lab --test suites sweep_locks -- --nocapture` tries more of them, `SEED=7` only that one.
+
+use shardlab::session::Session;
+
+use crate::sweep_regions;
+
+/// What must have happened, or the laws would hold for nothing.
+const COUNTS: [&str; 6] =
+    ["committed-pairs", "locks-met", "locks-forward", "locks-back", "locks-cut", "locks-moved"];
+
+/// A day of regions with pairs: in turn with snapshots and wrong clocks, with versions, and without. A client falls on each.
+fn day(seed: u64, more: &str) -> String {
+    let text = match seed % 3 {
+        0 => sweep_regions::day_with_versions(seed, more),
+        turn => {
+            let versions = if turn == 1 { ", versions 1s" } else { "" };
+            let forward = if seed % 7 < 3 { ", forward" } else { "" };
+            let text = sweep_regions::day(seed, more).replace("45% get", "40% get 5% scan");
+            text.replace(", moves", &format!("{versions}{forward}, moves")).replace("500B", "3kB")
+        }
+    };
+    let (ttl, falls) = ([500, 40][seed as usize % 11 % 2], 2_000 + seed * 977 % 9_000);
+    let text = text.replace(", moves", &format!(", pairs 80%, lock-ttl {ttl}ms, moves"));
+    format!("{text}at {falls}ms crash c2\nexpect whole-pairs\nexpect unlocked\n")
+}
+
+/// What a day came to, and the laws that were broken.
+fn play(text: &str) -> ([u64; 6], Vec<String>) {
+    let mut session = Session::open(text);
+    assert!(session.diagnostics().iter().all(|it| it.mild), "{:?}", session.diagnostics());
+    while !session.compute(1_000_000) {}
+    let metrics = session.final_metrics();
+    let count = |name: &str| {
+        let found = metrics.iter().find(|metric| metric.name == name);
+        found.map_or(0, |metric| (metric.value / 1_000_000).unsigned_abs())
+    };
+    let verdicts = session.verdicts().into_iter();
+    let broken = verdicts.filter(|it| it.holds != Some(true) && !it.is_untested());
+    let mut broken: Vec<String> = broken.map(|it| format!("{}: {}", it.text, it.reason)).collect();
+    broken.extend((count("bad-copies") > 0).then(|| String::from("a copy differed")));
+    (COUNTS.map(count), broken)
+}
+
+#[test]
+fn whatever_the_seed_a_pair_is_whole_and_no_lock_is_left() {
+    let number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse().ok());
+    let seeds = number("SEED").map_or(1..=number("DAYS").unwrap_or(15), |seed| seed..=seed);
+    let (mut counts, mut broken) = ([0; 6], Vec::new());
+    for seed in seeds {
+        let text = day(seed, "");
+        if number("SEED").is_some() {
+            println!("{text}");
+        }
+        let (day, laws) = play(&text);
+        counts = std::array::from_fn(|at| counts[at] + day[at]);
+        broken.extend(laws.iter().map(|law| format!("seed {seed}: {law}")));
+    }
+    println!("{COUNTS:?}: {counts:?}");
+    assert!(broken.is_empty(), "{} broken:\n{}", broken.len(), broken.join("\n"));
+    assert!(number("SEED").is_some() || counts.iter().all(|count| *count > 5));
+}
+
+#[test]
+fn pairs_are_whole_where_keys_go_by_their_hashes_and_where_replicas_move() {
+    let mut moved = 0;
+    for seed in [1, 2, 4, 5] {
+        let store = ["8 shards, balance count", "3 regions, balance apart"][seed as usize % 2];
+        let text = day(seed, "");
+        let is_kept = |line: &&str| {
+            !line.starts_with("shards") && !line.contains("\"k0") && !line.contains("\"k1")
+        };
+        let lines: Vec<&str> = text.lines().filter(is_kept).collect();
+        let text =
+            format!("shards 5 machines, 2 groups, {store}, pairs 80%\n{}\n", lines.join("\n"));
+        let (counts, broken) = play(&text);
+        assert!(counts[0] > 10 && broken.is_empty(), "{text}\n{counts:?} {broken:?}");
+        moved += counts[5];
+    }
+    assert!(moved > 0);
+}
+
+#[test]
+fn a_cut_that_forgets_locks_is_found() {
+    let text = |seed| day(seed, "bug split-unlocks\n");
+    let shows = |seed: &u64| {
+        let broken = play(&text(*seed)).1;
+        ["whole-pairs", "linearizable"].iter().all(|law| broken.iter().any(|it| it.contains(law)))
+    };
+    let seed = (1..=60).find(shows).expect("60 days show it");
+    println!("split-unlocks: found with seed {seed}");
+    // It is the mistake that fails, and not the day.
+    assert_eq!(play(&day(seed, "")).1, Vec::<String>::new());
+    let text = text(seed).replace("expect   linearizable\n", "");
+    crate::bugs::becomes_short_if_asked("split-unlocks", &text);
+}
+
+#[test]
+fn what_is_no_pair_is_refused() {
+    let is_refused = |what: &str| {
+        let session = Session::open(&format!("shards 2 regions\nat 1s c1: {what}\nend 2s\n"));
+        session.diagnostics().iter().any(|it| !it.mild)
+    };
+    assert!(!is_refused("put x 1 and delete y"));
+    for what in ["put x 1 and put x 2", "put x 1 and get y", "put x 1 and put y 1 and put z 1"] {
+        assert!(is_refused(what), "{what}");
+    }
+}
