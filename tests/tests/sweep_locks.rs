@@ -18,7 +18,9 @@ fn day(seed: u64, more: &str) -> String {
         turn => {
             let versions = if turn == 1 { ", versions 1s" } else { "" };
             let forward = if seed % 7 < 3 { ", forward" } else { "" };
-            let text = sweep_regions::day(seed, more).replace("45% get", "40% get 5% scan");
+            let text = sweep_regions::day(seed, more)
+                .replace("45% get", "35% get 5% scan 5% delete")
+                + "expect fresh\n";
             text.replace(", moves", &format!("{versions}{forward}, moves")).replace("500B", "3kB")
         }
     };
@@ -47,7 +49,7 @@ fn play(text: &str) -> ([u64; 6], Vec<String>) {
 #[test]
 fn whatever_the_seed_a_pair_is_whole_and_no_lock_is_left() {
     let number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse().ok());
-    let seeds = number("SEED").map_or(1..=number("DAYS").unwrap_or(15), |seed| seed..=seed);
+    let seeds = number("SEED").map_or(1..=number("DAYS").unwrap_or(30), |seed| seed..=seed);
     let (mut counts, mut broken) = ([0; 6], Vec::new());
     for seed in seeds {
         let text = day(seed, "");
@@ -66,7 +68,7 @@ fn whatever_the_seed_a_pair_is_whole_and_no_lock_is_left() {
 #[test]
 fn pairs_are_whole_where_keys_go_by_their_hashes_and_where_replicas_move() {
     let mut moved = 0;
-    for seed in [1, 2, 4, 5] {
+    for seed in (1..=30).filter(|seed| seed % 3 > 0) {
         let store = ["8 shards, balance count", "3 regions, balance apart"][seed as usize % 2];
         let text = day(seed, "");
         let is_kept = |line: &&str| {
@@ -94,7 +96,7 @@ fn a_cut_that_forgets_locks_is_found() {
     // It is the mistake that fails, and not the day.
     assert_eq!(play(&day(seed, "")).1, Vec::<String>::new());
     let text = text(seed).replace("expect   linearizable\n", "");
-    crate::bugs::becomes_short_if_asked("split-unlocks", &text);
+    crate::bugs::becomes_short("split-unlocks", &text, 14);
 }
 
 #[test]

@@ -12,11 +12,14 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+/// The moment and the event of the commit of a primary.
+type Due = (Stamp, u32);
+
 /// What is watched.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pairs {
-    /// The locks of secondaries; for one that is due, the moment and the event of the commit.
-    open: Vec<(Arc<Lock>, Option<(Stamp, u32)>)>,
+    /// The locks of secondaries.
+    open: Vec<(Arc<Lock>, Option<Due>)>,
     /// The first thing that was wrong, and its events.
     pub(super) wrong: Option<(Arc<str>, [u32; 2])>,
 }
@@ -32,7 +35,7 @@ impl Pairs {
                 again: false,
                 outcome: Outcome::Found(item) | Outcome::Written(item),
                 ..
-            } => self.passed(&|key, _| *key == item.key, "a call passed", seq),
+            } => self.passed(&|key, _| *key == item.key, "a call has missed", seq),
             _ => {}
         }
     }
