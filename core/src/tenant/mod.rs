@@ -147,6 +147,7 @@ mod tests {
                 "linearizable",
                 "converged",
                 "settled",
+                "unlocked",
                 "bank-total",
                 "no-lock-left",
                 "serializable-transfers"
