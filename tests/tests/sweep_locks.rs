@@ -33,7 +33,7 @@ fn day(seed: u64, more: &str) -> String {
 fn play(text: &str) -> ([u64; 6], Vec<String>) {
     let mut session = Session::open(text);
     assert!(session.diagnostics().iter().all(|it| it.mild), "{:?}", session.diagnostics());
-    while !session.compute(1_000_000) {}
+    session.run_through();
     let metrics = session.final_metrics();
     let count = |name: &str| {
         let found = metrics.iter().find(|metric| metric.name == name);
@@ -99,11 +99,51 @@ fn a_cut_that_forgets_locks_is_found() {
     crate::bugs::becomes_short("split-unlocks", &text, 14);
 }
 
+/// The verdicts of a text.
+fn judged(text: &str) -> Vec<shardlab::session::Verdict> {
+    let mut session = Session::open(text);
+    session.run_through();
+    session.verdicts()
+}
+
+#[test]
+fn a_lock_is_resolved_while_its_primary_is_served_two_owners_back() {
+    let verdicts = judged(
+        "\
+network latency 2ms
+shards 3 machines, 4 groups, 1 region, poll 20ms, balance off, moves catch-up
+at 500ms split \"m\"
+at 600ms move \"x\" to g4
+at 1500ms pause-move s0
+at 2s c1: put a new and put x new
+when pair-committed crash c1
+at 2200ms move \"a\" to g2
+at 2300ms move \"a\" to g3
+at 4s c2: get x
+end 8s
+expect unlocked
+expect locks-forward = 1
+expect failed = 0",
+    );
+    assert!(
+        verdicts.len() == 3 && verdicts.iter().all(|it| it.holds == Some(true)),
+        "{verdicts:?}"
+    );
+}
+
+#[test]
+fn both_keys_of_a_pair_are_counted_and_pairs_that_are_rolled_back_prove_nothing() {
+    let store =
+        "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
+    assert_eq!(judged(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
+    assert!(judged(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\n"))[0].is_untested());
+}
+
 #[test]
 fn what_is_no_pair_is_refused() {
     let is_refused = |what: &str| {
         let session = Session::open(&format!("shards 2 regions\nat 1s c1: {what}\nend 2s\n"));
-        session.diagnostics().iter().any(|it| !it.mild)
+        session.diagnostics().iter().any(|it| !it.mild && it.message.contains("two different keys"))
     };
     assert!(!is_refused("put x 1 and delete y"));
     for what in ["put x 1 and put x 2", "put x 1 and get y", "put x 1 and put y 1 and put z 1"] {

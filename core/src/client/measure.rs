@@ -233,7 +233,8 @@ impl Measures {
         keys.iter().filter_map(missed).min()
     }
 
-    fn acknowledge(&mut self, item: &Item, (began, now): (Time, Time), common: &mut Common) {
+    /// A write counts from now on that began at that time.
+    pub fn acknowledge(&mut self, item: &Item, (began, now): (Time, Time), common: &mut Common) {
         self.overwritten.acknowledge(item, common.ledger.newest(&item.key), began, now);
         common.ledger.acknowledge(item, began, now);
     }

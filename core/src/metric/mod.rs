@@ -31,6 +31,8 @@ pub struct Common {
     pub belongs: VecMap<NodeId, bool>,
     /// How often the processes of nodes have ended.
     pub ended: VecMap<NodeId, u32>,
+    /// A write that the note just read has done, and whose version no client will be told: it counts as acknowledged.
+    pub untold: Option<crate::store::Item>,
     /// The event by which its map changed last.
     pub changed_at: Option<u32>,
     /// The event after which a key was lost first.

@@ -111,6 +111,10 @@ pub(super) fn stores(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
             Command::Own(it) => {
                 format!("Only the nodes of a \"{}\" cluster understand this.", it.own.of())
             }
+            Command::Operate(_, ops, None) if ops.len() > 1 => String::from(
+                "Only a replicated store understands this. Such as: raft 3 nodes. A sharded store can put or delete two \
+                 different keys at once.",
+            ),
             _ => String::from("Only a replicated store understands this. Such as: raft 3 nodes"),
         };
         say(problems, about(statement, message, false));

@@ -260,7 +260,12 @@ impl ClusterMeasures {
                 }
             }
             Note::Script(note) => self.script(node, at, note),
-            note => self.tenants.fold(node, at, seq, note, &mut self.common),
+            note => {
+                self.tenants.fold(node, at, seq, note, &mut self.common);
+                if let Some(item) = self.common.untold.take() {
+                    self.client.acknowledge(&item, (at, at), &mut self.common);
+                }
+            }
         }
     }
 

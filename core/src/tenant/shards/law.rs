@@ -248,7 +248,11 @@ impl Law {
         if self == Self::TruePast {
             return (of.laws.reads() == 0).then_some("no read of a snapshot was answered");
         }
-        if let Self::WholePairs | Self::Unlocked = self {
+        if self == Self::WholePairs {
+            let is_idle = self.holds(of) && of.measures.locks.committed() == 0;
+            return is_idle.then_some("no pair was committed");
+        }
+        if self == Self::Unlocked {
             return (of.measures.locks.set == 0).then_some("no key was locked");
         }
         // Groups go to the next configuration for a cut, too, and for a replica that moves.
@@ -284,7 +288,11 @@ impl Law {
                 Some((why, _)) => String::from(&**why),
                 None => {
                     let pairs: u64 = each.iter().map(|of| of.measures.locks.committed()).sum();
-                    format!("{} committed, none by half", many(pairs, "pair"))
+                    let pairs = many(pairs, "pair");
+                    match each.iter().map(|of| of.laws.pairs.due()).sum::<usize>() {
+                        0 => format!("{pairs} committed, none by half"),
+                        due => format!("{pairs} committed, {due} with a key not written so far"),
+                    }
                 }
             },
             Self::Unlocked => match each.iter().find_map(|of| of.measures.locks.open.first()) {

@@ -446,6 +446,8 @@ impl Measure for Measures {
             }
             Happened::Stepped(it) => {
                 if let Some((item, _)) = it.written() {
+                    let is_secondary = it.lock.as_ref().is_some_and(|lock| !lock.is_primary());
+                    common.untold = is_secondary.then(|| item.clone());
                     self.did((group, it.shard), &Outcome::Written(Arc::new(item)), at, common);
                 }
             }

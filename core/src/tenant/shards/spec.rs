@@ -154,11 +154,11 @@ impl Spec {
             }
             "pairs" => {
                 reader.take();
-                self.pairs = reader.share("how many puts write two keys, such as 30%")?;
+                self.pairs = reader.share("how many puts write two keys")?;
             }
             "lock-ttl" => {
                 reader.take();
-                self.lock_ttl = reader.time("how long a lock may stand, such as 1s")?;
+                self.lock_ttl = reader.time("how long a lock may stand")?;
             }
             "versions" => {
                 reader.take();

@@ -188,6 +188,8 @@ pub struct Store {
     bugs: Bugs,
     /// It keeps old versions.
     keeps: bool,
+    /// A lock has been here. Other stores need not look for any at each poll.
+    had_lock: bool,
     configuration: Option<Arc<Configuration>>,
     shards: VecMap<ShardId, Shard>,
     parcels: VecMap<(ShardId, u32), Arc<Parcel>>,
@@ -199,7 +201,7 @@ pub struct Store {
     kept: VecMap<(ShardId, u32), ()>,
 }
 
-carried!(struct Store { id, bugs, keeps, configuration, shards, parcels, copies, forgone, kept });
+carried!(struct Store { id, bugs, keeps, had_lock, configuration, shards, parcels, copies, forgone, kept });
 
 impl Store {
     /// Begins, if it has not begun.
@@ -404,6 +406,7 @@ impl Store {
         copy.join();
         let Some(ending) = &piece.ending else { return Some(Taken::Copied) };
         copy.data.end(ending);
+        self.had_lock |= !copy.data.locks().is_empty();
         let data = Arc::new(core::mem::take(&mut copy.data));
         let starts = !self.serves(shard);
         let phase = match piece.whole {

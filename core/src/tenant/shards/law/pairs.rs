@@ -40,6 +40,11 @@ impl Pairs {
         }
     }
 
+    /// How many secondaries are due.
+    pub(super) fn due(&self) -> usize {
+        self.open.iter().filter(|(_, due)| due.is_some()).count()
+    }
+
     /// Something has happened to some keys that must not happen to one that is due.
     fn passed(&mut self, is_it: &dyn Fn(&Key, Stamp) -> bool, what: &str, seq: u32) {
         for (lock, due) in &self.open {

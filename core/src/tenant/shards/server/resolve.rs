@@ -109,12 +109,15 @@ impl Server {
             let back = call(lock, &lock.key, Step::RollBack);
             return self.work.push_back(Work::Call(turn.id, group, back));
         }
-        // Nobody tells this machine who leads the primary's group. While that one awaits the shard, the owner before may serve it.
+        // Nobody tells this machine who leads the primary's group. While that one awaits the shard, any owner before may serve it.
         let check = call(lock, &lock.primary, Step::Check);
-        let mut owners = self.known.iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));
-        let last = owners.next();
-        let before = if is_again { owners.find(|it| Some(*it) != last) } else { None };
-        for owner in [last, before].into_iter().flatten() {
+        let owners = self.known.iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));
+        let mut asked = Vec::new();
+        for owner in owners.take(if is_again { usize::MAX } else { 1 }) {
+            if asked.contains(&owner) {
+                continue;
+            }
+            asked.push(owner);
             for machine in self.machines(owner).iter() {
                 turn.send(*machine, Message::Call(owner, check.clone()));
             }

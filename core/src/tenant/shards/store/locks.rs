@@ -64,8 +64,9 @@ impl Snapshot {
 impl Store {
     /// The locks of the shards that it serves.
     pub fn locks(&self) -> impl Iterator<Item = &Arc<Lock>> {
-        let locked =
-            self.shards().filter(|(id, it)| !it.data.locks().is_empty() && self.serves(*id));
+        let locked = self
+            .shards()
+            .filter(|(id, it)| self.had_lock && !it.data.locks().is_empty() && self.serves(*id));
         locked.flat_map(|(_, it)| it.data.locks())
     }
 
@@ -76,6 +77,7 @@ impl Store {
         let Some(held) = self.shards.get_mut(&shard).filter(|_| is_here) else {
             return Happened::NotServed(shard);
         };
+        self.had_lock = true;
         match Arc::make_mut(&mut held.data).step(call, step) {
             Ok((fate, lock)) => {
                 Happened::Stepped(Arc::new(Stepped { shard, call: call.clone(), fate, lock }))
