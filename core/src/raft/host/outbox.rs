@@ -162,6 +162,7 @@ impl<A: App> Outbox<A> {
             let (pulse, mut items) = (letter.pulse, core::mem::take(&mut letter.items));
             if pulse.is_some() || !items.is_empty() {
                 // A trace keeps it, so it takes no more room than it needs.
+                #[expect(clippy::drain_collect, reason = "the list keeps its room")]
                 let all = match items.len() {
                     0 | 1 => items.pop().map_or_else(SmallVec::new, |one| SmallVec::from([one])),
                     _ => SmallVec::from_vec(items.drain(..).collect()),
