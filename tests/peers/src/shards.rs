@@ -26,13 +26,16 @@ pub(crate) fn shards() -> bool {
     );
     let is_quick = steps(&mut session);
     drop(session);
-    let figure = |rate: f64| format!("{:.2} M events/s", rate / 1e6);
-    let kept = figure(rate(|| u64::from(computed(STORE, u32::MAX).event_count())));
-    println!("{:<44} {kept:>16}", "  with checkpoints, as the page has them");
-    let rate = rate(|| {
+    let holds = |what: &str, rate: f64| {
+        say(what, &format!("{:.2} M events/s", rate / 1e6), "1.5 M/s at least", rate >= 1.5e6)
+    };
+    let kept = rate(|| u64::from(computed(STORE, u32::MAX).event_count()));
+    let through = rate(|| {
         let mut session = Session::open(STORE);
         session.run_through();
         u64::from(session.event_count())
     });
-    is_quick & say("  without, as the harness runs it", &figure(rate), "1.5 M/s at least", rate >= 1.5e6)
+    is_quick
+        & holds("  with checkpoints, as the page has them", kept)
+        & holds("  without, as the harness runs it", through)
 }
