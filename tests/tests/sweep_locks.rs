@@ -136,7 +136,28 @@ fn both_keys_of_a_pair_are_counted_and_pairs_that_are_rolled_back_prove_nothing(
     let store =
         "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
     assert_eq!(judged(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
-    assert!(judged(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\n"))[0].is_untested());
+    let back = judged(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\nexpect failed = 2\n"));
+    assert!(back[0].is_untested() && back[1].holds == Some(true), "{back:?}");
+}
+
+#[test]
+fn a_shard_that_has_seen_many_pairs_moves_over_a_slow_wire() {
+    for (way, versions) in [("stop-copy", ""), ("on-demand", ", versions 1s"), ("catch-up", "")] {
+        let verdicts = judged(&format!(
+            "\
+network latency 1ms, bandwidth 1MB/s
+shards 3 machines, 2 groups, 1 region, split-load 9000/s, split-size 1GB, balance off, moves {way}, pairs 100%{versions}
+load 100 keys
+at 1s traffic c: 250/s, 100% put, 8 clients
+at 25s move s0 to g2
+end 29s
+expect committed-pairs > 5000
+expect settled
+expect dark-time < 500ms
+expect whole-pairs"
+        ));
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{way}: {verdicts:?}");
+    }
 }
 
 #[test]

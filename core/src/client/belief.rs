@@ -83,7 +83,7 @@ impl Belief {
             Outcome::Differs(value) => value.clone(),
             Outcome::Absent => Value::Gone,
             Outcome::Committed => op.value.clone().unwrap_or(Value::Gone),
-            Outcome::Refused | Outcome::Unknown | Outcome::Rows(_) => return,
+            Outcome::Refused | Outcome::RolledBack | Outcome::Unknown | Outcome::Rows(_) => return,
         };
         self.heard.push((op.key.position(), value));
         if self.heard.len() >= HEARD_MAX {

@@ -177,7 +177,8 @@ impl Measures {
             | Outcome::Differs(_)
             | Outcome::Refused
             | Outcome::Unknown
-            | Outcome::Committed => {}
+            | Outcome::Committed
+            | Outcome::RolledBack => {}
         }
         // Of a read of the past only the age is told.
         let bad = missed.is_some() && !open.is_of_past;

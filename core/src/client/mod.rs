@@ -158,6 +158,8 @@ pub enum Outcome {
     Rows(Arc<Rows>),
     /// A write is acknowledged together with another one, and has no version yet.
     Committed,
+    /// A write had begun together with another one. Both were rolled back, and never happened.
+    RolledBack,
 }
 
 carried!(hashed Outcome {
@@ -169,13 +171,14 @@ carried!(hashed Outcome {
     5 Unknown,
     6 Rows(a),
     7 Committed,
+    8 RolledBack,
 });
 
 impl Outcome {
-    /// True if an operation that ends so has failed: no answer came, or a read was refused. A write that is refused has its answer.
+    /// True if an operation that ends so has failed: no answer came, it was rolled back, or a read was refused. A write that is refused has its answer.
     #[must_use]
     pub fn fails(&self, verb: Verb) -> bool {
-        *self == Self::Unknown || *self == Self::Refused && verb.reads()
+        matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && verb.reads()
     }
 
     /// How many bytes it takes on the wire.
@@ -185,7 +188,12 @@ impl Outcome {
             Self::Found(item) => item.bytes(),
             Self::Rows(rows) => rows.bytes(),
             Self::Differs(value) => value.bytes(),
-            Self::Written(_) | Self::Absent | Self::Refused | Self::Unknown | Self::Committed => 8,
+            Self::Written(_)
+            | Self::Absent
+            | Self::Refused
+            | Self::Unknown
+            | Self::Committed
+            | Self::RolledBack => 8,
         }
     }
 }

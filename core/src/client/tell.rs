@@ -30,6 +30,7 @@ pub fn outcome_text(outcome: &Outcome) -> String {
         Outcome::Written(item) => format!("{} is written", item.key.text()),
         Outcome::Differs(value) => format!("it holds {}, nothing is written", value.shown()),
         Outcome::Committed => String::from("committed with the other key"),
+        Outcome::RolledBack => String::from("rolled back with the other key"),
         Outcome::Refused => String::from("refused, and not done"),
         Outcome::Unknown => String::from("no answer in time"),
     }

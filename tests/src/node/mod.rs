@@ -338,7 +338,9 @@ impl<S: Service> Talk<S> {
             Outcome::Differs(_) => {
                 self.error(&client, &number, DIFFERS, "the key holds something else");
             }
-            Outcome::Refused => self.error(&client, &number, UNAVAILABLE, "refused"),
+            Outcome::Refused | Outcome::RolledBack => {
+                self.error(&client, &number, UNAVAILABLE, "refused")
+            }
             // It may have happened, or not: nobody knows.
             Outcome::Unknown | Outcome::Rows(_) => {
                 self.error(&client, &number, TIMEOUT, "no answer in time");

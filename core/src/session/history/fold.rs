@@ -304,7 +304,7 @@ impl Page {
             Outcome::Absent => Output::Found(ABSENT),
             Outcome::Written(_) | Outcome::Committed => Output::Done,
             Outcome::Differs(value) => Output::Found(self.value(value)),
-            Outcome::Refused => Output::Never,
+            Outcome::Refused | Outcome::RolledBack => Output::Never,
             Outcome::Unknown | Outcome::Rows(_) => Output::Unknown,
         };
         // An answer that tells nothing of the question leaves it open.

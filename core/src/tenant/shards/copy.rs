@@ -8,12 +8,13 @@
 //! behind `cursor`, of which that holds for the round before.
 
 use super::configuration::ShardId;
-use super::data::{Data, Ending};
+use super::data::{Backdated, Data, Ending};
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::raft::host::GroupId;
 use crate::store::{Item, Key};
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
 /// How far a copy is.
@@ -76,6 +77,8 @@ pub struct Piece {
     pub upto: Mark,
     /// Keys with their values; where versions are kept, several of a key side by side.
     pub items: Arc<[Item]>,
+    /// Those of them that count from an earlier moment.
+    pub backdated: Vec<Backdated>,
     /// With this the new owner can serve.
     pub ending: Option<Arc<Ending>>,
     /// With this everything is there.
@@ -91,7 +94,7 @@ pub struct Piece {
 }
 
 carried!(struct Piece {
-    shard, number, from, to, after, upto, items, ending, whole, wanted, keys, doubled, sum
+    shard, number, from, to, after, upto, items, backdated, ending, whole, wanted, keys, doubled, sum
 });
 
 impl Piece {
@@ -100,6 +103,7 @@ impl Piece {
     pub fn bytes(&self) -> u64 {
         let items: u64 = self.items.iter().map(Item::bytes).sum();
         16 + items
+            + Backdated::BYTES * self.backdated.len() as u64
             + self.sum.map_or(0, |_| 8)
             + self.ending.as_ref().map_or(0, |ending| ending.bytes())
     }

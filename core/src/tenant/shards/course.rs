@@ -84,6 +84,7 @@ mod tests {
             after: Mark::default(),
             upto: Mark::default(),
             items: items.into(),
+            backdated: Vec::new(),
             ending: None,
             whole: false,
             wanted: None,

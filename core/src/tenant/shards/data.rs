@@ -8,7 +8,7 @@ mod parts;
 mod past;
 
 pub use locks::{Fate, Lock, PairId, Step};
-pub use past::{Stamp, Window, is_next};
+pub use past::{Backdated, Stamp, Window, is_next};
 
 use super::configuration::ShardId;
 use super::copy::Mark;
@@ -48,7 +48,7 @@ impl Call {
     /// How many bytes it takes beside who asks.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.what.bytes() + self.at.map_or(0, |_| 8) + self.step.as_ref().map_or(0, |_| 16)
+        self.what.bytes() + self.at.map_or(0, |_| 8) + self.step.as_deref().map_or(0, Step::bytes)
     }
 }
 
@@ -209,7 +209,8 @@ impl Data {
     }
 
     /// Takes what has come from an old owner. What was written here since is newer; what is older stays, too, if it `keeps` versions.
-    pub fn merge(&mut self, items: &[Item], keeps: bool) {
+    pub fn merge(&mut self, items: &[Item], backdated: &[Backdated], keeps: bool) {
+        backdated.iter().for_each(|it| self.backdate(it));
         for item in items {
             let older = match self.item(&item.key).map(|held| held.version) {
                 Some(held) if held == item.version => None,

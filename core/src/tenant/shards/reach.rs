@@ -54,6 +54,8 @@ pub struct ByConfiguration {
     earlier: Arc<VecMap<ShardId, Group>>,
     /// How often it has asked a controller.
     asked: usize,
+    /// By their numbers.
+    unsettled: VecMap<u32, pair::Unsettled>,
     belief: Belief,
     breaker: Breaker,
     timeout: Span,
@@ -266,6 +268,7 @@ impl Reach for ByConfiguration {
             detours: VecMap::new(),
             earlier: Arc::default(),
             asked: 0,
+            unsettled: VecMap::new(),
             belief: Belief::default(),
             breaker: Breaker::new(config.store.breaker),
             timeout: config.timeout,
@@ -318,7 +321,7 @@ impl Reach for ByConfiguration {
         ago: Option<Span>,
         turn: &mut ProcessTurn<'_>,
     ) -> Sent {
-        let (what, step) = pair::first(ops);
+        let (what, step) = self.first(ops, turn);
         let region = self.region(&what.key);
         // Every try and every round of a scan is about the same moment.
         let ago = ago.or(self.store.reads).filter(|_| what.verb.reads());
@@ -393,6 +396,7 @@ impl Reach for ByConfiguration {
                 Some((op, Heard::Ended([outcome].into())))
             }
             Message::Stepped(it) => {
+                self.note_settled(&it);
                 let op = it.call.op;
                 Some((op, self.stepped(from, &it, open.get_mut(&op)?, turn)?))
             }

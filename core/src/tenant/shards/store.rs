@@ -394,7 +394,7 @@ impl Store {
             self.fill(piece);
             return Some(Taken::Copied);
         }
-        copy.data.merge(&piece.items, self.keeps);
+        copy.data.merge(&piece.items, &piece.backdated, self.keeps);
         if let Some(ending) = &piece.ending {
             // The old owner may have collected versions that had come before.
             copy.data.collect(ending.window);
@@ -423,7 +423,7 @@ impl Store {
     /// Keys come for a shard that is served.
     fn fill(&mut self, piece: &Piece) {
         let Some(held) = self.shards.get_mut(&piece.shard) else { return };
-        Arc::make_mut(&mut held.data).merge(&piece.items, self.keeps);
+        Arc::make_mut(&mut held.data).merge(&piece.items, &piece.backdated, self.keeps);
         if piece.whole {
             held.phase = Phase::Serving;
             self.copies.remove(&(piece.shard, piece.number));

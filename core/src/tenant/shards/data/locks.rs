@@ -8,19 +8,24 @@
 //! A lock holds the new value, and no call passes it. The commit of the primary decides. A lock that ends leaves a record, so a
 //! step that comes late or twice changes nothing. Locks and records go with their keys through cuts, joins and moves.
 //!
+//! A client writes one pair at a time. So its next lock ends the records of its earlier pairs, which get no lock from then on. Only
+//! those stay that it names as *unsettled*: a secondary may still be locked, whose leader will ask. Nothing here grows with time.
+//!
 //! Both keys count from one moment, the later one of their locks. Unlike in TiKV their versions may be later than that: a copy
-//! needs the versions of a region to grow. So a read of a moment goes by the record, as by Percolator's write column.
+//! needs the versions of a region to grow. So these versions are backdated (`past`).
 //!
 //! **Invariant:** the moment of a lock is behind all that was read or written in its region before.
+//!
+//! **Invariant:** a committed primary has its record for as long as its secondary is locked.
 
 #[cfg(test)]
 mod tests;
 
-use super::{Call, ClientId, Data, Stamp};
+use super::{Backdated, Call, ClientId, Data, Stamp};
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::vec_map::VecMap;
-use crate::store::{Item, Key, Value, Version};
+use crate::store::{Key, Value, Version};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -30,11 +35,11 @@ pub type PairId = (ClientId, u32);
 /// What a call does to one key of a pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// The client locks it (prewrite), and names the primary.
-    Lock(Key),
+    /// The client locks it (prewrite). It names the primary, and the numbers of its pairs that are unsettled.
+    Lock(Key, Arc<[u32]>),
     /// The client commits it as of that moment.
     Commit(Stamp),
-    /// A leader asks what became of the primary.
+    /// A leader asks what became of the primary, or the client what became of the secondary.
     Check,
     /// A leader commits the secondary, as the primary was committed as of that moment.
     RollForward(Stamp),
@@ -43,12 +48,20 @@ pub enum Step {
 }
 
 carried!(hashed Step {
-    0 Lock(a),
+    0 Lock(a, b),
     1 Commit(a),
     2 Check,
     3 RollForward(a),
     4 RollBack,
 });
+
+impl Step {
+    /// How many bytes it takes.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        16 + if let Self::Lock(_, unsettled) = self { 4 * unsettled.len() as u64 } else { 0 }
+    }
+}
 
 /// What has become of one key of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,12 +72,15 @@ pub enum Fate {
     Committed(Stamp, Version),
     /// It is never written.
     RolledBack,
+    /// It has no lock, gets none, and has no record: the pair was never committed, or both its keys are written.
+    Forgotten,
 }
 
 carried!(hashed Fate {
     0 Locked(a),
     1 Committed(a, b),
     2 RolledBack,
+    3 Forgotten,
 });
 
 /// A lock on a key.
@@ -92,40 +108,49 @@ impl Lock {
     }
 }
 
+/// How a lock has ended.
+#[derive(Clone, Debug, PartialEq)]
+struct Record {
+    op: u32,
+    key: Key,
+    fate: Fate,
+}
+
+carried!(struct Record { op, key, fate });
+
+/// What a shard knows of the pairs of one client.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Writer {
+    /// The last one that has got a lock. No earlier one gets any.
+    newest: u32,
+    records: Vec<Record>,
+}
+
+carried!(struct Writer { newest, records });
+
 /// The locks of a shard, and the records of those that have ended.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Locks {
     held: Vec<Arc<Lock>>,
-    records: VecMap<Key, Vec<(PairId, Fate)>>,
-    /// How many records these are.
-    count: u64,
+    writers: VecMap<ClientId, Writer>,
 }
 
-carried!(struct Locks { held, records, count });
+carried!(struct Locks { held, writers });
 
 impl Locks {
     /// How many bytes they take.
     pub(super) fn bytes(&self) -> u64 {
         let keys = |it: &Lock| (it.key.text().len() + it.primary.text().len()) as u64;
-        28 * self.count + self.held.iter().map(|it| 20 + keys(it) + it.value.bytes()).sum::<u64>()
+        let writers = self.writers.values().map(|it| 12 + 28 * it.records.len() as u64);
+        self.held.iter().map(|it| 20 + keys(it) + it.value.bytes()).chain(writers).sum()
     }
 
-    /// The records of a key, the newest first.
-    fn records(&self, key: &Key) -> impl Iterator<Item = &(PairId, Fate)> {
-        self.records.get(key).map_or(&[][..], Vec::as_slice).iter().rev()
+    /// The fate of a key that a pair has no lock on, unless it may still get one.
+    fn ended(&self, (client, op): PairId, key: &Key) -> Option<Fate> {
+        let writer = self.writers.get(&client)?;
+        let record = writer.records.iter().find(|it| it.op == op && it.key == *key);
+        record.map(|it| it.fate).or((op < writer.newest).then_some(Fate::Forgotten))
     }
-}
-
-/// True if a version counts at a moment.
-pub(super) fn counts(locks: Option<&Locks>, item: &Item, at: Stamp) -> bool {
-    let committed = |(_, fate): &(PairId, Fate)| match *fate {
-        Fate::Committed(moment, version) if version <= item.version => Some((moment, version)),
-        _ => None,
-    };
-    Stamp::of(item.version) <= at
-        || locks
-            .and_then(|it| it.records(&item.key).find_map(committed))
-            .is_some_and(|(moment, version)| version == item.version && moment <= at)
 }
 
 impl Data {
@@ -159,9 +184,10 @@ impl Data {
         let Some(other) = &other.locks else { return };
         let own = self.locks_mut();
         own.held.extend(other.held.iter().filter(|it| is_own(&it.key)).cloned());
-        for (key, records) in other.records.iter().filter(|(key, _)| is_own(key)) {
-            own.count += records.len() as u64;
-            own.records.of(key.clone()).extend(records);
+        for (client, Writer { newest, records }) in other.writers.iter() {
+            let writer = own.writers.of(*client);
+            writer.newest = writer.newest.max(*newest);
+            writer.records.extend(records.iter().filter(|it| is_own(&it.key)).cloned());
         }
     }
 
@@ -177,18 +203,22 @@ impl Data {
         let (pair, key) = ((call.client, call.op), &call.what.key);
         let held = self.lock(key).cloned();
         let own = held.clone().filter(|it| it.pair == pair);
-        let record = |it: &Arc<Locks>| it.records(key).find(|it| it.0 == pair).map(|it| it.1);
-        if let Some(fate) = self.locks.as_ref().filter(|_| own.is_none()).and_then(record) {
+        let ended = |it: &Arc<Locks>| it.ended(pair, key);
+        if let Some(fate) = self.locks.as_ref().filter(|_| own.is_none()).and_then(ended) {
             return Ok((fate, None));
         }
         let fate = match (step, &own) {
-            (Step::Lock(_) | Step::Check, Some(lock)) => return Ok((Fate::Locked(lock.at), None)),
-            (Step::Lock(primary), None) => {
-                return held.map_or_else(|| Ok(self.set_lock(call, primary)), Err);
+            (Step::Lock(..) | Step::Check, Some(lock)) => return Ok((Fate::Locked(lock.at), None)),
+            (Step::Lock(primary, unsettled), None) => {
+                return held.map_or_else(|| Ok(self.set_lock(call, primary, unsettled)), Err);
             }
             (Step::Commit(at) | Step::RollForward(at), Some(lock)) => {
                 let now = call.at.map(|now| now.max(*at));
-                Fate::Committed(*at, self.write(key, lock.value.clone(), now).version)
+                let version = self.write(key, lock.value.clone(), now).version;
+                if now.is_some() {
+                    self.backdate(&Backdated { key: key.clone(), version, at: *at });
+                }
+                Fate::Committed(*at, version)
             }
             // Without a lock there is nothing to commit, and the record keeps a late one out.
             _ => Fate::RolledBack,
@@ -196,12 +226,16 @@ impl Data {
         self.digest = Fold::of(&(self.digest, call));
         let locks = self.locks_mut();
         locks.held.retain(|it| it.pair != pair || it.key != *key);
-        locks.records.of(key.clone()).push((pair, fate));
-        locks.count += 1;
+        locks.writers.of(call.client).records.push(Record { op: call.op, key: key.clone(), fate });
         Ok((fate, own))
     }
 
-    fn set_lock(&mut self, call: &Call, primary: &Key) -> (Fate, Option<Arc<Lock>>) {
+    fn set_lock(
+        &mut self,
+        call: &Call,
+        primary: &Key,
+        unsettled: &[u32],
+    ) -> (Fate, Option<Arc<Lock>>) {
         let at = call.at.map_or(Stamp(0), |now| Stamp::of(Version(self.next_version(now))));
         let lock = Arc::new(Lock {
             pair: (call.client, call.op),
@@ -211,7 +245,11 @@ impl Data {
             at,
         });
         self.digest = Fold::of(&(self.digest, call));
-        self.locks_mut().held.push(lock.clone());
+        let locks = self.locks_mut();
+        locks.held.push(lock.clone());
+        let writer = locks.writers.of(call.client);
+        writer.newest = call.op;
+        writer.records.retain(|it| it.op >= call.op || unsettled.contains(&it.op));
         (Fate::Locked(at), Some(lock))
     }
 }

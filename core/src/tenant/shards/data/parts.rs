@@ -31,6 +31,7 @@ impl Data {
             for older in other.older(&item.key) {
                 self.keep(older.clone());
             }
+            other.backdated_of(&item.key).iter().for_each(|it| self.backdate(it));
         }
     }
 

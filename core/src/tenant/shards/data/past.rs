@@ -8,10 +8,12 @@
 //! A read *seals* its moment: whatever a leader's clock shows, no later write gets a version at or before it. That is
 //! CockroachDB's timestamp cache, with one entry for a region. Seal and horizon go with a region when it is cut, joined or moved.
 //!
+//! The versions that a pair writes are *backdated* to its moment, as by Percolator's write column. That goes with the version, in the
+//! same piece of a copy, and is let go once the horizon has passed the version.
+//!
 //! **Invariant:** of the versions of a key up to the horizon only the newest is kept.
 
 use super::Data;
-use super::locks::{Locks, counts};
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::{Span, Time};
@@ -66,14 +68,46 @@ pub struct Window {
 
 carried!(struct Window { horizon, sealed });
 
-/// The versions of a key before its newest one, the oldest first.
+/// A version that counts from an earlier moment than it shows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Backdated {
+    /// Of which key.
+    pub key: Key,
+    /// Which version.
+    pub version: Version,
+    /// From which moment.
+    pub at: Stamp,
+}
+
+carried!(struct Backdated { key, version, at });
+
+impl Backdated {
+    /// How many bytes it adds to its version.
+    pub const BYTES: u64 = 8;
+}
+
+/// The past of a key.
 #[derive(Clone, Debug)]
 struct Older {
     key: Key,
+    /// The versions before its newest one, the oldest first.
     items: Vec<Item>,
+    /// In the same order. The newest version may be among them.
+    backdated: Vec<Backdated>,
 }
 
-carried!(struct Older { key, items });
+carried!(struct Older { key, items, backdated });
+
+impl Older {
+    fn of(key: &Key) -> Self {
+        Self { key: key.clone(), items: Vec::new(), backdated: Vec::new() }
+    }
+}
+
+/// What is said of a version in a list of one key.
+fn backdating<'b>(all: &'b [Backdated], item: &Item) -> Option<&'b Backdated> {
+    all.get(all.binary_search_by_key(&item.version, |it| it.version).ok()?)
+}
 
 impl Keyed for Older {
     fn key(&self) -> &Key {
@@ -96,6 +130,30 @@ impl Data {
     #[must_use]
     pub fn older(&self, key: &Key) -> &[Item] {
         self.past.as_ref().and_then(|past| past.older.get(key)).map_or(&[], |it| &it.items)
+    }
+
+    /// The versions of a key that are backdated.
+    pub(super) fn backdated_of(&self, key: &Key) -> &[Backdated] {
+        self.past.as_ref().and_then(|past| past.older.get(key)).map_or(&[], |it| &it.backdated)
+    }
+
+    /// Those among some versions that are backdated.
+    #[must_use]
+    pub fn backdated(&self, items: &[Item]) -> Vec<Backdated> {
+        items.iter().filter_map(|it| backdating(self.backdated_of(&it.key), it)).cloned().collect()
+    }
+
+    /// Lets a version count from an earlier moment, unless no read could tell.
+    pub(super) fn backdate(&mut self, new: &Backdated) {
+        if Stamp::of(new.version) <= new.at.max(self.window.horizon) {
+            return;
+        }
+        let past = Arc::make_mut(self.past.get_or_insert_default());
+        let all = &mut past.older.at(&new.key, || Older::of(&new.key)).backdated;
+        if let Err(at) = all.binary_search_by_key(&new.version, |it| it.version) {
+            past.bytes += Backdated::BYTES;
+            all.insert(at, new.clone());
+        }
     }
 
     /// All versions of a key whose newest one is that.
@@ -141,8 +199,7 @@ impl Data {
     /// Keeps a version that is not the newest of its key.
     pub(super) fn keep(&mut self, item: Item) {
         let past = Arc::make_mut(self.past.get_or_insert_default());
-        let key = &item.key;
-        let older = past.older.at(key, || Older { key: key.clone(), items: Vec::new() });
+        let older = past.older.at(&item.key, || Older::of(&item.key));
         if let Err(at) = older.items.binary_search_by_key(&item.version, |it| it.version) {
             (past.count, past.bytes) = (past.count + 1, past.bytes + item.bytes());
             older.items.insert(at, item);
@@ -152,10 +209,15 @@ impl Data {
     /// Lets go of the versions of a key that no read from the horizon on finds.
     pub(super) fn trim(&mut self, key: &Key) {
         let Some(newest) = self.item(key) else { return };
-        let is_behind = |it: &&Item| Stamp::of(it.version) <= self.window.horizon;
-        let gone = self.versions(newest).take_while(is_behind).count().saturating_sub(1);
-        let Some(past) = self.past.as_mut().filter(|_| gone > 0).map(Arc::make_mut) else { return };
+        let is_behind = |version| Stamp::of(version) <= self.window.horizon;
+        let gone =
+            self.versions(newest).take_while(|it| is_behind(it.version)).count().saturating_sub(1);
+        let passed = self.backdated_of(key).partition_point(|it| is_behind(it.version));
+        let Some(past) = self.past.as_mut().filter(|_| gone + passed > 0).map(Arc::make_mut) else {
+            return;
+        };
         let Some(older) = past.older.get_mut(key) else { return };
+        past.bytes -= Backdated::BYTES * older.backdated.drain(..passed).len() as u64;
         for item in older.items.drain(..gone) {
             (past.count, past.bytes) = (past.count - 1, past.bytes - item.bytes());
         }
@@ -175,7 +237,7 @@ impl Data {
             self.trim(key);
         }
         let after = self.kept().0;
-        self.past.take_if(|_| after == 0);
+        self.past.take_if(|past| past.bytes == 0);
         before - after
     }
 
@@ -187,32 +249,26 @@ impl Data {
     /// What a key held at a moment.
     pub fn get_at(&mut self, key: &Key, at: Stamp) -> Option<Outcome> {
         self.seal(at)?;
-        let locks = self.locks.as_deref();
-        let found = self.item(key).and_then(|newest| held(self.older(key), newest, locks, at));
+        let found = self.item(key).and_then(|newest| held(self.past.as_deref(), newest, at));
         Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Arc::new(item.clone()))))
     }
 
     /// The first so many keys from one on that had a value at a moment.
     pub fn scan_at(&mut self, from: &Key, count: u16, at: Stamp) -> Option<Vec<Item>> {
         self.seal(at)?;
-        let (past, locks) = (self.past.as_deref(), self.locks.as_deref());
-        let found = Arc::make_mut(&mut self.items).by_text(from.text()).filter_map(|newest| {
-            let older = past.and_then(|past| past.older.get(&newest.key));
-            held(older.map_or(&[], |it| &it.items), newest, locks, at)
-        });
+        let all = Arc::make_mut(&mut self.items).by_text(from.text());
+        let found = all.filter_map(|newest| held(self.past.as_deref(), newest, at));
         Some(found.take(count.into()).cloned().collect())
     }
 }
 
 /// The version that counted at a moment, unless it says that the key was deleted.
-fn held<'i>(
-    older: &'i [Item],
-    newest: &'i Item,
-    locks: Option<&Locks>,
-    at: Stamp,
-) -> Option<&'i Item> {
+fn held<'i>(past: Option<&'i Past>, newest: &'i Item, at: Stamp) -> Option<&'i Item> {
+    let past = past.and_then(|past| past.older.get(&newest.key));
+    let (older, backdated) = past.map_or((&[][..], &[][..]), |it| (&it.items, &it.backdated));
+    let since = |item| backdating(backdated, item).map_or(Stamp::of(item.version), |it| it.at);
     let mut all = older.iter().chain([newest]).rev();
-    all.find(|it| counts(locks, it, at)).filter(|it| it.value != Value::Gone)
+    all.find(|it| since(it) <= at).filter(|it| it.value != Value::Gone)
 }
 
 #[cfg(test)]
@@ -279,7 +335,7 @@ mod tests {
         while !mark.covers(&left) {
             let (mut items, upto) = left.lacking(&mark, 1).expect("it is behind");
             items.reverse();
-            copy.merge(&items, true);
+            copy.merge(&items, &[], true);
             mark = upto;
         }
         assert_eq!((checksum(copy.all()), copy.kept()), (checksum(data.all()), data.kept()));

@@ -72,7 +72,9 @@ impl Pairs {
                 self.open.remove(place).1.is_some_and(|(due, _)| due == at)
             }
             (Fate::Committed(..), Some(_), None) => false,
-            (Fate::RolledBack, _, Some(place)) if self.open[place].0.key == *key => {
+            (Fate::RolledBack | Fate::Forgotten, _, Some(place))
+                if self.open[place].0.key == *key =>
+            {
                 if self.open[place].1.is_some() {
                     self.passed(&|due, _| due == key, "its group has lost", seq);
                 }

@@ -41,7 +41,7 @@ impl Locks {
                     }
                     Fate::Committed(..) if lock.is_primary() => *pairs += 1,
                     Fate::Committed(..) => *forward += u64::from(it.resolves()),
-                    Fate::RolledBack => *back += 1,
+                    Fate::RolledBack | Fate::Forgotten => *back += 1,
                 }
             }
             Happened::Locked(_) => *met += 1,

@@ -2,9 +2,12 @@
 //!
 //! The primary is the key that sorts first, so no two clients wait for each other. The commit of the secondary is sent once, and
 //! nobody waits for it: if it is lost, a leader resolves the lock.
+//!
+//! A pair is *unsettled* from the commit of its primary until the client hears that the secondary has no lock. Each lock names these
+//! pairs, and a group forgets all others. If that answer has not come, the client asks for it when it begins a later pair.
 
 use super::ByConfiguration;
-use crate::base::NodeId;
+use crate::base::{NodeId, Time};
 use crate::client::{Heard, Op, Operation, Outcome, Verb};
 use crate::store::{Item, Value};
 use crate::tenant::shards::data::{Call, Fate, Stamp, Step};
@@ -37,6 +40,14 @@ impl<T> AsRef<[T]> for Few<T> {
     }
 }
 
+/// A pair whose primary may be committed while its secondary is locked.
+#[derive(Clone, Debug)]
+pub(super) struct Unsettled {
+    /// The question about the secondary.
+    check: Arc<Call>,
+    asked: Time,
+}
+
 /// True if two operations can be a pair: each writes a key of its own, whatever that holds.
 #[must_use]
 pub fn is_pair(one: &Op, other: &Op) -> bool {
@@ -49,18 +60,53 @@ fn sorted([one, other]: &[Op; 2]) -> [&Op; 2] {
     if one.key.text() < other.key.text() { [one, other] } else { [other, one] }
 }
 
-/// What the first call of an operation does.
-pub(super) fn first(ops: &Few<Op>) -> (Op, Option<Arc<Step>>) {
-    match ops {
-        Few::One([op]) => (op.clone(), None),
-        Few::Two(ops) => {
-            let [primary, _] = sorted(ops);
-            (primary.clone(), Some(Arc::new(Step::Lock(primary.key.clone()))))
+impl ByConfiguration {
+    /// What the first call of an operation does.
+    pub(super) fn first(
+        &mut self,
+        ops: &Few<Op>,
+        turn: &mut ProcessTurn<'_>,
+    ) -> (Op, Option<Arc<Step>>) {
+        match ops {
+            Few::One([op]) => (op.clone(), None),
+            Few::Two(ops) => {
+                self.check_unsettled(turn);
+                let [primary, _] = sorted(ops);
+                (primary.clone(), Some(Arc::new(self.lock(primary))))
+            }
         }
     }
-}
 
-impl ByConfiguration {
+    fn lock(&self, primary: &Op) -> Step {
+        Step::Lock(primary.key.clone(), self.unsettled.keys().copied().collect())
+    }
+
+    /// Asks for the secondaries of which nothing was heard for a timeout.
+    fn check_unsettled(&mut self, turn: &mut ProcessTurn<'_>) {
+        let mut unsettled = core::mem::take(&mut self.unsettled);
+        for it in unsettled.values_mut() {
+            let key = &it.check.what.key;
+            if let Some(group) =
+                self.group(key).filter(|_| turn.now.since(it.asked) >= self.timeout)
+            {
+                it.asked = turn.now;
+                let check = Call { region: self.region(key), ..(*it.check).clone() };
+                self.call(group, Arc::new(check), turn);
+            }
+        }
+        self.unsettled = unsettled;
+    }
+
+    /// Whatever is open now, an answer may settle an earlier pair.
+    pub(super) fn note_settled(&mut self, it: &Stepped) {
+        let Call { client, op, what, .. } = &*it.call;
+        let is_secondary =
+            |own: &Unsettled| (own.check.client, &own.check.what.key) == (*client, &what.key);
+        if !matches!(it.fate, Fate::Locked(_)) && self.unsettled.get(op).is_some_and(is_secondary) {
+            self.unsettled.remove(op);
+        }
+    }
+
     /// A step of a pair is answered.
     pub(super) fn stepped(
         &mut self,
@@ -85,15 +131,23 @@ impl ByConfiguration {
         sent.call = match it.fate {
             Fate::Locked(at) if *key == primary.key => {
                 sent.locked = at;
-                next(secondary.clone(), Step::Lock(primary.key.clone()))
+                next(secondary.clone(), self.lock(primary))
             }
-            Fate::Locked(at) => commit(primary, at.max(sent.locked)),
+            Fate::Locked(at) => {
+                let check = next(Op { value: None, ..secondary.clone() }, Step::Check);
+                let call = commit(primary, at.max(sent.locked));
+                self.unsettled.insert(last.op, Unsettled { check, asked: turn.now });
+                call
+            }
             Fate::RolledBack => {
+                self.unsettled.remove(&last.op);
                 return Some(Heard::Ended(Few::Two(Box::new([
-                    Outcome::Refused,
-                    Outcome::Refused,
+                    Outcome::RolledBack,
+                    Outcome::RolledBack,
                 ]))));
             }
+            // No group forgets a pair that is open.
+            Fate::Forgotten => return None,
             Fate::Committed(at, version) => {
                 let call = commit(secondary, at);
                 if let Some(group) = self.group(&secondary.key) {

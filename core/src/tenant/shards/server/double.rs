@@ -99,6 +99,7 @@ impl Server {
             after,
             upto,
             items,
+            backdated: data.backdated(core::slice::from_ref(item)),
             ending: None,
             whole: false,
             wanted: None,

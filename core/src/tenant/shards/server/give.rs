@@ -323,7 +323,23 @@ impl Server {
 fn piece(parcel: &Parcel, after: &Mark, load: Load) -> Piece {
     let Parcel { shard, number, from, to, ref data } = *parcel;
     let Load { items, upto, ending, whole } = load;
+    let backdated = data.backdated(&items);
     let (after, items, keys) = (after.clone(), items.into(), data.keys());
     let (wanted, doubled, sum) = (None, false, None);
-    Piece { shard, number, from, to, after, upto, items, ending, whole, wanted, keys, doubled, sum }
+    Piece {
+        shard,
+        number,
+        from,
+        to,
+        after,
+        upto,
+        items,
+        backdated,
+        ending,
+        whole,
+        wanted,
+        keys,
+        doubled,
+        sum,
+    }
 }

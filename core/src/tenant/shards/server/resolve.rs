@@ -128,7 +128,7 @@ impl Server {
     pub(super) fn checked(&mut self, it: &Stepped, own: NodeId) {
         let step = match (it.call.step.as_deref(), it.fate) {
             (Some(Step::Check), Fate::Committed(at, _)) => Step::RollForward(at),
-            (Some(Step::Check), Fate::RolledBack) => Step::RollBack,
+            (Some(Step::Check), Fate::RolledBack | Fate::Forgotten) => Step::RollBack,
             _ => return,
         };
         for (group, lock) in self.locks() {

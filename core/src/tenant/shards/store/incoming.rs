@@ -32,7 +32,7 @@ impl Copy {
 
     /// A single write has come. In what order they come does not matter.
     pub(super) fn double(&mut self, piece: &Piece, keeps: bool) {
-        self.data.merge(&piece.items, keeps);
+        self.data.merge(&piece.items, &piece.backdated, keeps);
         self.is_doubled = true;
         for item in piece.items.iter() {
             self.doubled.insert(item.version.0, ());

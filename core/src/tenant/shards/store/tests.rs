@@ -57,6 +57,7 @@ fn a_copy_that_lacks_a_key_is_made_again() {
                 after,
                 upto: load.upto,
                 items: load.items.into(),
+                backdated: Vec::new(),
                 ending: load.ending,
                 whole: load.whole,
                 wanted: None,

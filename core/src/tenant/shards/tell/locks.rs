@@ -11,7 +11,7 @@ pub(super) fn call(call: &Call) -> String {
     let key = call.what.key.text();
     match call.step.as_deref() {
         None => super::op(&call.what),
-        Some(Step::Lock(primary)) => {
+        Some(Step::Lock(primary, _)) => {
             format!("lock for {}, the primary is {}", super::op(&call.what), primary.text())
         }
         Some(Step::Commit(_)) => format!("commit {key}"),
@@ -29,6 +29,7 @@ pub(super) fn fate(it: &Stepped) -> String {
         Fate::Committed(..) => "is committed",
         Fate::RolledBack if it.resolves() => "is rolled back",
         Fate::RolledBack => "has no lock, and is not written",
+        Fate::Forgotten => "has no lock, and its client has gone on",
     };
     format!("{} {fate}", it.call.what.key.text())
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::client::{Op, Outcome};
 use crate::tenant::shards::copy::Mark;
-use crate::tenant::shards::data::Done;
+use crate::tenant::shards::data::{Done, Window};
 use crate::tenant::shards::way::{Source, WAYS};
 
 fn call(client: u64, key: &str, now: u64) -> Call {
@@ -17,7 +17,7 @@ fn step(data: &mut Data, key: &str, step: &Step, now: u64) -> Fate {
 }
 
 fn lock() -> Step {
-    Step::Lock(Key::new("a"))
+    Step::Lock(Key::new("a"), Arc::default())
 }
 
 /// Both keys are locked, and the primary is committed as of 20.
@@ -62,6 +62,55 @@ fn a_step_that_comes_late_or_twice_changes_nothing() {
     assert_eq!((data.keys(), data.locks().len()), (0, 0));
 }
 
+/// Client 1 writes both keys once more, as its pair of that number.
+fn write_again(data: &mut Data, op: u32, unsettled: &[u32]) {
+    let (now, keys) = (100 * u64::from(op), ["b", "y"]);
+    for step in [Step::Lock(Key::new("b"), unsettled.into()), Step::Commit(Stamp(now + 5))] {
+        for key in keys {
+            let now = if step == Step::Commit(Stamp(now + 5)) { now + 9 } else { now };
+            data.step(&Call { op, ..call(1, key, now) }, &step).expect("it is alone");
+        }
+    }
+}
+
+#[test]
+fn a_record_stays_while_its_pair_is_unsettled_and_no_longer() {
+    let mut data = half();
+    write_again(&mut data, 2, &[1]);
+    let bytes = data.ending().bytes();
+    (3..500).for_each(|op| write_again(&mut data, op, &[1]));
+    assert_eq!(data.ending().bytes(), bytes);
+    becomes_whole(data.clone());
+    step(&mut data, "x", &Step::Commit(Stamp(20)), 60);
+    write_again(&mut data, 500, &[]);
+    // Both halves of a cut keep late steps out, and so does what they join.
+    let ((left, right), mut joined) = (data.cut("m"), Data::default());
+    joined.join(&right);
+    for (mut data, key) in [(left, "a"), (right, "x"), (joined, "x")] {
+        let digest = data.digest();
+        for late in [lock(), Step::Commit(Stamp(20)), Step::Check, Step::RollBack] {
+            assert_eq!(step(&mut data, key, &late, 70), Fate::Forgotten);
+        }
+        assert_eq!((data.digest(), data.locks().len()), (digest, 0));
+    }
+}
+
+#[test]
+fn a_version_is_backdated_until_the_horizon_has_passed_it() {
+    let mut data = Data::default();
+    (1..4).for_each(|op| write_again(&mut data, op, &[]));
+    let found = |data: &mut Data, at| match data.get_at(&Key::new("y"), Stamp(at)) {
+        Some(Outcome::Found(item)) => Stamp::of(item.version).0,
+        _ => 0,
+    };
+    data.collect(Window { horizon: Stamp(204), ..Window::default() });
+    assert_eq!([204, 205, 304, 305].map(|at| found(&mut data, at)), [109, 209, 209, 309]);
+    data.collect(Window { horizon: Stamp(306), ..Window::default() });
+    assert_eq!(found(&mut data, 306), 309);
+    data.collect(Window { horizon: Stamp(309), ..Window::default() });
+    assert_eq!((found(&mut data, 309), data.kept()), (309, (0, 0)));
+}
+
 #[test]
 fn a_lock_comes_behind_what_was_read() {
     let mut data = Data::default();
@@ -91,7 +140,7 @@ fn locks_and_records_go_with_every_way_to_move() {
         while !is_whole {
             let source = Source { data: &data, stream: None, doubled: None };
             let load = way.migration().next(source, &mark, true, 1).expect("it goes on");
-            copy.merge(&load.items, true);
+            copy.merge(&load.items, &data.backdated(&load.items), true);
             load.ending.iter().for_each(|ending| copy.end(ending));
             (mark, is_whole) = (load.upto, load.whole);
         }
