@@ -339,7 +339,7 @@ impl<S: Service> Talk<S> {
                 self.error(&client, &number, DIFFERS, "the key holds something else");
             }
             Outcome::Refused | Outcome::RolledBack => {
-                self.error(&client, &number, UNAVAILABLE, "refused")
+                self.error(&client, &number, UNAVAILABLE, "refused");
             }
             // It may have happened, or not: nobody knows.
             Outcome::Unknown | Outcome::Rows(_) => {
