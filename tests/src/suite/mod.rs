@@ -68,7 +68,7 @@ impl Report {
 pub fn test(parts: &[Part], choice: &Choice) -> Result<bool, String> {
     let started = Instant::now();
     let all = Part::value_variants();
-    let mut total = Tally::default();
+    let (mut total, mut failures) = (Tally::default(), Vec::new());
     let is_wanted = |part: &Part| parts.is_empty() || parts.contains(part);
     // The page for visitors and the package are built on one core, and most of the first parts leave one free. If that fails,
     // their own parts build them again and say why.
@@ -88,10 +88,15 @@ pub fn test(parts: &[Part], choice: &Choice) -> Result<bool, String> {
         }
         if report.tally.failed > 0 {
             println!("{}", report.output.trim_end());
+            failures.push((name.clone(), tally::failures(&report.output)));
         }
         let took = say::duration(begun.elapsed());
         println!("{name}: {} in {took}", report.tally);
         total = total + report.tally;
+    }
+    // Of a long output often only the end is kept.
+    for (name, lines) in failures {
+        println!("{name} has failed:\n{lines}");
     }
     println!("lab test: {total} in {}", say::duration(started.elapsed()));
     Ok(total.failed == 0)

@@ -50,6 +50,17 @@ fn read_line(line: &str) -> Tally {
     Tally { passed: count("passed"), failed: count("failed"), skipped: count("ignored") }
 }
 
+/// What has failed, in a few short lines: those that name it, else the last ones.
+pub(super) fn failures(output: &str) -> String {
+    const LINES: usize = 12;
+    let all: Vec<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
+    let names = |line: &&str| line.ends_with("... FAILED") || line.starts_with("error");
+    let named: Vec<&str> = all.iter().copied().filter(names).collect();
+    let lines = if named.is_empty() { &all[all.len().saturating_sub(LINES)..] } else { &named };
+    let short = lines.iter().take(LINES).map(|line| format!("  {line:.200}"));
+    short.collect::<Vec<_>>().join("\n")
+}
+
 impl Add for Tally {
     type Output = Self;
 
@@ -72,6 +83,14 @@ impl fmt::Display for Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failures_are_named_or_else_told_by_the_last_lines() {
+        let tests = "test one ... ok\ntest two ... FAILED\ntest three ... ok\n";
+        assert_eq!(failures(tests), "  test two ... FAILED");
+        let long = format!("{}\nit weighs too much\n", "fine\n".repeat(99));
+        assert!(failures(&long).ends_with("much") && failures(&long).lines().count() == 12);
+    }
 
     #[test]
     fn result_lines_are_added_up() {
