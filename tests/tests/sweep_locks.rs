@@ -138,6 +138,8 @@ fn both_keys_of_a_pair_are_counted_and_pairs_that_are_rolled_back_prove_nothing(
     assert_eq!(judged(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
     let back = judged(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\nexpect failed = 2\n"));
     assert!(back[0].is_untested() && back[1].holds == Some(true), "{back:?}");
+    let then = "lock-ttl 10ms\nwhen failed c2: put y 1\nexpect keys = 1";
+    assert_eq!(judged(&format!("{store}, {then}\n"))[0].holds, Some(true));
 }
 
 #[test]

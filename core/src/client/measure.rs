@@ -44,7 +44,7 @@ pub struct Ended {
 pub struct Measures {
     /// How long answered operations took.
     pub latency: Histogram,
-    /// Operations that got no answer in time, and reads that were refused.
+    /// Operations that got no answer in time or were rolled back, and reads that were refused.
     pub failed: u64,
     /// Operations that could not be begun, as too many of their client's own were open.
     pub not_begun: u64,

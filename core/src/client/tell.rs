@@ -71,8 +71,8 @@ pub fn note(note: &Note) -> Told {
             }
             (Lane::Operation, "asked", text)
         }
-        Note::Answered { outcome: Outcome::Unknown, .. } => {
-            (Lane::Operation, "failed", String::from("no answer in time"))
+        Note::Answered { outcome: outcome @ (Outcome::Unknown | Outcome::RolledBack), .. } => {
+            (Lane::Operation, "failed", outcome_text(outcome))
         }
         Note::Answered { outcome, .. } => (Lane::Operation, "answered", outcome_text(outcome)),
         Note::Redirected { .. } => (Lane::Wire, "redirected", String::from("sent elsewhere")),
@@ -89,7 +89,9 @@ pub fn note(note: &Note) -> Told {
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
-        Note::Answered { outcome: Outcome::Unknown, .. } => Some(("failed", node)),
+        Note::Answered { outcome: Outcome::Unknown | Outcome::RolledBack, .. } => {
+            Some(("failed", node))
+        }
         Note::Answered { .. }
         | Note::Asked(_)
         | Note::Redirected { .. }

@@ -3,16 +3,20 @@
 use crate::text::Entry;
 
 /// What `when` can wait for.
-pub const EVENTS: &[Entry] = &[("failed", "an operation got no answer in time")];
+pub const EVENTS: &[Entry] =
+    &[("failed", "an operation got no answer in time, or was rolled back")];
 
 /// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("operations", "operations that ended; each key of a batch is one"),
-    ("failed", "operations that got no answer in time, and reads that were refused"),
+    (
+        "failed",
+        "operations that got no answer in time or were rolled back, and reads that were refused",
+    ),
     ("not-begun", "operations that a client could not begin: too many of its own were open"),
     (
         "available",
-        "the share of operations that was answered; one that is open counts once it has waited longer than the timeout, with those in line behind it",
+        "the share of operations that was answered and has not failed; one that is open counts once it has waited longer than the timeout, with those in line behind it",
     ),
     (
         "wrong",

@@ -3,6 +3,7 @@
 use super::configuration::{CONTROLLER, Configuration, ShardId};
 use super::course::Course;
 use super::measure::{Measures, Move};
+use super::store::Store;
 use super::tell::{group, opinion, reason};
 use super::way::Way;
 use super::{Config, Process, Shards};
@@ -81,6 +82,8 @@ pub struct Tile {
     pub region: Option<RegionFact>,
     /// What its move is at, and how many of its keys have come, in hundredths.
     pub phase: Option<(Phase, u64)>,
+    /// The keys that are locked in it, as the group's leader has them.
+    pub locked: Vec<String>,
 }
 
 /// What a move is at.
@@ -269,8 +272,10 @@ pub fn store(view: View<'_, Process>) -> Option<StoreFact> {
         view.site.nodes().filter_map(|it| machine(&view, it)).collect();
     let now = (view.site.now(), view.site.table());
     let regions = regions(&view, counts, now.0);
-    let groups = counts.groups.keys();
-    let groups = groups.map(|id| group_fact(*id, counts, &regions, &machines)).collect();
+    let (groups, led) = (counts.groups.keys(), leaders(&view).collect::<VecMap<_, _>>());
+    let groups = groups
+        .map(|id| group_fact(*id, led.get(id).copied(), counts, &regions, &machines))
+        .collect();
     let configurations = counts.configurations.iter().rev().take(SHOWN);
     Some(StoreFact {
         name: String::from(view.site.name()),
@@ -286,6 +291,27 @@ pub fn store(view: View<'_, Process>) -> Option<StoreFact> {
     })
 }
 
+/// The stores of the replicas that lead.
+fn leaders<'v>(view: &'v View<'_, Process>) -> impl Iterator<Item = (GroupId, &'v Store)> {
+    let servers = view.site.nodes().filter_map(|node| match view.site.machine(node)? {
+        Process::Server(server) => Some(server),
+        Process::Client(_) => None,
+    });
+    let replicas = servers.flat_map(|server| server.replicas());
+    replicas
+        .filter(|(_, it)| it.node().role() == Role::Leader)
+        .map(|(id, it)| (id, &it.state().store))
+}
+
+/// The keys that a group has locks on in a shard, which it may have given away.
+fn locked(store: &Store, shard: ShardId, stand: Stand) -> Vec<String> {
+    let data = match stand {
+        Stand::Given => store.parcels().filter(|it| it.shard == shard).last().map(|it| &it.data),
+        Stand::Served | Stand::Awaited => store.shard(shard).map(|it| &it.data),
+    };
+    data.iter().flat_map(|it| it.locks()).map(|it| String::from(it.key.text())).collect()
+}
+
 /// What all regions are like, as the leaders of their groups have them.
 fn regions(view: &View<'_, Process>, counts: &Measures, now: Time) -> VecMap<ShardId, RegionFact> {
     let mut all = VecMap::new();
@@ -293,16 +319,8 @@ fn regions(view: &View<'_, Process>, counts: &Measures, now: Time) -> VecMap<Sha
         return all;
     };
     let late = counts.late(now);
-    let servers = view.site.nodes().filter_map(|node| match view.site.machine(node)? {
-        Process::Server(server) => Some(server),
-        Process::Client(_) => None,
-    });
-    for (id, member) in servers.flat_map(|server| server.replicas()) {
-        if member.node().role() != Role::Leader {
-            continue;
-        }
-        for (shard, held) in member.state().store.shards().filter(|it| last.owner(it.0) == Some(id))
-        {
+    for (id, store) in leaders(view) {
+        for (shard, held) in store.shards().filter(|it| last.owner(it.0) == Some(id)) {
             let Some((first, next)) = table.stretch(shard) else { continue };
             let keys =
                 (String::from(&**first), next.map_or_else(String::new, |it| String::from(&**it)));
@@ -350,6 +368,7 @@ fn machine(view: &View<'_, Process>, node: NodeId) -> Option<MachineFact> {
 
 fn group_fact(
     id: GroupId,
+    led: Option<&Store>,
     counts: &Measures,
     regions: &VecMap<ShardId, RegionFact>,
     machines: &[MachineFact],
@@ -383,7 +402,8 @@ fn group_fact(
                     counts.moves.iter().filter(|it| it.shard == own && it.deleted.is_none());
                 let one = open.find(|it| it.from == id || it.to == id);
                 let phase = one.and_then(|one| Some((Phase::of(one)?, part(one))));
-                Tile { shard: shard(own), stand, other, region, phase }
+                let locked = led.map_or_else(Vec::new, |store| locked(store, own, stand));
+                Tile { shard: shard(own), stand, other, region, phase, locked }
             })
             .collect(),
         name,

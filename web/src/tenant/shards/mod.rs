@@ -185,6 +185,7 @@ fn tile(fact: &Tile, picked: Picked, small: bool) -> View {
         {fact.region.as_ref().filter(|_| !small).map(word::region).map(|(keys, weight)| view! {
             <small data-role="region">{keys}<br/>{weight}</small>
         })}
+        {word::locks(fact).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
         <span class="hidden-words">{said.clone()}</span>
     };
     if small {

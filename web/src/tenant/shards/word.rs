@@ -69,6 +69,17 @@ pub fn tile(fact: &Tile) -> (&'static str, String) {
     }
 }
 
+/// Which keys of a shard are locked, if any.
+#[must_use]
+pub fn locks(fact: &Tile) -> Option<String> {
+    match fact.locked.as_slice() {
+        [] => None,
+        [one] => Some(format!("{one} locked")),
+        [one, other] => Some(format!("{one} and {other} locked")),
+        all => Some(format!("{} keys locked", all.len())),
+    }
+}
+
 /// The keys of a region, how large it is, and how busy.
 #[must_use]
 pub fn region(fact: &RegionFact) -> (String, String) {
@@ -294,6 +305,27 @@ mod tests {
         assert_eq!((fact.groups.len(), tiles, fact.machines.len()), (3, 6, 7));
         assert!(group(&fact.groups[0]).contains("led by"));
         assert!(machine(&fact.machines[0]).contains("n1: "));
+    }
+
+    #[test]
+    fn a_lock_is_shown_where_its_key_lies_unless_a_cut_has_lost_it() {
+        let text = include_str!("../../../../static/scenarios/region-locks.lab");
+        let shown = |text: &str, at: u64| {
+            let mut session = Session::open(text);
+            while !session.compute(10_000) {}
+            session.seek(crate::player::fact::Time(at * 1_000));
+            let fact = session.views::<Process>().next().and_then(store).expect("it is there");
+            let of = |group: &GroupFact| {
+                let tiles = group.tiles.iter().filter_map(|it| Some((&it.shard, locks(it)?)));
+                tiles
+                    .map(|(shard, locks)| format!("{} {shard}: {locks}", group.name))
+                    .collect::<Vec<_>>()
+            };
+            fact.groups.iter().flat_map(of).collect::<String>()
+        };
+        let all = [800, 1_080, 1_250, 1_900, 2_400].map(|at| shown(text, at));
+        assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
+        assert_eq!(shown(&format!("{text}bug split-unlocks"), 1_250), "");
     }
 
     #[test]

@@ -9,7 +9,7 @@
 //! step that comes late or twice changes nothing. Locks and records go with their keys through cuts, joins and moves.
 //!
 //! A client writes one pair at a time. So its next lock ends the records of its earlier pairs, which get no lock from then on. Only
-//! those stay that it names as *unsettled*: a secondary may still be locked, whose leader will ask. Nothing here grows with time.
+//! those stay that it names as *unsettled*: a secondary may still be locked, whose leader will ask. So this grows with clients, not with pairs.
 //!
 //! Both keys count from one moment, the later one of their locks. Unlike in TiKV their versions may be later than that: a copy
 //! needs the versions of a region to grow. So these versions are backdated (`past`).
@@ -72,7 +72,7 @@ pub enum Fate {
     Committed(Stamp, Version),
     /// It is never written.
     RolledBack,
-    /// It has no lock, gets none, and has no record: the pair was never committed, or both its keys are written.
+    /// It has no lock, gets none, and has no record: the pair is never committed, or both its keys are written.
     Forgotten,
 }
 

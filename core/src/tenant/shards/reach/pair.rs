@@ -3,8 +3,9 @@
 //! The primary is the key that sorts first, so no two clients wait for each other. The commit of the secondary is sent once, and
 //! nobody waits for it: if it is lost, a leader resolves the lock.
 //!
-//! A pair is *unsettled* from the commit of its primary until the client hears that the secondary has no lock. Each lock names these
-//! pairs, and a group forgets all others. If that answer has not come, the client asks for it when it begins a later pair.
+//! A pair is *unsettled* from when the commit of its primary is sent, answered or not, until the client hears that the secondary has no
+//! lock. If it has not heard that, it asks when it begins a later pair. Each lock names the unsettled pairs, and the shard that grants
+//! it forgets this client's other ones.
 
 use super::ByConfiguration;
 use crate::base::{NodeId, Time};
