@@ -1,6 +1,7 @@
 //! Node processes answer Maelstrom's transactions, and the router judges them.
 
-use std::process::Command;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
 
 /// The exit code of a short run, and what it printed.
 fn route(arguments: &str) -> (Option<i32>, String) {
@@ -44,4 +45,22 @@ fn shards_move_between_processes_and_clients_see_one_store() {
         };
         assert!([3, 10, 30].into_iter().any(has_moved), "{way}");
     }
+}
+
+#[test]
+fn a_sharded_store_refuses_transactions_of_one_operation_too() {
+    let mut node = Command::new(env!("CARGO_BIN_EXE_lab"));
+    node.args(["node", "--shards", "4"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut node = node.spawn().expect("it runs");
+    let mut input = node.stdin.take().expect("it listens");
+    for body in [
+        r#""type": "init", "msg_id": 1, "node_id": "n1", "node_ids": ["n1"]"#,
+        r#""type": "txn", "msg_id": 2, "txn": [["r", 1, null]]"#,
+    ] {
+        writeln!(input, r#"{{"src": "c1", "dest": "n1", "body": {{{body}}}}}"#).expect("it reads");
+    }
+    let mut lines = BufReader::new(node.stdout.take().expect("it speaks")).lines();
+    let answer = lines.find(|it| it.as_ref().is_ok_and(|it| it.contains(r#""in_reply_to":2"#)));
+    drop((node.kill(), node.wait()));
+    assert!(answer.expect("it answers").expect("it is a line").contains("no transactions"));
 }

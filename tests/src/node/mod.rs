@@ -216,7 +216,7 @@ impl<S: Service> Talk<S> {
 
     /// Lets a client do operations as one.
     fn call(&mut self, all: Vec<Op>, asked: Asked) {
-        let Some(request) = S::request(all) else {
+        let Some(request) = S::request(all).filter(|_| S::TRANSACTS || asked.txn.is_none()) else {
             let text = "a sharded store has no transactions";
             return self.error(&asked.client, &asked.number, NOT_SUPPORTED, text);
         };

@@ -35,6 +35,9 @@ pub(super) trait Service {
     /// Its machines.
     type Process: Machine<Reply = Reply, Note = Noted<Self::Note>, Message: Carry>;
 
+    /// True if it has transactions, be it of one operation.
+    const TRANSACTS: bool = true;
+
     /// The machines of the process at a place, among so many.
     fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, Config<Self>)>;
 
@@ -118,6 +121,8 @@ impl Sharded {
 impl Service for Sharded {
     type Note = shards::Note;
     type Process = shards::Process;
+
+    const TRANSACTS: bool = false;
 
     fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, shards::Config)> {
         let (spec, built) = self.built(count);

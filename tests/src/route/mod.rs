@@ -221,7 +221,11 @@ pub fn route(wish: &Route) -> Result<bool, String> {
             .map_err(|error| format!("{}: {error}", path.display()))?;
     }
     if wish.moves > 0.0 {
-        let hint = if moved.is_empty() { " (nodes need -- --shards N for that)" } else { "" };
+        let hint = if moved.is_empty() {
+            " (for that, nodes need -- --shards N and two groups or more)"
+        } else {
+            ""
+        };
         println!("{} shards moved, by {orders} orders{hint}", moved.len());
     }
     if wish.workload == Workload::LinKv {

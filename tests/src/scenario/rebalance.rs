@@ -97,6 +97,9 @@ impl Described {
     /// Reads `g1*6`.
     fn many(&mut self, word: &str) -> Result<(), String> {
         let (name, count) = word.split_once('*').unwrap_or((word, "1"));
+        if word.parse::<u64>().is_ok() && self.groups.iter().all(|it| it.0 != word) {
+            return Err(format!("whose are they? -*{word} are shards without an owner"));
+        }
         let count: usize = count.parse().map_err(|_| format!("how many are {word}?"))?;
         if self.replicas.len().saturating_add(count) > SHARDS_MAX {
             return Err(format!("there are more than {SHARDS_MAX} shards"));
@@ -190,7 +193,10 @@ pub fn balanced(text: &str) -> Result<String, String> {
             had += u64::from(replica.host == Some(group)) * u64::from(replica.cost);
             has += u64::from(*to == Some(group)) * u64::from(replica.cost);
         }
-        let _ = writeln!(said, "{name} (can bear {capacity}): {had} before, {has} after");
+        let _ = writeln!(said, "{name} (capacity {capacity} %): {had} before, {has} after");
+    }
+    for name in &described.gone {
+        let _ = writeln!(said, "{name} has no group line, so it leaves.");
     }
     Ok(said)
 }
@@ -210,7 +216,7 @@ mod tests {
         let said = balanced("group a\ngroup b\ngroup c # new\nshards a*5 b*4").expect("it reads");
         assert_eq!(said.lines().filter(|line| line.ends_with("-> c")).count(), 3);
         assert!(said.contains("3 of 9 shards move."), "{said}");
-        assert!(said.contains("c (can bear 100): 0 before, 3 after"), "{said}");
+        assert!(said.contains("c (capacity 100 %): 0 before, 3 after"), "{said}");
     }
 
     #[test]
@@ -231,6 +237,8 @@ mod tests {
     fn who_has_left_and_who_has_nobody_is_named() {
         let said = balanced("group a\nshards a old -").expect("it reads");
         assert!(said.contains("s1: old -> a\ns2: nobody -> a"), "{said}");
+        assert!(said.ends_with("old has no group line, so it leaves.\n"), "{said}");
+        assert!(balanced("group a\nshards 10").expect_err("nobody is named").contains("-*10"));
         assert!(balanced("shart a").expect_err("it is wrong").contains("line 1"));
         assert!(balanced("shards a*9999999").expect_err("too many").contains("more than"));
     }
