@@ -10,6 +10,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use shardlab::base::Time;
 use shardlab::session::Session;
+use shardlab::session::fact::Lane;
+use shardlab::tenant::shards::Process;
+use shardlab::tenant::shards::fact::{self, MachineFact};
 
 /// The day, without the fall. The shard has several pieces.
 const DAY: &str = "\
@@ -108,4 +111,47 @@ fn a_move_survives_the_fall_of_each_leader_before_each_event() {
             some.join("\n\n")
         );
     }
+}
+
+/// A store of three groups on five machines, whose controllers are n6 to n8.
+fn named(lines: &str) -> Session {
+    played(&format!("shards 5 machines, 3 groups, 6 shards\n{lines}\nend 4s\n"))
+}
+
+#[test]
+fn the_leader_of_a_group_has_a_name_and_is_restarted_under_it() {
+    for group in ["g1", "g3", "g4", "controller"] {
+        let fall = format!("at 2s crash {group}.leader\nat 3s restart {group}.leader");
+        let mut session = named(&format!("at 500ms join g4\n{fall}\nat 2500ms skew leader 1ms"));
+        assert_eq!((session.diagnostics().len(), session.remarks().len()), (0, 0), "{group}");
+        let mut machines = |millis: u64| {
+            session.seek(Time(millis * 1_000));
+            session.views::<Process>().find_map(fact::store).expect("there is a store").machines
+        };
+        let leads =
+            |it: &&MachineFact| it.replicas.iter().any(|it| it.group.ends_with(group) && it.leads);
+        let leader = machines(1_999).iter().find(leads).expect("it is led").name.clone();
+        assert!(machines(2_900).iter().find(leads).is_some_and(|next| next.name != leader));
+        let events = session.events(0, u32::MAX).into_iter();
+        let faults = events.filter(|it| it.lane == Lane::Fault && it.at.0 % 1_000_000 == 0);
+        let befallen: Vec<_> = faults.filter(|it| it.at.0 > 0).map(|it| it.place).collect();
+        assert_eq!(befallen, [leader.clone(), leader], "{group}");
+    }
+}
+
+#[test]
+fn a_group_that_is_taken_for_a_machine_is_remarked_once() {
+    for (line, said) in [
+        ("at 1s crash g1", "The machine that leads it is g1.leader."),
+        ("at 1s cut controller | others", "is controller.leader."),
+        ("when g1 shard-sent crash n1", "this never comes"),
+        ("at 1s move s1 to n2", "n2 is none"),
+    ] {
+        let session = named(line);
+        let all = [session.diagnostics(), session.remarks()].concat();
+        assert!(all.len() == 1 && all[0].message.contains(said), "{line}: {all:?}");
+    }
+    assert_eq!(named("group g9: n1 n2\nat 1s crash g9\nat 2s leave g1").diagnostics(), []);
+    let mistyped = Session::open("shards 3 machines\nwhen shard-snet crash n1\n").diagnostics();
+    assert_eq!(mistyped[0].suggestion.as_deref(), Some("shard-sent"));
 }

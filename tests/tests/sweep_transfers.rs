@@ -227,6 +227,21 @@ fn play_out(text: &str) -> (u64, Vec<String>) {
     (done, wrong)
 }
 
+/// By how much the chart of the total is off at the end of a day.
+fn off_at_end(text: &str) -> Option<u64> {
+    let session = computed(text, u32::MAX);
+    let view = session.final_views::<Process>().next()?;
+    view.counts()?.off(view.site.now()).most.last().copied()
+}
+
+#[test]
+fn what_a_leader_has_not_told_does_not_stay_in_the_chart() {
+    for seed in [19, 42, 62, 88] {
+        let day = audited_day(seed, AUDITED[seed as usize % AUDITED.len()], "");
+        assert_eq!(off_at_end(&day), Some(0), "{day}");
+    }
+}
+
 #[test]
 fn a_day_is_prolonged_only_for_a_message_that_is_still_under_way() {
     let of = |seed| day(seed, BANKS[7], "").replace(MIXES[2], MIXES[0]);
@@ -254,7 +269,13 @@ fn whatever_the_seed_parallel_commits_have_snapshots() {
     sweep(DAYS / 6, |seed| audited_day(seed, UNLOGGED[seed as usize % UNLOGGED.len()], ""));
 }
 
-fn sweep(days: u64, of: fn(u64) -> String) {
+fn sweep(days: u64, day: fn(u64) -> String) {
+    // Where locks hide what is half done, a reader never finds another total.
+    let of = |seed| {
+        let text = day(seed);
+        let shows = ["saga", "calvin", "queued", "escrow"].iter().any(|word| text.contains(word));
+        if shows { text } else { text + "expect wrong-time = 0ms\n" }
+    };
     let number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse().ok());
     if let Some(seed) = number("SEED") {
         let (_, broken) = play_out(&of(seed));

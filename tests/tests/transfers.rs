@@ -397,3 +397,19 @@ fn what_is_written_after_an_operator_has_ended_several_transfers_survives() {
         at 2s restart n1";
     assert_eq!(wrong(text), Vec::<String>::new());
 }
+
+#[test]
+fn money_that_is_lost_without_a_note_is_in_the_chart_and_in_the_wrong_time() {
+    use shardlab::tenant::commit::Process;
+    for story in [
+        "bug prepare-unlogged\nwhen n2 prepared crash n2\nat 1s restart n2",
+        "bug move-locked\nat 101ms relocate 2 to n3",
+    ] {
+        let bank = "network latency 2ms\ntransfers 3 shards, 6 accounts = 100, two-phase";
+        let session = run(&format!("{bank}\nat 100ms pay 30 from 1 to 2\n{story}\nend 3s\n"));
+        let view = session.final_views::<Process>().next().expect("there is a bank");
+        let off = view.counts().expect("it is measured").off(view.site.now()).most;
+        assert_eq!((off[0], off.last()), (0, Some(&30)), "{story}");
+        assert!(number(&session, "wrong-time") > 0, "{story}");
+    }
+}

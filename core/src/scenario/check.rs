@@ -424,7 +424,7 @@ fn uncounted(
 /// The name that stands for the node that leads when a statement comes.
 pub const LEADER: &str = "leader";
 
-/// The cluster whose leader a name means, empty for all; nothing if it means no leader.
+/// The cluster or the group whose leader a name means, empty for all; nothing if it means no leader.
 #[must_use]
 pub fn leader_of(name: &str) -> Option<&str> {
     let of = name.strip_suffix(LEADER)?;
@@ -435,6 +435,9 @@ pub fn leader_of(name: &str) -> Option<&str> {
 #[must_use]
 pub fn known_names(scenario: &Scenario) -> PagedSet<String> {
     let mut names = node_names(scenario);
+    let groups = names.iter().filter(|name| super::replicas::is_group(scenario, name));
+    let leaders: Vec<String> = groups.map(|group| format!("{group}.{LEADER}")).collect();
+    names.extend(leaders);
     for cluster in scenario.clusters.iter().filter(|it| it.kind.elects()) {
         names.insert(String::from(LEADER));
         if scenario.parties().count() > 1 {

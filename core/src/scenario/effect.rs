@@ -17,7 +17,8 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<
     }
     for statement in &scenario.statements {
         unknown(scenario, statement, lines, problems);
-        if let Some(message) = idle(scenario, &statement.what) {
+        let mistaken = super::replicas::mistaken(scenario, statement);
+        if let Some(message) = mistaken.or_else(|| idle(scenario, &statement.what)) {
             say(problems, about(statement, message, true));
         }
     }

@@ -31,6 +31,7 @@ pub mod nemesis;
 pub mod operation;
 pub mod parse;
 pub mod print;
+pub mod replicas;
 pub mod rewrite;
 pub mod table;
 pub mod vary;

@@ -190,7 +190,9 @@ fn when(reader: &mut Reader<'_, '_>, last: &When) -> Read<When> {
             let (node, event) = if known(first.raw) {
                 (None, first)
             } else {
-                match reader.take() {
+                // What is done comes behind the event, so that must be the first word.
+                let is_verb = |word: &str| !known(word) && VERBS.iter().any(|it| it.0 == word);
+                match reader.take().filter(|second| !is_verb(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
                     None => return reader.unknown("event", first, EVENTS),
                 }

@@ -49,7 +49,10 @@ const HAPPENINGS: &[Entry] = &[
     ("every", "again and again"),
     ("after", "so long after the statement above"),
     ("when", "when something happens"),
-    ("crash", "turn nodes off without a word; where somebody leads, `leader` is a name, too"),
+    (
+        "crash",
+        "turn nodes off without a word; where somebody leads, `leader` is a name, too, and in a sharded store `g1.leader`",
+    ),
     ("restart", "turn nodes on again"),
     ("pause", "let nodes stand still"),
     ("resume", "let paused nodes go on"),

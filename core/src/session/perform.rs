@@ -14,6 +14,7 @@ use crate::client::workload::{Keys, VALUE_BYTES, Workload};
 use crate::placement::Strategy;
 use crate::placement::prune::{Condition, prune};
 use crate::scenario::check::{leader_of, names_of};
+use crate::scenario::replicas::led_by;
 use crate::scenario::{Command, LoadSource, OwnOrder, Scenario, TrafficSpec};
 use crate::store::{Key, Value};
 use crate::tenant::{Builder, Change, Newcomer, Operation, Order, Process, ScriptNote};
@@ -25,7 +26,8 @@ use alloc::vec::Vec;
 /// Carries out a command at the present moment. What few scenarios have stands in functions of its own, which the first
 /// view of the page does without.
 pub(super) fn perform(run: &mut Run, script: &Script, command: &Command, out: Out<'_>) {
-    let means = Means { scenario: &script.scenario, leaders: leaders(run, command) };
+    let means =
+        Means { scenario: &script.scenario, leaders: leaders(run, &script.scenario, command) };
     match command {
         Command::Crash(names) => {
             each(run, &means.nodes(run, names), |run, node| run.world.crash(node, out));
@@ -114,6 +116,9 @@ impl Means<'_> {
 
     fn node(&self, run: &Run, name: &str) -> Vec<NodeId> {
         let Some(of) = leader_of(name) else { return run.nodes.meant(name) };
+        if led_by(self.scenario, name).is_some() {
+            return run.led_groups.iter().filter(|it| it.0 == name).map(|it| it.1).collect();
+        }
         let of = chosen(self.scenario, Some(of).filter(|of| !of.is_empty()));
         let is = |node: &NodeId| run.nodes.get(*node).is_some_and(|it| of.contains(&it.cluster));
         self.leaders.iter().copied().filter(is).collect()
@@ -197,11 +202,13 @@ fn explain(
 
 /// Who leads each cluster, if a command is about leaders. What mends means those that something befell last under
 /// that name, as others lead by then.
-fn leaders(run: &mut Run, command: &Command) -> Vec<NodeId> {
-    if !names_of(command).any(|name| leader_of(name).is_some()) {
-        return Vec::new();
-    }
-    if !matches!(command, Command::Restart(_) | Command::Resume(_)) {
+fn leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
+    let mends = matches!(command, Command::Restart(_) | Command::Resume(_));
+    for name in names_of(command).filter(|name| !mends && leader_of(name).is_some()) {
+        if let Some(group) = led_by(scenario, name) {
+            find_leaders(run, name, split(scenario, group));
+            continue;
+        }
         let mut best: PagedMap<usize, (u32, NodeId)> = PagedMap::new();
         for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
             if let Some(term) = run.world.machine(node).and_then(Process::leads) {
@@ -212,6 +219,17 @@ fn leaders(run: &mut Run, command: &Command) -> Vec<NodeId> {
         run.led = best.into_iter().map(|(_, (_, node))| node).collect();
     }
     run.led.clone()
+}
+
+/// Keeps under a name who leads a group in each of these clusters.
+fn find_leaders(run: &mut Run, name: &str, (clusters, group): (Vec<usize>, &str)) {
+    run.led_groups.retain(|it| it.0 != name);
+    for cluster in clusters {
+        let own = (0..).map(NodeId).zip(run.nodes.all()).filter(|it| it.1.cluster == cluster);
+        let term = |(node, _)| Some((run.world.machine(node)?.leads_group(group)?, node));
+        let newest = own.filter_map(term).max();
+        run.led_groups.extend(newest.map(|(_, node)| (String::from(name), node)));
+    }
 }
 
 /// The clusters that a name means; all of them if there is none.

@@ -9,6 +9,7 @@ use super::name::split;
 use super::number::Reading;
 use crate::base::{NodeId, Time};
 use crate::scenario::check::{leader_of, names_of};
+use crate::scenario::replicas::mistaken;
 use crate::scenario::{Claim, Command, Diagnostic, Expected, Statement, When};
 use crate::sim::Meddling;
 use crate::tenant::Wish;
@@ -103,7 +104,8 @@ impl Session {
             }
         }
         for (line, word, times, idle, statement) in kinds {
-            if times == 0 || idle < times {
+            let is_told = mistaken(&self.script.scenario, statement).is_some();
+            if times == 0 || idle < times || is_told {
                 continue;
             }
             let drawn = nemeses.contains(&line);

@@ -133,6 +133,8 @@ pub struct Run {
     pub(super) loaded: Arc<[Key]>,
     /// Whom the word `leader` meant last, when something befell it.
     pub(super) led: Vec<NodeId>,
+    /// And whom names such as `g1.leader` meant.
+    pub(super) led_groups: Vec<(String, NodeId)>,
     /// The occasions on which a statement changed nothing.
     idle: Vec<Occasion>,
     /// How often each trigger had its statement carried out.
@@ -167,6 +169,7 @@ impl Run {
             truncated: None,
             loaded: Arc::default(),
             led: Vec::new(),
+            led_groups: Vec::new(),
             idle: Vec::new(),
             carried: alloc::vec![0; script.triggers.len()],
             next: 0,

@@ -174,7 +174,8 @@ impl Session {
         let told = count(|what| matches!(what, Command::Say(_)));
         let asked = count(|what| matches!(what, Command::Traffic(_))) > 0;
         let measured = asked || scenario.stores().all(|spec| spec.kind.is_surveyed());
-        let busy = scenario.clusters.iter().any(|spec| spec.kind.is_measured());
+        let is_alone = scenario.clusters.len() == 1;
+        let busy = scenario.clusters.iter().any(|spec| spec.kind.is_measured(is_alone));
         scenario.vary.is_some() || busy || scenario.stores().count() > told.max(1) && measured
     }
 
@@ -344,6 +345,10 @@ at 1s    crash n2
         assert!(compares(TEXT));
         assert!(!compares("end 2s\nring a: 3 nodes\nring b: 3 nodes\n"));
         assert!(!compares(&alloc::format!("{TEXT}at 1s say \"One.\"\nat 2s say \"Two.\"\n")));
+        assert!(
+            compares("transfers 2 clients\n") && compares("transfers a: saga\ntransfers b: saga\n")
+        );
+        assert!(!compares("transfers 3 shards\nat 1s pay 30 from 1 to 2\n"));
         assert!(compares("end 2s\nplace a: ring, 3 nodes\nplace b: jump, 3 nodes\nload 9 keys\n"));
     }
 

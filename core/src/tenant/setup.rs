@@ -345,8 +345,8 @@ pub trait Setup: Sized {
         false
     }
 
-    /// True if its figures are what a reader wants to see first, even where it stands alone.
-    fn is_measured(&self) -> bool {
+    /// True if its figures are what a reader wants to see first, where it stands alone or beside others.
+    fn is_measured(&self, _is_alone: bool) -> bool {
         self.is_busy()
     }
 
@@ -439,6 +439,9 @@ pub trait Setup: Sized {
     ) {
     }
 
+    /// A machine has let something be seen, or something was done to it: the counts take in what only all nodes together tell.
+    fn survey(_: &mut <Self::Process as Part>::Counts, _: &Site<'_, Self::Process>) {}
+
     /// A node whose work takes time has spent so long on a message.
     fn worked(
         _: &mut <Self::Process as Part>::Counts,
@@ -457,6 +460,16 @@ pub trait Setup: Sized {
     /// In which term a machine leads, if it does; of many groups, how many it leads. A text means the one with the
     /// highest number by `leader`.
     fn leads(_: &Self::Process) -> Option<u32> {
+        None
+    }
+
+    /// True if a name is that of a group of replicas, now or later.
+    fn is_group(&self, _: &str) -> bool {
+        false
+    }
+
+    /// In which term a machine leads the group of that name, if it does.
+    fn leads_group(_: &Self::Process, _: &str) -> Option<u32> {
         None
     }
 

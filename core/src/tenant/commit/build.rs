@@ -5,6 +5,7 @@ use super::bugs::Bug;
 use super::clients;
 use super::clock::Clock;
 use super::escrow::STOCK;
+use super::ledger::Ledger;
 use super::machine::Config;
 use super::measure::Measures;
 use super::order::{self, Deed};
@@ -153,12 +154,23 @@ impl Setup for Spec {
         }
     }
 
+    fn survey(counts: &mut Measures, site: &Site<'_, Process>) {
+        if let Some(ledger) = Ledger::of(site) {
+            counts.survey(&ledger, site.now());
+        }
+    }
+
     fn counts(&self, word: &str) -> bool {
         words::OF_CLIENTS.contains(&word)
     }
 
     fn is_busy(&self) -> bool {
         true
+    }
+
+    /// Single transfers of one bank are there to be watched.
+    fn is_measured(&self, is_alone: bool) -> bool {
+        self.clients > 0 || !is_alone
     }
 
     fn chapters() -> Vec<Chapter> {

@@ -334,7 +334,7 @@ impl Law {
                 format!("{} done", many(sum(|laws| laws.applied), "part"))
             }
             Self::True => format!("{} true", many(sum(|laws| laws.told), "answer")),
-            Self::Unlocked => many(sum(|laws| laws.promised), "lock"),
+            Self::Unlocked => format!("{} taken", many(sum(|laws| laws.promised), "lock")),
             Self::Snapshot => many(sum(|laws| laws.audits.beside), "audit"),
             Self::Fresh => many(sum(|laws| laws.audits.after), "audit"),
             Self::Serializable => {

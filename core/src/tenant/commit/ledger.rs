@@ -149,6 +149,14 @@ impl<'w> Ledger<'w> {
         })
     }
 
+    /// False if all that a reader can find amiss of a transfer is in the total: it has ended, or all its shards lock before one acts.
+    pub(super) fn may_show_half(&self, txn: Txn) -> bool {
+        match self.setting.protocol {
+            Protocol::TwoPhase | Protocol::Percolator | Protocol::Parallel => false,
+            protocol => protocol.has_shares() || self.is_open(txn),
+        }
+    }
+
     /// How many accounts a saga has changed by now; nothing if it is none, or has not begun.
     pub(super) fn steps(&self, txn: Txn, legs: &[Leg]) -> Option<usize> {
         let mark = |leg: &Leg| self.all().find_map(|it| it.marks.get(&(txn, leg.account)));

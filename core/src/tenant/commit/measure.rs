@@ -2,6 +2,7 @@
 
 use super::auditors::Audit;
 use super::escrow::Tally;
+use super::ledger::Ledger;
 use super::message::{End, Note, Takeover, Transfer, Txn, What};
 use super::waiting::WaitsFor;
 use crate::base::number::{Number, part};
@@ -48,8 +49,8 @@ impl Half {
     }
 }
 
-/// How long the accounts did not add up for a reader. It is read from notes, so a step that was on the disk when its shard fell in
-/// the middle of the write, and was never told of, counts as wrong from when it is undone.
+/// How long the accounts did not add up for a reader. What is half done is read from notes, so a step that was on the disk when its
+/// shard fell, and was never told of, counts as not done until its transfer has ended.
 #[derive(Clone, Debug, Default)]
 struct Wrong {
     halves: VecMap<Txn, Half>,
@@ -59,6 +60,8 @@ struct Wrong {
     total: Span,
     /// What they add up to.
     net: i64,
+    /// So much is lost or made for good. The books say so; a promise that is forgotten leaves no note.
+    lost: u64,
     off: Off,
 }
 
@@ -99,34 +102,34 @@ impl Wrong {
     fn change(&mut self, txn: Txn, at: Time, change: impl FnOnce(&mut Half)) {
         let half = self.halves.at(txn, Half::default);
         let seen = |half: &Half| if half.is_wrong() { half.net } else { 0 };
-        let (before, was) = (half.is_wrong(), seen(half));
+        let was = seen(half);
         change(half);
-        if seen(half) != was {
-            self.off.until(at, self.net.unsigned_abs());
-            self.net += seen(half) - was;
-        }
-        let (after, is_over) = (half.is_wrong(), half.net == 0 && half.locks == 0);
+        let (is, is_over) = (seen(half), half.net == 0 && half.locks == 0);
         if is_over {
             self.halves.remove(&txn);
         }
-        match (before, after) {
-            (false, true) => {
-                self.since = if self.count == 0 { at } else { self.since };
-                self.count += 1;
-            }
-            (true, false) => {
-                self.count -= 1;
-                if self.count == 0 {
-                    self.total = self.total + at.since(self.since);
-                }
-            }
-            _ => {}
+        if is != was {
+            self.reach(at);
+            self.net += is - was;
+            self.count = self.count + u32::from(is != 0) - u32::from(was != 0);
         }
     }
 
+    /// It has been as it is until that moment.
+    fn reach(&mut self, at: Time) {
+        if at > self.since {
+            self.off.until(at, self.by());
+            (self.total, self.since) = (self.upto(at), at);
+        }
+    }
+
+    fn by(&self) -> u64 {
+        self.net.unsigned_abs().max(self.lost)
+    }
+
     fn upto(&self, now: Time) -> Span {
-        let open = if self.count > 0 { now.since(self.since) } else { Span::ZERO };
-        self.total + open
+        let is_wrong = self.count > 0 || self.lost > 0;
+        self.total + if is_wrong { now.since(self.since) } else { Span::ZERO }
     }
 }
 
@@ -181,8 +184,21 @@ impl Measures {
     #[must_use]
     pub fn off(&self, now: Time) -> Off {
         let mut off = self.wrong.off.clone();
-        off.until(now, self.wrong.net.unsigned_abs());
+        off.until(now, self.wrong.by());
         off
+    }
+
+    /// Holds what notes have told against the books: a node that falls, or leads no more, does not tell all that it has done.
+    pub(super) fn survey(&mut self, ledger: &Ledger<'_>, at: Time) {
+        let hidden = self.wrong.halves.keys().copied().filter(|txn| !ledger.may_show_half(*txn));
+        for txn in hidden.collect::<Vec<_>>() {
+            self.wrong.change(txn, at, |half| *half = Half::default());
+        }
+        let lost = ledger.total().abs_diff(ledger.setting.total);
+        if lost != self.wrong.lost {
+            self.wrong.reach(at);
+            self.wrong.lost = lost;
+        }
     }
 
     /// How many tries of clients were aborted.

@@ -88,8 +88,8 @@ fn lane(story: &Story, node: NodeId, began: Time, now: Time, nodes: &NodeTable) 
         (None, Some(held)) if applied.is_some() => format!("yes; locked for {held}, then done"),
         (None, Some(held)) if dropped.is_some() => format!("yes; locked for {held}, then given up"),
         (None, Some(_)) if taken_over.is_some() => String::from("yes; a new leader found it ended"),
-        (None, Some(held)) if doubted => format!("yes; in doubt, locked since {held}"),
-        (None, Some(held)) => format!("yes; locked since {held}"),
+        (None, Some(held)) if doubted => format!("yes; in doubt, locked for {held} so far"),
+        (None, Some(held)) => format!("yes; locked for {held} so far"),
         (None, None) if undone.is_some() => String::from("done, then undone"),
         (None, None) if applied.is_some() => String::from("done, without a lock"),
         (None, None) if is_ordered => String::from("ordered, and not run yet"),
@@ -118,7 +118,8 @@ impl TransferFact {
         };
         let said = match ended {
             None => String::from("on its way"),
-            Some((end, took)) => format!("{} after {took}", tell::end(end)),
+            Some((End::Committed, took)) => format!("{} after {took}", tell::end(End::Committed)),
+            Some((end, took)) => format!("{} (after {took})", tell::end(end)),
         };
         let decided = story.steps.iter().find(|step| matches!(step.3, What::Decided(_)));
         let lanes: Vec<LaneFact> =

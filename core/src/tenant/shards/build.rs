@@ -61,6 +61,11 @@ fn group_named(name: &str) -> Option<GroupId> {
     (1..=GROUP_MAX).contains(&number).then_some(GroupId(number))
 }
 
+/// The same, or the group that keeps the configurations.
+fn replicas_named(name: &str) -> Option<GroupId> {
+    if name == "controller" { Some(CONTROLLER) } else { group_named(name) }
+}
+
 impl Setup for Spec {
     type Built = Built;
     type Process = Process;
@@ -120,6 +125,15 @@ impl Setup for Spec {
     fn leads(process: &Process) -> Option<u32> {
         let Process::Server(server) = process else { return None };
         Some(server.groups_led()).filter(|count| *count > 0)
+    }
+
+    fn is_group(&self, name: &str) -> bool {
+        replicas_named(name).is_some()
+    }
+
+    fn leads_group(process: &Process, name: &str) -> Option<u32> {
+        let Process::Server(server) = process else { return None };
+        Some(server.led(replicas_named(name)?)?.node().term().0)
     }
 
     fn heals(&self) -> Option<Span> {

@@ -277,7 +277,7 @@ impl Server {
     }
 
     /// The replica of a group here, if it leads.
-    fn led(&self, group: GroupId) -> Option<&Member<Shards>> {
+    pub(super) fn led(&self, group: GroupId) -> Option<&Member<Shards>> {
         self.host.member(group).filter(|it| it.node().role() == Role::Leader)
     }
 

@@ -86,7 +86,7 @@ impl Setup for Spec {
     }
 
     /// One comes to ask it something.
-    fn is_measured(&self) -> bool {
+    fn is_measured(&self, _: bool) -> bool {
         false
     }
 

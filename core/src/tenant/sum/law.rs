@@ -70,8 +70,11 @@ macro_rules! laws {
                             | Kind::Replied { .. } => return Watched::default(),
                         };
                         let site = Site::<$folder::Process>::new(world, nodes, party);
-                        if let (Seen::Fault(fault), Folds::$Name(counts)) = (seen, folds) {
-                            <$folder::Spec as Setup>::harmed(counts, &site, event.node, fault);
+                        if let (Seen::Own(_) | Seen::Fault(_), Folds::$Name(counts)) = (seen, folds) {
+                            if let Seen::Fault(fault) = seen {
+                                <$folder::Spec as Setup>::harmed(counts, &site, event.node, fault);
+                            }
+                            <$folder::Spec as Setup>::survey(counts, &site);
                         }
                         laws.read(Moment::of(event), seen, &site, common)
                     })*

@@ -294,6 +294,12 @@ macro_rules! setups {
                 match self { $(Self::$Name(spec) => spec.things(),)* }
             }
 
+            /// True if a name is that of a group of replicas, now or later.
+            #[must_use]
+            pub fn is_group(&self, name: &str) -> bool {
+                match self { $(Self::$Name(spec) => Setup::is_group(spec, name),)* }
+            }
+
             /// What takes part in it from the start like a node, and is none.
             #[must_use]
             pub fn members(&self) -> Vec<String> {
@@ -367,10 +373,10 @@ macro_rules! setups {
                 match self { $(Self::$Name(spec) => Setup::is_busy(spec),)* }
             }
 
-            /// True if its figures are what a reader wants to see first, even where it stands alone.
+            /// True if its figures are what a reader wants to see first, where it stands alone or beside others.
             #[must_use]
-            pub fn is_measured(&self) -> bool {
-                match self { $(Self::$Name(spec) => Setup::is_measured(spec),)* }
+            pub fn is_measured(&self, is_alone: bool) -> bool {
+                match self { $(Self::$Name(spec) => Setup::is_measured(spec, is_alone),)* }
             }
 
             /// True if such clients are counted by a measure that is else about operations of a store's clients.
@@ -533,6 +539,12 @@ macro_rules! setups {
             #[must_use]
             pub fn leads(&self) -> Option<u32> {
                 match self { $(Self::$Name(process) => <$folder::Spec as Setup>::leads(process),)* }
+            }
+
+            /// In which term it leads the group of that name, if it does.
+            #[must_use]
+            pub fn leads_group(&self, name: &str) -> Option<u32> {
+                match self { $(Self::$Name(process) => <$folder::Spec as Setup>::leads_group(process, name),)* }
             }
 
             /// How many operations wait in its line, if it is a client.

@@ -12,7 +12,7 @@ pub(super) const TRANSFERS: Yardstick = Yardstick {
         ("transfer-messages", "messages"),
         ("transfer-writes", "writes"),
         ("lock-time", "locked"),
-        ("wrong-time", "total wrong"),
+        ("wrong-time", "time with a wrong total"),
     ],
     answer,
     ..ANSWERS

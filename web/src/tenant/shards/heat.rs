@@ -275,7 +275,7 @@ fn said(map: &Map, what: What) -> String {
         0 => "a line marks each move",
         _ => "a region begins at each line from left to right",
     };
-    let darkest = if what == What::Queue { queue(most) } else { unit::amount(most, what.unit()) };
+    let strongest = if what == What::Queue { queue(most) } else { unit::amount(most, what.unit()) };
     let rest = match what {
         What::Cpu => format!(
             " Heartbeats, acknowledgements and all else without a key took {} so far.",
@@ -284,7 +284,7 @@ fn said(map: &Map, what: What) -> String {
         _ => String::new(),
     };
     format!(
-        "{who} {much}.{rest} The darkest cell has {darkest}, each paler shade half as much. A column is {column}; {lines}."
+        "{who} {much}.{rest} The strongest color stands for {strongest}, each fainter shade for half as much. A column is {column}; {lines}."
     )
 }
 

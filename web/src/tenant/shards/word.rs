@@ -93,7 +93,8 @@ pub fn region(fact: &RegionFact) -> (String, String) {
         0 => String::new(),
         count => format!(" with {}", unit::amount(count as f64, "old versions")),
     };
-    (keys, format!("{}{old}, {} requests/s", unit::bytes(fact.bytes as f64), fact.load))
+    let requests = if fact.load == 1 { "request" } else { "requests" };
+    (keys, format!("{}{old}, {} {requests}/s", unit::bytes(fact.bytes as f64), fact.load))
 }
 
 /// What a move is at.
