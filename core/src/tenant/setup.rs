@@ -439,8 +439,13 @@ pub trait Setup: Sized {
     ) {
     }
 
-    /// A machine has let something be seen, or something was done to it: the counts take in what only all nodes together tell.
-    fn survey(_: &mut <Self::Process as Part>::Counts, _: &Site<'_, Self::Process>) {}
+    /// A machine has let something be seen, or something was done to it: the counts take in what the laws have found of all nodes.
+    fn survey(
+        _: &mut <Self::Process as Part>::Counts,
+        _: &<Self::Process as Part>::Laws,
+        _: &Site<'_, Self::Process>,
+    ) {
+    }
 
     /// A node whose work takes time has spent so long on a message.
     fn worked(

@@ -12,6 +12,8 @@ use core::marker::PhantomData;
 pub trait Part: Machine {
     /// What is counted of a party of such machines.
     type Counts: Measure;
+    /// What its laws have seen.
+    type Laws;
     /// True if a party that is set up so has such machines.
     fn runs(spec: &Spec) -> bool;
     /// The machine, if it is of this tenant.

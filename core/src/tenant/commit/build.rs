@@ -5,7 +5,7 @@ use super::bugs::Bug;
 use super::clients;
 use super::clock::Clock;
 use super::escrow::STOCK;
-use super::ledger::Ledger;
+use super::law::Laws;
 use super::machine::Config;
 use super::measure::Measures;
 use super::order::{self, Deed};
@@ -154,10 +154,8 @@ impl Setup for Spec {
         }
     }
 
-    fn survey(counts: &mut Measures, site: &Site<'_, Process>) {
-        if let Some(ledger) = Ledger::of(site) {
-            counts.survey(&ledger, site.now());
-        }
+    fn survey(counts: &mut Measures, laws: &Laws, site: &Site<'_, Process>) {
+        counts.survey(laws.lost(), site);
     }
 
     fn counts(&self, word: &str) -> bool {

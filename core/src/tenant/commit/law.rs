@@ -66,6 +66,11 @@ const TRIES: usize = 32;
 const LONG: Span = Span::seconds(1);
 
 impl Laws {
+    /// How much money is lost or made for good.
+    pub(super) fn lost(&self) -> u64 {
+        self.off.0.unsigned_abs()
+    }
+
     fn fate(&mut self, txn: Txn, ledger: &Ledger<'_>) -> &mut Fate {
         let tries = self.fates.at(txn.client, VecDeque::new);
         let known = tries.iter().rposition(|(turn, _)| *turn == txn.turn);

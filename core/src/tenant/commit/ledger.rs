@@ -73,12 +73,24 @@ fn keeper<'w>(site: &Site<'w, Process>, address: NodeId) -> Option<Keeper<'w>> {
     Some(Keeper { address, runs, books })
 }
 
+fn setting<'w>(site: &Site<'w, Process>) -> Option<&'w Setting> {
+    Some(match site.config(site.nodes().next()?)? {
+        Config::Node(setting) | Config::Member(setting, _) => setting,
+        Config::Clients(config) => &config.setting,
+    })
+}
+
+/// False for a transfer if all that a reader can find amiss of it is in the total: it has ended, or all its shards lock before one acts.
+pub(super) fn may_show_half<'w>(site: &Site<'w, Process>) -> impl Fn(Txn) -> bool + use<'w> {
+    let protocol = setting(site).map(|it| it.protocol).unwrap_or_default();
+    let acts_early = matches!(protocol, Protocol::Saga | Protocol::Queued | Protocol::Calvin);
+    let ledger = acts_early.then(|| Ledger::of(site)).flatten();
+    move |txn| protocol.has_shares() || ledger.as_ref().is_some_and(|it| it.is_open(txn))
+}
+
 impl<'w> Ledger<'w> {
     pub(super) fn of(site: &Site<'w, Process>) -> Option<Self> {
-        let setting = match site.config(site.nodes().next()?)? {
-            Config::Node(setting) | Config::Member(setting, _) => setting,
-            Config::Clients(config) => &config.setting,
-        };
+        let setting = setting(site)?;
         Some(Self { setting, keepers: site.nodes().filter_map(|it| keeper(site, it)).collect() })
     }
 
@@ -147,14 +159,6 @@ impl<'w> Ledger<'w> {
                 || it.sagas.contains_key(&txn)
                 || it.ordered.contains_key(&txn)
         })
-    }
-
-    /// False if all that a reader can find amiss of a transfer is in the total: it has ended, or all its shards lock before one acts.
-    pub(super) fn may_show_half(&self, txn: Txn) -> bool {
-        match self.setting.protocol {
-            Protocol::TwoPhase | Protocol::Percolator | Protocol::Parallel => false,
-            protocol => protocol.has_shares() || self.is_open(txn),
-        }
     }
 
     /// How many accounts a saga has changed by now; nothing if it is none, or has not begun.

@@ -1,15 +1,16 @@
 //! What is counted of transfers: how many, how long, at what price, and the story of the last ones.
 
+use super::Process;
 use super::auditors::Audit;
 use super::escrow::Tally;
-use super::ledger::Ledger;
+use super::ledger::may_show_half;
 use super::message::{End, Note, Takeover, Transfer, Txn, What};
 use super::waiting::WaitsFor;
 use crate::base::number::{Number, part};
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
 use crate::metric::{Common, Histogram};
-use crate::tenant::{Measure, Tried};
+use crate::tenant::{Measure, Site, Tried};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -189,12 +190,15 @@ impl Measures {
     }
 
     /// Holds what notes have told against the books: a node that falls, or leads no more, does not tell all that it has done.
-    pub(super) fn survey(&mut self, ledger: &Ledger<'_>, at: Time) {
-        let hidden = self.wrong.halves.keys().copied().filter(|txn| !ledger.may_show_half(*txn));
-        for txn in hidden.collect::<Vec<_>>() {
-            self.wrong.change(txn, at, |half| *half = Half::default());
+    pub(super) fn survey(&mut self, lost: u64, site: &Site<'_, Process>) {
+        let at = site.now();
+        if !self.wrong.halves.is_empty() {
+            let shows = may_show_half(site);
+            let hidden = |wrong: &Wrong| wrong.halves.keys().copied().find(|txn| !shows(*txn));
+            while let Some(txn) = hidden(&self.wrong) {
+                self.wrong.change(txn, at, |half| *half = Half::default());
+            }
         }
-        let lost = ledger.total().abs_diff(ledger.setting.total);
         if lost != self.wrong.lost {
             self.wrong.reach(at);
             self.wrong.lost = lost;

@@ -6,6 +6,7 @@ macro_rules! laws {
         $(
             impl Part for $folder::Process {
                 type Counts = $folder::measure::Measures;
+                type Laws = $folder::law::Laws;
 
                 fn runs(spec: &Spec) -> bool {
                     matches!(spec, Spec::$Name(_))
@@ -70,13 +71,14 @@ macro_rules! laws {
                             | Kind::Replied { .. } => return Watched::default(),
                         };
                         let site = Site::<$folder::Process>::new(world, nodes, party);
-                        if let (Seen::Own(_) | Seen::Fault(_), Folds::$Name(counts)) = (seen, folds) {
-                            if let Seen::Fault(fault) = seen {
-                                <$folder::Spec as Setup>::harmed(counts, &site, event.node, fault);
-                            }
-                            <$folder::Spec as Setup>::survey(counts, &site);
+                        if let (Seen::Fault(fault), Folds::$Name(counts)) = (seen, &mut *folds) {
+                            <$folder::Spec as Setup>::harmed(counts, &site, event.node, fault);
                         }
-                        laws.read(Moment::of(event), seen, &site, common)
+                        let watched = laws.read(Moment::of(event), seen, &site, common);
+                        if let (Seen::Own(_) | Seen::Fault(_), Folds::$Name(counts)) = (seen, folds) {
+                            <$folder::Spec as Setup>::survey(counts, laws, &site);
+                        }
+                        watched
                     })*
                 }
             }
