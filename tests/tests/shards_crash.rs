@@ -140,6 +140,14 @@ fn the_leader_of_a_group_has_a_name_and_is_restarted_under_it() {
 }
 
 #[test]
+fn a_message_of_a_leader_can_be_dropped() {
+    let session = named("every 1ms from 1s until 1100ms drop g1.leader -> n2");
+    assert!(crate::transfers::number(&session, "lost-messages") > 0);
+    let in_vain = named("at 1s drop controller.leader -> n1").remarks();
+    assert!(in_vain[0].message.contains("none was on its way"), "{in_vain:?}");
+}
+
+#[test]
 fn a_group_that_is_taken_for_a_machine_is_remarked_once() {
     for (line, said) in [
         ("at 1s crash g1", "The machine that leads it is g1.leader."),

@@ -356,7 +356,8 @@ fn word(command: &Command, drawn: bool) -> Option<&'static str> {
 
 /// Why a statement changed nothing.
 fn why(command: &Command, drawn: bool) -> String {
-    if names_of(command).any(|name| leader_of(name).is_some()) {
+    let meddles = matches!(command, Command::Meddle { .. } | Command::Forge { .. });
+    if !meddles && names_of(command).any(|name| leader_of(name).is_some()) {
         return String::from("nobody led when it came");
     }
     String::from(match command {

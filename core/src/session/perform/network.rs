@@ -41,16 +41,16 @@ pub(super) fn change(run: &mut Run, means: &Means<'_>, command: &Command, out: O
             }
         }
         Command::Meddle { from, to, number, meddling } => {
-            for from in run.nodes.meant(from) {
-                for to in run.nodes.meant(to) {
+            for from in means.node(run, from) {
+                for to in means.node(run, to) {
                     let number = number.saturating_sub(1) as usize;
                     run.world.meddle(from, to, number, *meddling, out);
                 }
             }
         }
         Command::Forge { from, to, number, forgery } => {
-            for from in run.nodes.meant(from) {
-                for to in run.nodes.meant(to) {
+            for from in means.node(run, from) {
+                for to in means.node(run, to) {
                     let number = number.saturating_sub(1) as usize;
                     run.world.rewrite(from, to, number, |message| message.forged(forgery), out);
                 }
