@@ -89,7 +89,8 @@ impl Toolbox {
     #[must_use]
     pub fn wasm_opt(&self) -> Option<PathBuf> {
         npm::bring(self, &npm::OF_PAGE).ok();
-        let program = self.find("wasm-opt").or_else(|| npm::program(self, "wasm-opt"))?;
+        // Ours comes first: that of a distribution may be too old for our options.
+        let program = npm::program(self, "wasm-opt").or_else(|| self.find("wasm-opt"))?;
         self.answers(&program.to_string_lossy()).is_some().then_some(program)
     }
 
