@@ -60,6 +60,11 @@ pub trait Machine: Clone + Debug + Sized {
     fn message_entries(_message: &Self::Message) -> u64 {
         0
     }
+    /// What the trace keeps of a message, if not all of it. Its hash must cover `digest`, which is that of the event that
+    /// sent the message: so two traces still differ where their messages did.
+    fn abridged(_message: &Self::Message, _digest: u64) -> Option<Self::Message> {
+        None
+    }
     /// How many bytes a write takes on the disk.
     fn write_bytes(write: &Self::Write) -> u64;
     /// In how many places of the disk a write lies: the disk takes its time for each of them before bytes move.
@@ -151,6 +156,7 @@ pub enum Effect<M: Machine> {
 
 impl<M: Machine> Effect<M> {
     /// What a machine inside another one says, in the other one's words.
+    #[inline]
     pub fn lift<O: Machine>(self) -> Effect<O>
     where
         O::Message: From<M::Message>,
@@ -213,11 +219,22 @@ impl<'a, M: Machine> Turn<'a, M> {
         Self { id, now, wall: now, landed: 0, rng, out: Out::List(effects) }
     }
 
+    /// A turn whose effects are handed over as they are said, for a machine that reads neither `wall` nor `landed`.
+    pub fn passing(
+        id: NodeId,
+        now: Time,
+        rng: &'a mut Rng,
+        take: &'a mut dyn FnMut(Effect<M>),
+    ) -> Self {
+        Self { id, now, wall: now, landed: 0, rng, out: Out::Outer(take) }
+    }
+
     fn say(&mut self, effect: Effect<M>) {
         self.out.take(effect);
     }
 
     /// Says that a message should go.
+    #[inline]
     pub fn send(&mut self, to: NodeId, message: M::Message) {
         self.say(Effect::Send { to, message });
     }

@@ -1,7 +1,7 @@
 //! What a sharded store promises in numbers, and where it lays its replicas. All times are simulated.
 
 use shardlab::base::{Span, Time};
-use shardlab::session::{EventFact, Session};
+use shardlab::session::{Compared, Comparison, EventFact, Session};
 use shardlab::tenant::shards::configuration::Configuration;
 use shardlab::tenant::shards::heat::{Count, Map};
 use shardlab::tenant::shards::{Process, fact};
@@ -325,4 +325,17 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
     );
     let refused = Session::open("shards 3 machines\nat 1s c1: get x by snapshot\n").diagnostics();
     assert!(refused.iter().any(|it| it.message.contains("needs old versions")), "{refused:?}");
+}
+
+/// A trace keeps only the labels of envelopes. These two differ first in how a group begins, which no label tells.
+#[test]
+fn a_what_if_differs_at_the_first_envelope_with_another_content() {
+    let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
+    let session = held(text);
+    let mut comparison = Comparison::new(&session, &format!("{text}bug lose-dedup\n"));
+    let found = std::iter::repeat_with(|| comparison.step(&session, 10_000))
+        .find(|it| !matches!(it, Compared::SoFar(_)));
+    let Some(Compared::Differs(first)) = found else { panic!("{found:?}") };
+    assert_eq!(first.here, first.there);
+    assert!(first.here.as_ref().is_some_and(|it| it.text.contains("append: g1")), "{first:?}");
 }

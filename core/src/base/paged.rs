@@ -102,7 +102,7 @@ impl<K, V> PagedMap<K, V> {
     /// The last entry.
     #[must_use]
     pub fn last(&self) -> Option<(&K, &V)> {
-        self.iter().next_back()
+        self.pages.last()?.last().map(|(key, value)| (key, value))
     }
 
     /// Takes the first entry out.
@@ -369,6 +369,19 @@ impl<T: Ord + Clone> PagedSet<T> {
     #[must_use]
     pub fn first(&self) -> Option<&T> {
         self.iter().next()
+    }
+
+    /// The last of them.
+    #[must_use]
+    pub fn last(&self) -> Option<&T> {
+        self.0.last().map(|(item, ())| item)
+    }
+
+    /// Takes the last one out.
+    pub fn pop_last(&mut self) -> Option<T> {
+        let (item, ()) = self.0.pages.last_mut()?.pop()?;
+        self.0.drop_if_empty(self.0.pages.len() - 1);
+        Some(item)
     }
 
     /// True if it is one of them.

@@ -6,12 +6,14 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A page has so many things.
-const PAGE: usize = 32;
+const PAGE: usize = 16;
 
 /// The list.
 #[derive(Clone, Debug)]
 pub struct Shelf<T> {
-    pages: Vec<Arc<[T]>>,
+    pages: Arc<Vec<Arc<[T]>>>,
+    /// How many things they have: the end of the list is found without a look at them.
+    paged: usize,
     /// What does not fill a page.
     tail: Vec<T>,
     /// So many things at the beginning were let go: less than a page.
@@ -20,7 +22,7 @@ pub struct Shelf<T> {
 
 impl<T> Default for Shelf<T> {
     fn default() -> Self {
-        Self { pages: Vec::new(), tail: Vec::new(), gone: 0 }
+        Self { pages: Arc::default(), paged: 0, tail: Vec::new(), gone: 0 }
     }
 }
 
@@ -34,7 +36,7 @@ impl<T> Shelf<T> {
     /// How many things there are.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.pages.len() * PAGE + self.tail.len() - self.gone
+        self.paged + self.tail.len() - self.gone
     }
 
     /// True if there are none.
@@ -47,7 +49,7 @@ impl<T> Shelf<T> {
     #[must_use]
     pub fn get(&self, at: usize) -> Option<&T> {
         let at = at.checked_add(self.gone)?;
-        match at.checked_sub(self.pages.len() * PAGE) {
+        match at.checked_sub(self.paged) {
             Some(at) => self.tail.get(at),
             None => self.pages.get(at / PAGE)?.get(at % PAGE),
         }
@@ -67,7 +69,8 @@ impl<T> Shelf<T> {
     /// Adds a thing at the end.
     pub fn push(&mut self, thing: T) {
         if self.tail.len() == PAGE {
-            self.pages.push(self.tail.drain(..).collect());
+            Arc::make_mut(&mut self.pages).push(self.tail.drain(..).collect());
+            self.paged += PAGE;
         }
         self.tail.push(thing);
     }
@@ -76,8 +79,9 @@ impl<T> Shelf<T> {
     pub fn forget(&mut self, count: usize) {
         self.gone += count.min(self.len());
         let whole = (self.gone / PAGE).min(self.pages.len());
-        self.pages.drain(..whole);
+        Arc::make_mut(&mut self.pages).drain(..whole);
         self.gone -= whole * PAGE;
+        self.paged -= whole * PAGE;
         if self.pages.is_empty() {
             self.tail.drain(..core::mem::take(&mut self.gone));
         }
@@ -91,9 +95,10 @@ impl<T> Shelf<T> {
         let end = count.min(self.len()) + self.gone;
         if let Some(page) = self.pages.get(end / PAGE) {
             self.tail = page.to_vec();
-            self.pages.truncate(end / PAGE);
+            Arc::make_mut(&mut self.pages).truncate(end / PAGE);
+            self.paged = self.pages.len() * PAGE;
         }
-        self.tail.truncate(end - self.pages.len() * PAGE);
+        self.tail.truncate(end - self.paged);
     }
 }
 

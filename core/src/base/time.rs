@@ -17,6 +17,16 @@ pub struct Span(pub u64);
 carried!(struct Span { 0 });
 
 impl Time {
+    /// The earlier of two moments, either of which may be missing.
+    #[inline]
+    #[must_use]
+    pub fn earlier(one: Option<Self>, two: Option<Self>) -> Option<Self> {
+        match (one, two) {
+            (Some(one), Some(two)) => Some(one.min(two)),
+            _ => one.or(two),
+        }
+    }
+
     /// The moment at which every run begins.
     pub const ZERO: Self = Self(0);
     /// Later than every moment of any run.

@@ -14,7 +14,7 @@ use alloc::string::String;
 /// What keys hold, by their places, as far as the client knows.
 #[derive(Clone, Debug, Default)]
 pub struct Belief {
-    known: Layered<u64, Value, 32>,
+    known: Layered<Value>,
     /// What it has heard since it last had to know: most clients never compare and swap.
     heard: Shelf<(u64, Value)>,
 }
@@ -50,7 +50,10 @@ impl Belief {
         made: &mut u64,
         rng: &mut Rng,
     ) -> Op {
-        *made += u64::from(!verb.reads());
+        if verb.reads() {
+            return Op { verb, key, value: None, expected: None };
+        }
+        *made += 1;
         let name = format!("{}.{made}", work.turn.0 + 1);
         let (value, expected) = match verb {
             Verb::Get | Verb::Scan(_) | Verb::Delete => (None, None),

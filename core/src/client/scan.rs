@@ -8,10 +8,11 @@ use super::{Heard, Op, Outcome, Verb};
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::order;
-use crate::store::{CowMap, Item, Key, Value};
+use crate::store::{CowMap, Item, Key, Keyed, Value};
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::borrow::Borrow;
 use core::hash::{Hash, Hasher};
 
 /// A scan wants at most so many keys.
@@ -68,8 +69,8 @@ impl Rows {
 }
 
 /// What a node has for a scan, before `end`, of the keys that it answers for.
-pub fn read(
-    items: &mut CowMap<Item>,
+pub fn read<T: Keyed + Borrow<Item>>(
+    items: &mut CowMap<T>,
     (from, count): (&Key, u16),
     end: Option<&Key>,
     is_own: &dyn Fn(&Key) -> bool,
@@ -78,6 +79,7 @@ pub fn read(
     let counts = |item: &&Item| item.value != Value::Gone && is_own(&item.key);
     items
         .by_text(from.text())
+        .map(T::borrow)
         .take_while(within)
         .filter(counts)
         .take(count.into())

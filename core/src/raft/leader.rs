@@ -280,9 +280,14 @@ impl<P: Payload> Node<P> {
         // A round that has not begun cannot be answered; who takes names for rounds does not see that.
         let begun = round <= self.leading.round || self.makes(Bug::ReusedRead);
         let Some(progress) = self.progress_of(from) else { return };
+        // As after most heartbeats, there is nothing to send.
+        let has_all = progress.matched >= last && matches!(progress.stage, Stage::Replicate);
         if begun && round > progress.round {
             progress.round = round;
             self.confirm(turn);
+        }
+        if has_all {
+            return;
         }
         self.nudge(from, turn);
         self.send_to(from, turn);

@@ -105,7 +105,7 @@ impl<P: Payload> Machine for Node<P> {
 
     fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
         match input {
-            Input::Message { from, message } => self.receive(from, message, turn),
+            Input::Message { from, message } => self.receive(from, &message, turn),
             Input::Timer(timer) => self.ring(timer, turn),
             // What the disk holds is unknown now; a start finds it out.
             Input::WriteFailed(_) => return turn.halt(),

@@ -4,6 +4,7 @@ use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
 use super::membership::{Membership, ReplicaId};
 use super::node::Role;
+use super::subject::Subject;
 use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::base::{Form, NodeId, Time};
@@ -190,43 +191,13 @@ impl<P: Payload> Message<P> {
     /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
-        match &self.body {
-            Body::RequestVote { pre: true, .. } => "pre-vote?",
-            Body::RequestVote { .. } => "vote?",
-            Body::Vote { granted: true, pre: true } => "pre-vote",
-            Body::Vote { granted: true, .. } => "vote",
-            Body::Vote { .. } => "no vote",
-            Body::Append { .. } => "append",
-            Body::Appended { .. } => "appended",
-            Body::Rejected { .. } => "rejected",
-            Body::Forgotten => "forgotten",
-            Body::Heartbeat { round: 0, .. } => "commit",
-            Body::Heartbeat { .. } => "heartbeat",
-            Body::HeartbeatReply { .. } => "alive",
-            Body::InstallSnapshot { .. } => "snapshot",
-            Body::SnapshotTaken { .. } => "taken",
-            Body::TimeoutNow => "stand now",
-            Body::ReadIndex { .. } => "read index?",
-            Body::ReadIndexReply { .. } => "read index",
-        }
+        Subject::of(&self.body).word()
     }
 
     /// How it is drawn.
     #[must_use]
     pub fn form(&self) -> Form {
-        match &self.body {
-            Body::RequestVote { .. } | Body::TimeoutNow => Form::Stand,
-            Body::Vote { granted: true, .. } => Form::Yes,
-            Body::Vote { granted: false, .. } | Body::Rejected { .. } | Body::Forgotten => Form::No,
-            Body::Append { .. } => Form::Data,
-            Body::Heartbeat { .. } => Form::Pulse,
-            Body::InstallSnapshot { .. } => Form::Block,
-            Body::Appended { .. }
-            | Body::HeartbeatReply { .. }
-            | Body::SnapshotTaken { .. }
-            | Body::ReadIndex { .. }
-            | Body::ReadIndexReply { .. } => Form::Ack,
-        }
+        Subject::of(&self.body).form()
     }
 }
 

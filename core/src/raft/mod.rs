@@ -67,6 +67,7 @@ mod read;
 mod readmit;
 mod reconfigure;
 mod snapshot;
+mod subject;
 pub mod tell;
 
 pub use app::{App, Replica};

@@ -22,6 +22,7 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 pub(super) use saving::Disk;
+use smallvec::SmallVec;
 
 /// What a node is at the moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -51,34 +52,36 @@ impl Role {
 }
 
 /// A node.
+// What a heartbeat needs comes first and lies together: a host steps through hundreds of nodes that are not in the cache.
 #[derive(Clone, Debug)]
+#[repr(C)]
 pub struct Node<P: Payload> {
     pub(super) id: NodeId,
     /// Which replica this node is, by its disk.
     pub(super) replica: ReplicaId,
-    pub(super) config: Arc<Config>,
     pub(super) term: Term,
-    pub(super) vote: Option<NodeId>,
     pub(super) role: Role,
     pub(super) leader: Option<NodeId>,
-    pub(super) log: Log<P>,
-    pub(super) snapshot: Option<Arc<Snapshot<P>>>,
-    /// The members from a place on, oldest first; the last ones are in force.
-    pub(super) memberships: Vec<(Index, Arc<Membership>)>,
-    pub(super) commit: Index,
-    pub(super) applied: Index,
-    pub(super) votes: Vec<(NodeId, bool)>,
+    pub(super) config: Arc<Config>,
     /// When it last heard a leader, on its own clock.
     pub(super) heard_at: Option<Time>,
     /// Since when it waits to stand for election, and for how long.
     pub(super) waits: (Time, Span),
-    pub(super) disk: Disk<P>,
-    pub(super) leading: LeaderState<P>,
-    pub(super) incoming: Option<Incoming>,
-    pub(super) installed: Option<Arc<Snapshot<P>>>,
-    pub(super) reading: PendingReads,
     /// A moment on the leader's clock up to which this node has everything, as the leader vouches.
     pub(super) fresh: Option<Time>,
+    pub(super) commit: Index,
+    pub(super) applied: Index,
+    pub(super) installed: Option<Arc<Snapshot<P>>>,
+    /// The members from a place on, oldest first; the last ones are in force.
+    pub(super) memberships: SmallVec<[(Index, Arc<Membership>); 1]>,
+    pub(super) log: Log<P>,
+    pub(super) disk: Disk<P>,
+    pub(super) leading: LeaderState<P>,
+    pub(super) reading: PendingReads,
+    pub(super) vote: Option<NodeId>,
+    pub(super) snapshot: Option<Arc<Snapshot<P>>>,
+    pub(super) votes: Vec<(NodeId, bool)>,
+    pub(super) incoming: Option<Incoming>,
 }
 
 /// What only a leader knows.
@@ -149,7 +152,7 @@ impl<P: Payload> Node<P> {
             leader: None,
             log,
             snapshot: durable.snapshot.clone(),
-            memberships: alloc::vec![base.clone()],
+            memberships: SmallVec::from([base.clone()]),
             commit: base.0,
             applied: base.0,
             votes: Vec::new(),
@@ -181,13 +184,19 @@ impl<P: Payload> Node<P> {
 
     // --- What its owner takes --------------------------------------------------------------------
 
+    /// True if there are committed entries or a snapshot that the owner has not taken.
+    #[must_use]
+    pub fn has_committed(&self) -> bool {
+        self.applied < self.commit || self.installed.is_some()
+    }
+
     /// The next committed entry that the owner has not taken, if any.
-    pub fn next_committed(&mut self) -> Option<(Index, Entry<P>)> {
+    pub fn next_committed(&mut self) -> Option<(Index, &Entry<P>)> {
         if self.applied >= self.commit || self.installed.is_some() {
             return None;
         }
         let index = self.applied.next();
-        let entry = self.log.get(index)?.clone();
+        let entry = self.log.get(index)?;
         self.applied = index;
         Some((index, entry))
     }
@@ -233,19 +242,19 @@ impl<P: Payload> Node<P> {
     // --- What comes in ---------------------------------------------------------------------------
 
     /// Takes a message.
-    pub fn receive(&mut self, from: NodeId, message: Message<P>, turn: &mut NodeTurn<'_, P>) {
-        let Message { term, replica, to, body } = message;
-        let known = self.is_from_known(from, replica, &body);
+    pub fn receive(&mut self, from: NodeId, message: &Message<P>, turn: &mut NodeTurn<'_, P>) {
+        let Message { term, replica, to, ref body } = *message;
+        let known = self.is_from_known(from, replica, body);
         // Also the term of one that nobody knows counts: it takes nothing from a leader of an older one.
         if term > self.term {
-            if !self.meet_newer(from, term, &body, turn) {
+            if !self.meet_newer(from, term, body, turn) {
                 return;
             }
-        } else if term < self.term && !self.meet_older(from, &body, turn) {
+        } else if term < self.term && !self.meet_older(from, body, turn) {
             return;
         }
         let meant = to == self.replica;
-        match body {
+        match *body {
             _ if !known => {}
             // The replica that is asked has lost its disk since; this one does not vote in its name.
             Body::RequestVote { pre, .. } if !meant => {
@@ -261,17 +270,17 @@ impl<P: Payload> Node<P> {
                 self.answer_beat(from, round, turn);
             }
             Body::Forgotten | Body::TimeoutNow if !meant => {}
-            Body::Append { prev, entries, commit, acked } => {
+            Body::Append { prev, ref entries, commit, acked } => {
                 self.follow(from, turn);
-                self.on_append(from, prev, &entries, commit, acked, turn);
+                self.on_append(from, prev, entries, commit, acked, turn);
             }
             Body::Heartbeat { commit, round, stamp } => {
                 self.follow(from, turn);
                 self.on_heartbeat(from, commit, round, stamp, turn);
             }
-            Body::InstallSnapshot { mark, offset, bytes, whole } => {
+            Body::InstallSnapshot { mark, offset, bytes, ref whole } => {
                 self.follow(from, turn);
-                self.on_piece(from, mark, offset, bytes, whole, turn);
+                self.on_piece(from, mark, offset, bytes, whole.clone(), turn);
             }
             Body::Appended { upto } => self.on_appended(from, upto, turn),
             Body::Rejected { prev, hint, acked } => self.on_rejected(from, prev, hint, acked, turn),

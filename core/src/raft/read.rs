@@ -171,6 +171,9 @@ impl<P: Payload> Node<P> {
 
     /// Looks which rounds a majority has answered, renews the lease, and lets reads go.
     pub(super) fn confirm(&mut self, turn: &mut NodeTurn<'_, P>) {
+        if self.leading.rounds.is_empty() && self.reading.waiting.is_empty() {
+            return;
+        }
         let members = self.members();
         let leading = &self.leading;
         let answered = |node: NodeId| {

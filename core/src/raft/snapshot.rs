@@ -141,7 +141,7 @@ impl<P: Payload> Node<P> {
         self.log.restart(mark);
         self.disk.appends.clear();
         self.leading.stored = mark.index;
-        self.memberships = alloc::vec![(mark.index, snapshot.members.clone())];
+        self.memberships = [(mark.index, snapshot.members.clone())].into();
         self.note_members(turn);
         self.commit = mark.index;
         self.applied = mark.index;

@@ -205,12 +205,7 @@ impl Run {
         if !self.awaited.is_empty() {
             return Some(self.now());
         }
-        let order = self.next_order(script).map(Order::at);
-        let world = self.world.due();
-        let next = match (order, world) {
-            (Some(one), Some(two)) => one.min(two),
-            (one, two) => one.or(two)?,
-        };
+        let next = Time::earlier(self.next_order(script).map(Order::at), self.world.due())?;
         (next <= script.end).then_some(next)
     }
 
@@ -439,6 +434,7 @@ impl Run {
 
     /// Lets everything that watches read the event at a place. Statements that it sets off add events;
     /// `cascade` counts them.
+    #[inline]
     pub(super) fn read_one(
         &mut self,
         script: &Script,
@@ -448,7 +444,7 @@ impl Run {
     ) {
         let event = &out[*at];
         *at += 1;
-        let (node, seq, now) = (event.node, event.seq, event.at);
+        let (node, now) = (event.node, event.at);
         let actor = self.nodes.get(node).map(|actor| (actor.cluster, actor.role));
         let before = self.measures.changes();
         let mut broken = false;
@@ -464,10 +460,31 @@ impl Run {
                 }
             }
             self.measures.read(cluster, event);
-            if let Some(laws) = self.laws.get_mut(cluster).and_then(Option::as_mut) {
+            if Laws::sees(event)
+                && let Some(laws) = self.laws.get_mut(cluster).and_then(Option::as_mut)
+            {
                 broken = self.measures.watch(laws, event, (&self.world, &self.nodes, cluster));
             }
         }
+        let has_changed = self.measures.changes() != before;
+        // Most events are messages and alarms that nobody waits for.
+        let is_plain = !matches!(event.kind, Kind::Noted(_) | Kind::Fault(_));
+        if !is_plain || broken || has_changed || !script.triggers.is_empty() {
+            self.react(script, (out, *at - 1), (broken, has_changed), cascade);
+        }
+    }
+
+    /// Lets the judge and the triggers see the event at a place, which may have broken a law or changed a number.
+    #[inline(never)]
+    fn react(
+        &mut self,
+        script: &Script,
+        (out, at): (&mut Vec<Event<Process>>, usize),
+        (broken, has_changed): (bool, bool),
+        cascade: &mut u32,
+    ) {
+        let event = &out[at];
+        let (node, seq, now) = (event.node, event.seq, event.at);
         let mut stop = false;
         match &event.kind {
             Kind::Noted(Note::Script(ScriptNote::Said(text))) => {
@@ -484,7 +501,7 @@ impl Run {
         if broken {
             fired.extend(self.triggered(script, event.at, Some(("broken", node))));
         }
-        if self.measures.changes() != before {
+        if has_changed {
             self.look(script, now, seq);
         }
         if stop {

@@ -278,10 +278,12 @@ impl Timeline {
     }
 
     fn record(&mut self) {
-        for event in self.events.drain(..) {
-            self.marks.read(&event, &self.front);
-            self.trace.push(event);
+        for event in &self.events {
+            if matches!(event.kind, Kind::Noted(_) | Kind::Fault(_)) {
+                self.marks.read(event, &self.front);
+            }
         }
+        self.trace.append(&mut self.events);
     }
 
     /// An event as a screen shows it.

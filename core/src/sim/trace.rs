@@ -35,7 +35,7 @@ pub enum Kind<M: Machine> {
         to: NodeId,
         /// How long it is on the wire.
         bytes: u32,
-        /// What it says.
+        /// What it says, as far as a trace keeps that ([`Machine::abridged`]).
         message: M::Message,
     },
     /// A message arrived; the cause is its [`Kind::Sent`].
@@ -228,14 +228,9 @@ impl<M: Machine> Event<M> {
 /// just written in several.
 #[inline(always)]
 pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind<M>) -> u64 {
-    let mut fold = Fold::default();
-    fold.write_u64(at.0);
-    fold.write_u64(u64::from(node.0) << 32 | u64::from(cause));
+    let mut fold = head(at, node, cause);
     match kind {
-        Kind::Sent { to, bytes, message } => {
-            fold.write_u64(1 << 60 | u64::from(to.0) << 28 ^ u64::from(*bytes));
-            message.hash(&mut fold);
-        }
+        Kind::Sent { to, bytes, message } => return sent_digest(fold, *to, *bytes, message),
         Kind::Delivered { from } => fold.write_u64(2 << 60 | u64::from(from.0)),
         Kind::Lost { why } => fold.write_u64(3 << 60 | *why as u64),
         Kind::Rang(timer) => {
@@ -260,6 +255,23 @@ pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind
             fault.hash(&mut fold);
         }
     }
+    fold.finish()
+}
+
+/// How the digest of every event begins.
+#[inline(always)]
+pub(super) fn head(at: Time, node: NodeId, cause: u32) -> Fold {
+    let mut fold = Fold::default();
+    fold.write_u64(at.0);
+    fold.write_u64(u64::from(node.0) << 32 | u64::from(cause));
+    fold
+}
+
+/// The digest of an event with that head, which sends a message.
+#[inline(always)]
+pub(super) fn sent_digest(mut fold: Fold, to: NodeId, bytes: u32, message: &impl Hash) -> u64 {
+    fold.write_u64(1 << 60 | u64::from(to.0) << 28 ^ u64::from(bytes));
+    message.hash(&mut fold);
     fold.finish()
 }
 
@@ -295,6 +307,18 @@ impl<M: Machine> Trace<M> {
             }
         }
         self.len += 1;
+    }
+
+    /// Adds the next events, and leaves their list empty.
+    pub fn append(&mut self, events: &mut Vec<Event<M>>) {
+        let follow = events.first().is_some_and(|first| first.seq == self.len);
+        match self.chunks.last_mut() {
+            Some(chunk) if follow && chunk.len() + events.len() <= CHUNK => {
+                self.len += events.len() as u32;
+                chunk.append(events);
+            }
+            _ => events.drain(..).for_each(|event| self.push(event)),
+        }
     }
 
     /// How many events there are.

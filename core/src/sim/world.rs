@@ -76,7 +76,12 @@ pub struct World<M: Machine> {
     trace: TraceWriter,
     requests: u32,
     effects: Vec<Effect<M>>,
+    /// Empty lists of effects, kept for their room.
+    spare: Vec<Vec<Effect<M>>>,
 }
+
+/// So many of them are kept.
+const SPARE_MAX: usize = 16;
 
 impl<M: Machine> World<M> {
     /// An empty world.
@@ -91,6 +96,7 @@ impl<M: Machine> World<M> {
             trace: TraceWriter { seq: 0, hash: seed },
             requests: 0,
             effects: Vec::new(),
+            spare: Vec::new(),
         }
     }
 
@@ -270,7 +276,7 @@ impl<M: Machine> World<M> {
                 }
             }
             Pending::Alarm { node, life, timer, number, armed } => {
-                let place = slot.alarms.iter().position(|alarm| *alarm == (timer, number));
+                let place = slot.alarms.iter().position(|alarm| alarm.1 == number);
                 if let Some(place) = place.filter(|_| slot.life == life) {
                     slot.alarms.swap_remove(place);
                     let cause = self.trace.write(out, self.now, node, armed, Kind::Rang(timer));
@@ -289,7 +295,7 @@ impl<M: Machine> World<M> {
             }
             Pending::Worked { node, number } => self.worked(node, number, out),
             Pending::Order { node, id, request, cause } => {
-                self.turn(node, cause, Input::Request { id, request }, out);
+                self.turn(node, cause, Input::Request { id, request: *request }, out);
             }
         }
         true
@@ -338,7 +344,7 @@ impl<M: Machine> World<M> {
         match self.power(node) {
             Power::Up => self.turn(node, cause, Input::Request { id, request }, out),
             Power::Paused => {
-                let order = Pending::Order { node, id, request, cause };
+                let order = Pending::Order { node, id, request: Box::new(request), cause };
                 self.nodes[node.index()].waiting.push(order);
             }
             Power::Down => {}
@@ -351,6 +357,7 @@ impl<M: Machine> World<M> {
         self.trace.write(out, self.now, node, NO_CAUSE, Kind::Noted(note));
     }
 
+    #[inline]
     fn turn(&mut self, node: NodeId, cause: u32, input: Input<M>, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes.as_mut_slice()[node.index()];
         if let Some(machine) = &mut slot.machine {
@@ -359,7 +366,9 @@ impl<M: Machine> World<M> {
             turn.wall = slot.clock.wall(self.now);
             turn.landed = slot.landed;
             machine.step(input, &mut turn);
-            self.apply(node, cause, out);
+            if !self.effects.is_empty() {
+                self.apply(node, cause, out);
+            }
         }
     }
 
@@ -414,30 +423,39 @@ impl<M: Machine> World<M> {
         mut held: Vec<Effect<M>>,
         out: &mut Vec<Event<M>>,
     ) {
-        self.effects.append(&mut held);
-        self.apply(node, cause, out);
+        core::mem::swap(&mut self.effects, &mut held);
+        if self.spare.len() < SPARE_MAX {
+            self.spare.push(held);
+        }
+        self.carry_out(node, cause, out);
     }
 
-    /// Does what a machine has just said, in that order, and leaves the list of effects empty.
+    /// Takes the effects that are left, to wait for a write.
+    fn hold_back(&mut self) -> Vec<Effect<M>> {
+        core::mem::replace(&mut self.effects, self.spare.pop().unwrap_or_default())
+    }
+
+    /// Does what a machine has just said, in that order.
     fn apply(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         if self.effects.len() > 1 {
             self.effects.reverse();
         }
+        self.carry_out(node, cause, out);
+    }
+
+    /// Does the effects from the last in the list to the first, and leaves it empty.
+    fn carry_out(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         while let Some(effect) = self.effects.pop() {
             match effect {
                 Effect::Send { to, message } => {
                     let now = self.now;
-                    let bytes = M::message_bytes(&message);
+                    let size = M::message_bytes(&message);
+                    let bytes = size.min(u64::from(u32::MAX)) as u32;
+                    let sent =
+                        self.trace.write_sent(out, (now, node, cause), (to, bytes, &message));
                     let known = to.index() < self.nodes.len();
-                    let kind = Kind::Sent {
-                        to,
-                        bytes: bytes.min(u64::from(u32::MAX)) as u32,
-                        message: message.clone(),
-                    };
-                    let sent = self.trace.write(out, now, node, cause, kind);
                     let passage =
-                        if known { self.network.pass(now, node, to, bytes) } else { Passage::Lost };
-                    let bytes = bytes.min(u64::from(u32::MAX)) as u32;
+                        if known { self.network.pass(now, node, to, size) } else { Passage::Lost };
                     let arrival =
                         Pending::Arrival { from: node, to, sent, left: now, bytes, message };
                     match passage {
@@ -469,7 +487,7 @@ impl<M: Machine> World<M> {
                     self.nodes[node.index()].alarms.retain(|alarm| alarm.0 != timer);
                 }
                 Effect::Save(write) => {
-                    let rest = self.effects.drain(..).rev().collect();
+                    let rest = self.hold_back();
                     let slot = &mut self.nodes[node.index()];
                     let bytes = M::write_bytes(&write);
                     let size = (bytes, M::write_places(&write));
@@ -485,9 +503,9 @@ impl<M: Machine> World<M> {
                     return;
                 }
                 Effect::Fence => {
-                    let slot = &mut self.nodes[node.index()];
-                    if !slot.held.is_empty() {
-                        let rest = self.effects.drain(..).rev().collect();
+                    if !self.nodes[node.index()].held.is_empty() {
+                        let rest = self.hold_back();
+                        let slot = &mut self.nodes[node.index()];
                         let (due, life) = (slot.disk.answered(), slot.life);
                         let (write, lie, fails) = (None, None, None);
                         slot.held.push_back(Held { write, rest, cause, bytes: 0, lie, fails });

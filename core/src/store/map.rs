@@ -5,7 +5,6 @@ use super::engine::{Bounds, Engine};
 use super::item::Key;
 use crate::base::carry::{Bytes, Carry, pack_all};
 use crate::base::order;
-use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Bound;
@@ -16,16 +15,22 @@ pub trait Keyed: Clone {
     fn key(&self) -> &Key;
 }
 
-/// An ordered collection whose copies are cheap: a checkpoint of a hundred thousand keys is a few
-/// hundred counters, and a change after it copies one small bucket.
+impl<T: Keyed> Keyed for Arc<T> {
+    fn key(&self) -> &Key {
+        T::key(self)
+    }
+}
+
+/// An ordered collection whose copies are cheap: a checkpoint of a hundred thousand keys is one
+/// counter. The first change after it copies the list of buckets, and each change one small bucket.
 #[derive(Clone, Debug)]
 pub struct CowMap<T> {
     /// Each in one piece of memory: a look into one of many buckets waits for little else than memory.
-    buckets: Vec<Arc<[T]>>,
+    buckets: Arc<[Arc<[T]>]>,
     bits: u32,
     len: u64,
     /// Made by the first scan.
-    alphabet: Option<Box<Alphabet>>,
+    alphabet: Option<Arc<Alphabet>>,
 }
 
 /// The top bits of a position choose the bucket, so buckets are in the order of positions. Small
@@ -49,7 +54,7 @@ impl<T: Keyed + Carry> Carry for CowMap<T> {
 
 impl<T> Default for CowMap<T> {
     fn default() -> Self {
-        Self { buckets: Vec::new(), bits: *BITS.start(), len: 0, alphabet: None }
+        Self { buckets: Arc::default(), bits: *BITS.start(), len: 0, alphabet: None }
     }
 }
 
@@ -62,15 +67,19 @@ impl<T: Keyed> CowMap<T> {
         let old = core::mem::take(&mut self.buckets);
         self.bits += 1;
         let mut things = old.iter().flat_map(|bucket| bucket.iter()).peekable();
+        let mut buckets = Vec::new();
         for place in 0..1 << self.bits {
             let here = |thing: &&T| self.bucket(thing.key().position()) == place;
             let bucket: Vec<T> = core::iter::from_fn(|| things.next_if(here).cloned()).collect();
-            self.buckets.push(bucket.into());
+            buckets.push(bucket.into());
         }
+        self.buckets = buckets.into();
     }
 
     fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
-        bucket.binary_search_by(|thing| thing.key().cmp(key))
+        // A bucket is short and seldom in the cache. Read in a row it waits for memory once, searched at every step.
+        let at = bucket.iter().take_while(|thing| thing.key() < key).count();
+        if bucket.get(at).is_some_and(|thing| thing.key() == key) { Ok(at) } else { Err(at) }
     }
 
     /// The thing with that key.
@@ -83,7 +92,7 @@ impl<T: Keyed> CowMap<T> {
     /// The thing with that key, to be changed.
     pub fn get_mut(&mut self, key: &Key) -> Option<&mut T> {
         let place = self.bucket(key.position());
-        let bucket = self.buckets.get_mut(place)?;
+        let bucket = Arc::make_mut(&mut self.buckets).get_mut(place)?;
         let at = Self::find(bucket, key).ok()?;
         Arc::make_mut(bucket).get_mut(at)
     }
@@ -92,10 +101,10 @@ impl<T: Keyed> CowMap<T> {
     pub fn at(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
         self.make_room();
         let place = self.bucket(key.position());
-        let bucket = &mut self.buckets[place];
+        let bucket = &mut Arc::make_mut(&mut self.buckets)[place];
         let at = Self::find(bucket, key).unwrap_or_else(|at| {
             if let Some(alphabet) = &mut self.alphabet {
-                alphabet.add(key);
+                Arc::make_mut(alphabet).add(key);
             }
             *bucket = with(bucket, at, make());
             self.len += 1;
@@ -106,7 +115,7 @@ impl<T: Keyed> CowMap<T> {
 
     fn make_room(&mut self) {
         if self.buckets.is_empty() {
-            self.buckets = alloc::vec![Arc::default(); 1 << self.bits];
+            self.buckets = alloc::vec![Arc::default(); 1 << self.bits].into();
         } else if self.len > FILL << self.bits && self.bits < *BITS.end() {
             self.grow();
         }
@@ -116,12 +125,12 @@ impl<T: Keyed> CowMap<T> {
     pub fn put(&mut self, thing: T) -> Option<T> {
         self.make_room();
         let place = self.bucket(thing.key().position());
-        let bucket = &mut self.buckets[place];
+        let bucket = &mut Arc::make_mut(&mut self.buckets)[place];
         match Self::find(bucket, thing.key()) {
             Ok(at) => Some(core::mem::replace(&mut Arc::make_mut(bucket)[at], thing)),
             Err(at) => {
                 if let Some(alphabet) = &mut self.alphabet {
-                    alphabet.add(thing.key());
+                    Arc::make_mut(alphabet).add(thing.key());
                 }
                 *bucket = with(bucket, at, thing);
                 self.len += 1;
@@ -144,7 +153,7 @@ impl<T: Keyed> CowMap<T> {
         let place = |thing: &T| place(thing.key().position(), bits);
         let mut all: Vec<T> = Vec::new();
         for part in things.chunk_by(|a, b| place(a) == place(b)) {
-            let bucket = &mut self.buckets[place(&part[0])];
+            let bucket = &mut Arc::make_mut(&mut self.buckets)[place(&part[0])];
             all.clear();
             all.extend_from_slice(bucket);
             for thing in part {
@@ -162,7 +171,7 @@ impl<T: Keyed> CowMap<T> {
     /// Takes out the thing with that key.
     pub fn take(&mut self, key: &Key) -> Option<T> {
         let place = self.bucket(key.position());
-        let bucket = self.buckets.get_mut(place)?;
+        let bucket = Arc::make_mut(&mut self.buckets).get_mut(place)?;
         let at = Self::find(bucket, key).ok()?;
         let thing = bucket[at].clone();
         *bucket = bucket[..at].iter().chain(&bucket[at + 1..]).cloned().collect();
@@ -192,7 +201,7 @@ impl<T: Keyed> CowMap<T> {
         let Self { buckets, bits, alphabet, .. } = self;
         let (buckets, bits) = (&*buckets, *bits);
         let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|it| it.key().clone());
-        let alphabet = alphabet.get_or_insert_with(|| Box::new(Alphabet::new(keys.collect())));
+        let alphabet = alphabet.get_or_insert_with(|| Arc::new(Alphabet::new(keys.collect())));
         alphabet.from(from).filter_map(move |key| {
             let bucket = buckets.get(place(key.position(), bits))?;
             bucket.get(Self::find(bucket, key).ok()?)
@@ -201,7 +210,7 @@ impl<T: Keyed> CowMap<T> {
 
     /// Changes everything, by position.
     pub fn change(&mut self, mut change: impl FnMut(&mut T)) {
-        for bucket in &mut self.buckets {
+        for bucket in Arc::make_mut(&mut self.buckets) {
             if !bucket.is_empty() {
                 for thing in Arc::make_mut(bucket) {
                     change(thing);

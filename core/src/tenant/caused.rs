@@ -119,8 +119,8 @@ pub struct Caused {
     flights: VecDeque<Trail>,
     arrivals: VecDeque<Trail>,
     turn: Turn,
-    /// The last operations of each client.
-    calls: VecMap<NodeId, VecDeque<Call>>,
+    /// The last operations of each client, and the highest number that any of its operations has had.
+    calls: VecMap<NodeId, (VecDeque<Call>, u32)>,
 }
 
 impl Caused {
@@ -202,7 +202,7 @@ impl Caused {
     /// How much of what a client is told is of reads.
     fn answer(&mut self, client: NodeId, op: u32) -> u32 {
         let calls = self.calls.get_mut(&client);
-        let call = calls.and_then(|calls| calls.iter_mut().rev().find(|call| call.op == op));
+        let call = calls.and_then(|(calls, _)| calls.iter_mut().rev().find(|call| call.op == op));
         call.map_or(0, |call| {
             call.answered = true;
             if call.reads { WHOLE } else { 0 }
@@ -211,9 +211,11 @@ impl Caused {
 
     /// A client says, perhaps again, what it wants.
     fn call(&mut self, client: NodeId, op: u32, reads: bool) -> u32 {
-        let calls = self.calls.at(client, VecDeque::new);
+        let (calls, highest) = self.calls.of(client);
         // An operation that is tried again is known; a client that starts anew may count from the start.
-        if let Some(call) = calls.iter_mut().rev().find(|call| call.op == op) {
+        if op <= *highest
+            && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)
+        {
             (call.reads, call.answered) = (reads, false);
         } else {
             while calls.len() >= OPEN_MAX
@@ -221,6 +223,7 @@ impl Caused {
             {
                 calls.pop_front();
             }
+            *highest = op.max(*highest);
             calls.push_back(Call { op, reads, answered: false });
         }
         if reads { WHOLE } else { 0 }
@@ -238,7 +241,11 @@ fn follow(trails: &mut VecDeque<Trail>, trail: Trail, most: usize) {
 }
 
 /// The end of an event's trail: how much of it is of reads.
+#[inline]
 fn leave(trails: &mut VecDeque<Trail>, seq: u32) -> u32 {
+    if trails.is_empty() {
+        return 0;
+    }
     let place = trails.binary_search_by_key(&seq, |trail| trail.seq);
     place.ok().and_then(|at| trails.remove(at)).map_or(0, |trail| trail.share)
 }

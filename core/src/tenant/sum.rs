@@ -520,6 +520,15 @@ macro_rules! tenants {
                 }
             }
 
+            #[inline]
+            fn abridged(message: &Message, digest: u64) -> Option<Message> {
+                match message {
+                    $(Message::$Name(it) => {
+                        <$folder::Process as Machine>::abridged(it, digest).map(Message::$Name)
+                    })*
+                }
+            }
+
             fn write_bytes(write: &Write) -> u64 {
                 match write {
                     $(Write::$Name(it) => <$folder::Process as Machine>::write_bytes(it),)*

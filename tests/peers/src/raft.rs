@@ -225,7 +225,7 @@ impl Ours {
     fn pump(&mut self) {
         while let Some((from, to, message)) = self.queue.pop_front() {
             self.messages += 1;
-            self.turn(to.index(), |node, turn| node.receive(from, message, turn));
+            self.turn(to.index(), |node, turn| node.receive(from, &message, turn));
         }
     }
 

@@ -21,8 +21,9 @@ mod tests {
 
     use super::*;
     use shardlab::base::hash::Fold;
-    use shardlab::session::Session;
-    use shardlab::sim::Kind;
+    use shardlab::scenario::parse;
+    use shardlab::session::script::Script;
+    use shardlab::session::timeline::Timeline;
     use shardlab::tenant::Message;
 
     fn returns<M: Carry + Hash + std::fmt::Debug>(message: &M) {
@@ -33,15 +34,17 @@ mod tests {
 
     /// Carries every message of a run, and gives their kinds.
     fn kinds(store: &str, orders: &str) -> BTreeSet<&'static str> {
-        let mut session = Session::open(&format!(
+        let (scenario, _) = parse(&format!(
             "{store}, snapshot every 1kB\nload 40 keys\ntraffic c: 60/s, 40% get 40% put 20% cas\n\
              at 1s crash n2\nat 3s restart n2\n{orders}\nend 5s"
         ));
-        while !session.compute(100_000) {}
-        let mut kinds = BTreeSet::new();
-        let _ = session.story(|past| {
-            for event in past.trace.since(0) {
-                let Kind::Sent { message, .. } = &event.kind else { continue };
+        let script = Script::new(scenario, Default::default(), Default::default());
+        let mut timeline = Timeline::new(&script);
+        let (mut kinds, mut seen) = (BTreeSet::new(), 0);
+        // They are taken from the wire, as a trace has only the labels of envelopes.
+        while !timeline.extend(&script, 1) {
+            let world = &timeline.front().world;
+            for (_, message) in world.flights().filter(|(flight, _)| flight.sent >= seen) {
                 if let Message::Replicated(message) = message {
                     returns(message);
                     kinds.insert(message.kind());
@@ -50,8 +53,8 @@ mod tests {
                     kinds.insert(message.kind());
                 }
             }
-            Vec::new()
-        });
+            seen = world.seq();
+        }
         kinds
     }
 

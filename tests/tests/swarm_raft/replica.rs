@@ -85,7 +85,7 @@ impl Machine for Replica {
     fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
         let mut read = None;
         turn.within(|turn: &mut Turn<'_, Node<Numbers>>| match input {
-            Input::Message { from, message } => self.node.receive(from, message, turn),
+            Input::Message { from, message } => self.node.receive(from, &message, turn),
             Input::Timer(timer) => self.node.ring(timer, turn),
             Input::WriteFailed(_) => turn.halt(),
             Input::Request { request: Order::Compact, .. } => {

@@ -112,7 +112,7 @@ impl Alarms {
 
     /// The alarm that is due first.
     fn soonest(&self) -> Option<(Time, GroupId, RaftTimer)> {
-        let key = !*self.due.iter().next_back()?;
+        let key = !*self.due.last()?;
         Some((Time((key >> 64) as u64), GroupId((key >> 32) as u32), TIMERS[key as usize % 4]))
     }
 
@@ -122,7 +122,8 @@ impl Alarms {
         if due > self.now {
             return None;
         }
-        self.disarm(group, timer);
+        self.due.pop_last();
+        self.of.of(group)[slot(timer)?] = None;
         Some((group, timer))
     }
 

@@ -115,10 +115,11 @@ impl<A: App> Host<A> {
         if is_quiet {
             self.wake(group, Waking::Told, turn);
         }
-        self.run(group, turn, |node, inner| node.receive(from, message.clone(), inner));
+        self.run(group, turn, |node, inner| node.receive(from, message, inner));
     }
 
     /// A replica that this group's leader may count on does not exist any more.
+    #[inline(never)]
     fn on_gone(
         &mut self,
         from: NodeId,
@@ -135,6 +136,7 @@ impl<A: App> Host<A> {
         });
     }
 
+    #[inline(never)]
     fn on_alarm(&mut self, turn: &mut HostTurn<'_, A>) {
         self.alarms.rang();
         self.watch(turn);
@@ -155,6 +157,7 @@ impl<A: App> Host<A> {
         }
     }
 
+    #[inline(never)]
     fn on_request(&mut self, id: RequestId, request: Request<A>, turn: &mut HostTurn<'_, A>) {
         let reply = match request {
             Request::Group(group, request) => self.on_group_request(id, group, request, turn),

@@ -40,6 +40,7 @@
 mod alarm;
 mod by_group;
 mod disk;
+mod label;
 mod machine;
 mod message;
 mod outbox;
@@ -49,6 +50,7 @@ mod tests;
 
 pub use by_group::ByGroup;
 pub use disk::{Change, Durable, Tombstone, Write};
+pub use label::Label;
 pub use message::{Envelope, Item, Note, Pulse, Reply, Request, Timer, Waking};
 
 pub use super::app::App;
@@ -110,17 +112,19 @@ impl Default for Config {
 }
 
 /// One group's replica on this machine.
+// Laid out like `Node`: what a heartbeat needs comes first.
 #[derive(Clone, Debug)]
+#[repr(C)]
 pub struct Member<A: App> {
-    replica: Replica<A>,
-    rng: Rng,
-    /// Tells it from earlier replicas of the group on this machine.
-    birth: u32,
     /// It is quiet.
     quiet: bool,
+    /// Tells it from earlier replicas of the group on this machine.
+    birth: u32,
     /// Heartbeats in a row with nothing to do, and the last entry at the last of them.
     idle: u32,
     last: EntryId,
+    replica: Replica<A>,
+    rng: Rng,
 }
 
 impl<A: App> Member<A> {
@@ -160,9 +164,12 @@ pub struct Host<A: App> {
     outbox: Outbox<A>,
     /// What the groups have applied in this turn, in order.
     applied: VecDeque<(GroupId, EntryId, A::Output)>,
-    /// Room for what a node says, kept from turn to turn.
-    room: Vec<Effect<Node<A>>>,
+    /// The set-ups of its replicas. Groups on the same machines share one, which then stays in the processor's cache.
+    setups: Vec<Arc<RaftConfig>>,
 }
+
+/// So many set-ups are kept for sharing.
+const SETUPS_MAX: usize = 64;
 
 type HostTurn<'a, A> = Turn<'a, Host<A>>;
 
@@ -181,7 +188,7 @@ impl<A: App> Host<A> {
             peers: Peers::default(),
             outbox: Outbox::default(),
             applied: VecDeque::new(),
-            room: Vec::new(),
+            setups: Vec::new(),
         };
         host.alarms.begin(turn.now);
         for (group, members) in &config.groups {
@@ -209,15 +216,14 @@ impl<A: App> Host<A> {
         disk: &RaftDurable<A>,
         turn: &mut HostTurn<'_, A>,
     ) {
-        let config = Arc::new(RaftConfig { members, ..self.config.raft.clone() });
+        let config = self.setup(members);
         let mut rng = Rng::derive(mix(self.config.chance ^ u64::from(group.0)), turn.now.0);
-        let mut effects = core::mem::take(&mut self.room);
-        let node = {
-            let mut inner = Turn::new(turn.id, turn.now, &mut rng, &mut effects);
-            (inner.wall, inner.landed) = (turn.wall, turn.landed);
-            Node::start(&config, disk, &mut inner)
-        };
         self.births += 1;
+        let node = {
+            let (id, now, place) = (turn.id, turn.now, (group, self.births));
+            let mut take = collector(place, &mut self.outbox, &mut self.alarms, turn);
+            Node::start(&config, disk, &mut Turn::passing(id, now, &mut rng, &mut take))
+        };
         let member = Member {
             replica: Replica::new(node, A::fresh(), A::Rules::default()),
             rng,
@@ -227,8 +233,19 @@ impl<A: App> Host<A> {
             last: EntryId::default(),
         };
         self.members.insert(group, Box::new(member));
-        self.take((group, self.births), effects, turn);
         self.run(group, turn, |_, _| {});
+    }
+
+    /// The set-up of a replica whose group begins with these members.
+    fn setup(&mut self, members: Arc<Membership>) -> Arc<RaftConfig> {
+        if let Some(known) = self.setups.iter().find(|it| it.members == members) {
+            return known.clone();
+        }
+        let setup = Arc::new(RaftConfig { members, ..self.config.raft.clone() });
+        if self.setups.len() < SETUPS_MAX {
+            self.setups.push(setup.clone());
+        }
+        setup
     }
 
     /// The replica of a group.
@@ -263,66 +280,26 @@ impl<A: App> Host<A> {
         turn: &mut HostTurn<'_, A>,
         act: impl FnOnce(&mut Node<A>, &mut NodeTurn<'_, A>) -> T,
     ) -> Option<T> {
-        let member = self.members.get_mut(&group)?;
-        let mut effects = core::mem::take(&mut self.room);
-        let Member { replica, rng, birth, .. } = &mut **member;
-        let birth = *birth;
-        let mut inner = Turn::new(turn.id, turn.now, rng, &mut effects);
-        (inner.wall, inner.landed) = (turn.wall, turn.landed);
-        // One write for what is done and what comes of it.
-        replica.node_mut().hold();
-        let result = act(replica.node_mut(), &mut inner);
-        replica.restore();
-        while let Some((mark, output)) = replica.apply() {
-            if let Some(output) = output {
-                self.applied.push_back((group, mark, output));
+        let Member { replica, rng, birth, .. } = &mut **self.members.get_mut(&group)?;
+        let result = {
+            let (id, now) = (turn.id, turn.now);
+            let mut take = collector((group, *birth), &mut self.outbox, &mut self.alarms, turn);
+            let inner = &mut Turn::passing(id, now, rng, &mut take);
+            // One write for what is done and what comes of it.
+            replica.node_mut().hold();
+            let result = act(replica.node_mut(), inner);
+            if replica.node().has_committed() {
+                apply(group, replica, &mut self.applied);
             }
-        }
-        replica.compact_beyond(self.config.log_bytes, &mut inner);
-        replica.node_mut().release(&mut inner);
+            replica.compact_beyond(self.config.log_bytes, inner);
+            replica.node_mut().release(inner);
+            result
+        };
         while let Some((asked, index)) = replica.node_mut().next_read() {
             let reply = Reply::Group(index.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
             self.outbox.reply(RequestId(asked as u32), reply);
         }
-        self.take((group, birth), effects, turn);
         Some(result)
-    }
-
-    /// Collects what the replica of that group and birth says. What it says after a write leaves after the merged one.
-    fn take(
-        &mut self,
-        (group, birth): (GroupId, u32),
-        mut effects: Vec<Effect<Node<A>>>,
-        turn: &mut HostTurn<'_, A>,
-    ) {
-        let mut behind = false;
-        effects.reverse();
-        while let Some(effect) = effects.pop() {
-            match effect {
-                Effect::Send { to, message } => {
-                    self.outbox.send(to, group, Item::Raft(message), behind);
-                }
-                Effect::Save(write) => {
-                    self.outbox.write(group, Change::Raft(write));
-                    behind = true;
-                }
-                Effect::Fence => {
-                    self.outbox.fence = true;
-                    behind = true;
-                }
-                Effect::Arm { timer: super::Timer::Stored(number), .. } => {
-                    self.outbox.stored(group, birth, number);
-                }
-                Effect::Arm { timer, after } => self.alarms.arm(group, timer, after),
-                Effect::Disarm(timer) => self.alarms.disarm(group, timer),
-                Effect::Note(note) if behind => self.outbox.note(Note::Raft(group, note)),
-                Effect::Note(note) => turn.note(Note::Raft(group, note)),
-                // A node answers nobody by itself; its owner asks it. It reads its disk when it starts, and never later.
-                Effect::Reply { .. } | Effect::Fetch { .. } => {}
-                Effect::Halt => self.outbox.halts = true,
-            }
-        }
-        self.room = effects;
     }
 
     // --- Replicas that come and go ---------------------------------------------------------------
@@ -384,6 +361,54 @@ impl<A: App> Host<A> {
         // A follower that hears its leader puts its candidacy off without an alarm.
         let stands = |group| members.get(&group).and_then(|member| member.node().stands_at());
         let alarm = self.alarms.first(stands);
-        [alarm, self.peers.due(self.config.raft.election.0)].into_iter().flatten().min()
+        Time::earlier(alarm, self.peers.due(self.config.raft.election.0))
+    }
+}
+
+/// Applies what a replica knows to be committed. Most steps of a replica are heartbeats, and have nothing to apply.
+#[inline(never)]
+fn apply<A: App>(
+    group: GroupId,
+    replica: &mut Replica<A>,
+    applied: &mut VecDeque<(GroupId, EntryId, A::Output)>,
+) {
+    replica.restore();
+    while let Some((mark, output)) = replica.apply() {
+        if let Some(output) = output {
+            applied.push_back((group, mark, output));
+        }
+    }
+}
+
+/// Collects what the replica of that group and birth says. What it says after a write leaves after the merged one.
+fn collector<A: App>(
+    (group, birth): (GroupId, u32),
+    outbox: &mut Outbox<A>,
+    alarms: &mut Alarms,
+    turn: &mut HostTurn<'_, A>,
+) -> impl FnMut(Effect<Node<A>>) {
+    let mut behind = false;
+    move |effect| match effect {
+        Effect::Send { to, message } => {
+            outbox.send(to, group, Item::Raft(message), behind);
+        }
+        Effect::Save(write) => {
+            outbox.write(group, Change::Raft(write));
+            behind = true;
+        }
+        Effect::Fence => {
+            outbox.fence = true;
+            behind = true;
+        }
+        Effect::Arm { timer: super::Timer::Stored(number), .. } => {
+            outbox.stored(group, birth, number);
+        }
+        Effect::Arm { timer, after } => alarms.arm(group, timer, after),
+        Effect::Disarm(timer) => alarms.disarm(group, timer),
+        Effect::Note(note) if behind => outbox.note(Note::Raft(group, note)),
+        Effect::Note(note) => turn.note(Note::Raft(group, note)),
+        // A node answers nobody by itself; its owner asks it. It reads its disk when it starts, and never later.
+        Effect::Reply { .. } | Effect::Fetch { .. } => {}
+        Effect::Halt => outbox.halts = true,
     }
 }

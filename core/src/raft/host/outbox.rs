@@ -1,7 +1,6 @@
 //! What the groups of a machine say in a turn, merged.
 
 use super::{App, Change, Envelope, GroupId, HostTurn, Item, Note, Pulse, Reply, Timer, Write};
-use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span};
 use crate::machine::RequestId;
 use alloc::collections::VecDeque;
@@ -12,11 +11,49 @@ use smallvec::SmallVec;
 /// What goes to one peer.
 #[derive(Clone, Debug)]
 struct Letter<A: App> {
+    to: NodeId,
     pulse: Option<Pulse>,
-    items: Items<A>,
+    items: Vec<(GroupId, Item<A>)>,
 }
 
-type Items<A> = Vec<(GroupId, Item<A>)>;
+/// Letters that leave together.
+#[derive(Clone, Debug, Default)]
+struct Letters<A: App> {
+    /// Those that are begun, in the order of their peers; then empty ones, kept for their room.
+    all: Vec<Letter<A>>,
+    begun: usize,
+}
+
+impl<A: App> Letters<A> {
+    /// The letter to a peer.
+    #[inline]
+    fn to(&mut self, to: NodeId) -> &mut Letter<A> {
+        let begun = &self.all[..self.begun];
+        let at = begun.iter().take_while(|letter| letter.to < to).count();
+        if begun.get(at).is_none_or(|letter| letter.to != to) {
+            if self.begun == self.all.len() {
+                self.all.push(Letter { to, pulse: None, items: Vec::new() });
+            }
+            (at..self.begun).rev().for_each(|at| self.all.swap(at, at + 1));
+            self.all[at].to = to;
+            self.begun += 1;
+        }
+        &mut self.all[at]
+    }
+
+    /// Sends each as one envelope.
+    fn post(&mut self, life: u64, turn: &mut HostTurn<'_, A>) {
+        for Letter { to, pulse, items } in &mut self.all[..core::mem::take(&mut self.begun)] {
+            let items = match items.len() {
+                0 if pulse.is_none() => continue,
+                0 | 1 => items.pop().map_or_else(SmallVec::new, |one| SmallVec::from([one])),
+                // The letter keeps its room.
+                _ => SmallVec::from_vec(items.split_off(0)),
+            };
+            turn.send(*to, Arc::new(Envelope { life, pulse: pulse.take(), items }));
+        }
+    }
+}
 
 /// A node's own write of which group and birth, by the number that the node gave it.
 type Landed = (GroupId, u32, u32);
@@ -25,19 +62,17 @@ type Landed = (GroupId, u32, u32);
 #[derive(Clone, Debug)]
 pub(super) struct Outbox<A: App> {
     /// What leaves at once.
-    now: VecMap<NodeId, Letter<A>>,
+    now: Letters<A>,
     /// The groups' writes.
     writes: Vec<(GroupId, Change<A>)>,
     /// What leaves once that has landed.
-    later: VecMap<NodeId, Letter<A>>,
+    later: Letters<A>,
     /// It rests on a write that is under way.
     pub fence: bool,
     notes: VecDeque<Note<A>>,
     replies: VecDeque<(RequestId, Reply)>,
     /// The nodes' own writes that have not landed, oldest first, each behind the number of its merged write.
     under_way: VecDeque<(u32, Landed)>,
-    /// Lists of letters that have left, for their room.
-    spare: Vec<Items<A>>,
     count: u32,
     /// The alarm that lets all this go is set.
     lingers: bool,
@@ -50,14 +85,13 @@ pub(super) struct Outbox<A: App> {
 impl<A: App> Default for Outbox<A> {
     fn default() -> Self {
         Self {
-            now: VecMap::new(),
+            now: Letters::default(),
             writes: Vec::new(),
-            later: VecMap::new(),
+            later: Letters::default(),
             fence: false,
             notes: VecDeque::new(),
             replies: VecDeque::new(),
             under_way: VecDeque::new(),
-            spare: Vec::new(),
             count: 0,
             lingers: false,
             due: false,
@@ -68,18 +102,15 @@ impl<A: App> Default for Outbox<A> {
 
 impl<A: App> Outbox<A> {
     /// Something for a peer; `behind` if it leaves only once the writes of the turn have landed.
+    #[inline]
     pub(super) fn send(&mut self, to: NodeId, group: GroupId, item: Item<A>, behind: bool) {
-        self.letter(to, behind).items.push((group, item));
-    }
-
-    fn letter(&mut self, to: NodeId, behind: bool) -> &mut Letter<A> {
-        let side = if behind { &mut self.later } else { &mut self.now };
-        side.at(to, || Letter { pulse: None, items: self.spare.pop().unwrap_or_default() })
+        let letters = if behind { &mut self.later } else { &mut self.now };
+        letters.to(to).items.push((group, item));
     }
 
     /// Vouches for quiet groups to a peer.
     pub(super) fn pulse(&mut self, to: NodeId, pulse: Pulse) {
-        self.letter(to, false).pulse = Some(pulse);
+        self.now.to(to).pulse = Some(pulse);
     }
 
     pub(super) fn write(&mut self, group: GroupId, change: Change<A>) {
@@ -101,14 +132,14 @@ impl<A: App> Outbox<A> {
 
     /// A replica is destroyed: what it would have promised, it cannot keep.
     pub(super) fn forget(&mut self, group: GroupId) {
-        for letter in self.later.values_mut() {
+        for letter in &mut self.later.all {
             letter.items.retain(|(of, _)| *of != group);
         }
     }
 
     fn is_empty(&self) -> bool {
-        self.now.is_empty()
-            && self.later.is_empty()
+        self.now.begun == 0
+            && self.later.begun == 0
             && self.writes.is_empty()
             && self.notes.is_empty()
             && self.replies.is_empty()
@@ -129,7 +160,9 @@ impl<A: App> Outbox<A> {
 
     /// Says it all.
     pub(super) fn release(&mut self, life: u64, turn: &mut HostTurn<'_, A>) {
-        self.post(false, life, turn);
+        if self.now.begun > 0 {
+            self.now.post(life, turn);
+        }
         if !self.writes.is_empty() {
             self.count = self.count.wrapping_add(1);
             turn.save(Write { parts: core::mem::take(&mut self.writes) });
@@ -144,7 +177,9 @@ impl<A: App> Outbox<A> {
         while let Some((id, reply)) = self.replies.pop_front() {
             turn.reply(id, reply);
         }
-        self.post(true, life, turn);
+        if self.later.begun > 0 {
+            self.later.post(life, turn);
+        }
         if self.halts {
             turn.halt();
         }
@@ -154,23 +189,5 @@ impl<A: App> Outbox<A> {
     pub(super) fn landed(&mut self, number: u32) -> Option<Landed> {
         let landed = self.under_way.pop_front_if(|(at, _)| at.wrapping_sub(number) as i32 <= 0);
         landed.map(|(_, landed)| landed)
-    }
-
-    fn post(&mut self, behind: bool, life: u64, turn: &mut HostTurn<'_, A>) {
-        let letters = if behind { &mut self.later } else { &mut self.now };
-        for (to, letter) in letters.iter_mut() {
-            let (pulse, mut items) = (letter.pulse, core::mem::take(&mut letter.items));
-            if pulse.is_some() || !items.is_empty() {
-                // A trace keeps it, so it takes no more room than it needs.
-                #[expect(clippy::drain_collect, reason = "the list keeps its room")]
-                let all = match items.len() {
-                    0 | 1 => items.pop().map_or_else(SmallVec::new, |one| SmallVec::from([one])),
-                    _ => SmallVec::from_vec(items.drain(..).collect()),
-                };
-                turn.send(*to, Arc::new(Envelope { life, pulse, items: all }));
-            }
-            self.spare.push(items);
-        }
-        letters.clear();
     }
 }

@@ -62,7 +62,7 @@ impl Peers {
     /// When something must be done for the quiet groups.
     pub(super) fn due(&self, timeout: Span) -> Option<Time> {
         let related = self.of.values().filter(|peer| peer.is_related());
-        related.map(|peer| peer.heard + timeout).chain(self.pulse).min()
+        related.fold(self.pulse, |due, peer| Time::earlier(due, Some(peer.heard + timeout)))
     }
 
     fn heard(&self, node: NodeId) -> Option<Time> {
@@ -87,8 +87,8 @@ impl<A: App> Host<A> {
         let node = member.replica.node();
         let heard = |peer| peers.heard(peer).is_some_and(|heard| now.since(heard) < timeout);
         let idle = after > 0
-            && node.could_rest()
             && node.log.last() == member.last
+            && node.could_rest()
             && node.progress().iter().all(|(peer, _)| heard(*peer));
         member.last = node.log.last();
         member.idle = if idle { member.idle + 1 } else { 0 };
@@ -196,12 +196,12 @@ impl<A: App> Host<A> {
 
     /// An envelope has come from a peer.
     pub(super) fn hear(&mut self, from: NodeId, life: u64, turn: &mut HostTurn<'_, A>) {
-        let known = self.peers.of.at(from, Peer::default);
-        if known.life.is_some_and(|known| known != life) {
+        let mut peer = self.peers.of.at(from, Peer::default);
+        if peer.life.is_some_and(|known| known != life) {
             // Before the time is set anew: what was heard of that life ends with it.
             self.lose(from, turn);
+            peer = self.peers.of.at(from, Peer::default);
         }
-        let peer = self.peers.of.at(from, Peer::default);
         (peer.life, peer.heard) = (Some(life), turn.now);
     }
 

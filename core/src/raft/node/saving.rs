@@ -11,27 +11,29 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// What is on its way to the disk.
+// Laid out like `Node`: what a heartbeat needs comes first.
 #[derive(Clone, Debug)]
+#[repr(C)]
 pub(in crate::raft) struct Disk<P: Payload> {
     /// Term or vote have changed and are not written yet.
     pub dirty: bool,
-    /// The write that last carries them, or the name of the replica.
-    pub hard: u32,
-    /// The write that gives the disk to this replica, or makes it say what memory says; until it has
-    /// landed no other is ordered.
-    pub seal: Option<u32>,
     /// The owner will say when the turn ends.
     pub held: bool,
+    /// The write that last carries them, or the name of the replica.
+    pub hard: u32,
+    /// Writes that were ordered.
+    pub issued: u32,
+    /// Writes that have landed.
+    pub landed: u32,
     /// What this turn must write.
     pub writes: Vec<Write<P>>,
     /// What is said once that has landed.
     pub promises: Vec<(NodeId, Message<P>)>,
     /// What is so once that has landed.
     pub vows: Vec<Note<P>>,
-    /// Writes that were ordered.
-    pub issued: u32,
-    /// Writes that have landed.
-    pub landed: u32,
+    /// The write that gives the disk to this replica, or makes it say what memory says; until it has
+    /// landed no other is ordered.
+    pub seal: Option<u32>,
     /// Which write brings the log up to which entry.
     pub appends: VecDeque<(u32, EntryId)>,
     /// Which write under way changes the log on the disk, and from which place on.
@@ -112,6 +114,7 @@ impl<P: Payload> Node<P> {
 
     /// Says something to a node in its own term, which is on the disk before that: who hears a term
     /// relies on it, a leader for its lease for example, and a fall must not take it back.
+    #[inline]
     pub(in crate::raft) fn say(&mut self, to: NodeId, body: Body<P>, turn: &mut NodeTurn<'_, P>) {
         self.say_unless(self.hard_is_open(), to, body, turn);
     }
@@ -129,6 +132,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Says something now, or behind the writes of this turn and those that are under way.
+    #[inline]
     fn say_unless(&mut self, open: bool, to: NodeId, body: Body<P>, turn: &mut NodeTurn<'_, P>) {
         let message = self.message(to, body);
         if open {
@@ -167,6 +171,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    #[inline(never)]
     fn order_and_promise(&mut self, turn: &mut NodeTurn<'_, P>) {
         // What was written in an earlier turn, or earlier in this one, may carry an older term.
         if let Some(hard) = self.hard_if_dirty() {

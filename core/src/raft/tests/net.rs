@@ -293,7 +293,7 @@ impl Net {
     pub(crate) fn tell(&mut self, from: u32, to: u32, term: u32, body: Body<Numbers>) {
         let (replica, meant) = (ReplicaId::FIRST, self.node(to).replica());
         let message = Message { term: Term(term), replica, to: meant, body };
-        self.turn(to, |node, turn| node.receive(NodeId(from), message, turn));
+        self.turn(to, |node, turn| node.receive(NodeId(from), &message, turn));
     }
 
     /// Messages between two nodes.
@@ -317,7 +317,7 @@ impl Net {
     pub(crate) fn hand(&mut self, from: u32, to: u32, message: Said) {
         if self.places.get(to as usize).is_some_and(|place| place.node.is_some()) {
             self.delivered += 1;
-            self.turn(to, |node, turn| node.receive(NodeId(from), message, turn));
+            self.turn(to, |node, turn| node.receive(NodeId(from), &message, turn));
         }
     }
 

@@ -6,7 +6,7 @@ use crate::base::{NodeId, Rng, Time};
 use crate::machine::{Effect, Machine, RequestId, WriteError};
 use crate::sim::clock::Clock;
 use crate::sim::disk::{Disk, DiskProfile};
-use crate::sim::trace::{Event, Kind, digest};
+use crate::sim::trace::{Event, Kind, digest, head, sent_digest};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ pub(super) enum Pending<M: Machine> {
     Landing { node: NodeId, life: u32 },
     Synced { node: NodeId, life: u32, number: u32 },
     Worked { node: NodeId, number: u32 },
-    Order { node: NodeId, id: RequestId, request: M::Request, cause: u32 },
+    Order { node: NodeId, id: RequestId, request: Box<M::Request>, cause: u32 },
 }
 
 impl<M: Machine> Pending<M> {
@@ -40,6 +40,7 @@ impl<M: Machine> Pending<M> {
 #[derive(Clone, Debug)]
 pub(super) struct Held<M: Machine> {
     pub(super) write: Option<M::Write>,
+    /// The next one is the last.
     pub(super) rest: Vec<Effect<M>>,
     pub(super) cause: u32,
     pub(super) bytes: u32,
@@ -102,6 +103,7 @@ pub(super) struct TraceWriter {
 }
 
 impl TraceWriter {
+    #[inline]
     pub(super) fn write<M: Machine>(
         &mut self,
         out: &mut Vec<Event<M>>,
@@ -111,8 +113,31 @@ impl TraceWriter {
         kind: Kind<M>,
     ) -> u32 {
         let digest = digest(at, node, cause, &kind);
+        let seq = self.count(digest);
+        out.push(Event { seq, cause, at, node, kind });
+        seq
+    }
+
+    /// Writes that a message has left. All of it counts for the hash, whatever the trace keeps.
+    #[inline]
+    pub(super) fn write_sent<M: Machine>(
+        &mut self,
+        out: &mut Vec<Event<M>>,
+        (at, node, cause): (Time, NodeId, u32),
+        (to, bytes, message): (NodeId, u32, &M::Message),
+    ) -> u32 {
+        let digest = sent_digest(head(at, node, cause), to, bytes, message);
+        let seq = self.count(digest);
+        let message = M::abridged(message, digest).unwrap_or_else(|| message.clone());
+        let kind = Kind::Sent { to, bytes, message };
+        out.push(Event { seq, cause, at, node, kind });
+        seq
+    }
+
+    /// Takes the digest of the next event, and gives its number.
+    #[inline(always)]
+    fn count(&mut self, digest: u64) -> u32 {
         self.hash = (self.hash.rotate_left(29) ^ digest).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        out.push(Event { seq: self.seq, cause, at, node, kind });
         self.seq += 1;
         self.seq - 1
     }

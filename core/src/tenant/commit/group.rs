@@ -131,7 +131,7 @@ impl Member {
         log.hold();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
-                with_log(turn, |turn| log.receive(from, Arc::unwrap_or_clone(message), turn));
+                with_log(turn, |turn| log.receive(from, &message, turn));
             }
             Input::Timer(Timer::Raft(timer)) => with_log(turn, |turn| log.ring(timer, turn)),
             Input::WriteFailed(_) => return turn.halt(),

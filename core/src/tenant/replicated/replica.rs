@@ -222,8 +222,7 @@ impl Replica {
     fn receive(&mut self, from: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
         match message {
             Message::Raft(message) => {
-                let message = Arc::unwrap_or_clone(message);
-                turn.within(|inner| self.raft_mut().receive(from, message, inner));
+                turn.within(|inner| self.raft_mut().receive(from, &message, inner));
             }
             Message::ClientRequest(call) => self.call(from, &call, turn),
             // Only who leads can do anything about it; others say who does.

@@ -17,6 +17,7 @@ impl Reads<Note> for Process {
             | Message::NotServed { op, .. } => Errand::Answer(*op),
             Message::Stepped(it) => Errand::Answer(it.call.op),
             Message::Groups(_)
+            | Message::Label(_)
             | Message::Forward(_)
             | Message::Ask { .. }
             | Message::Configurations(_)

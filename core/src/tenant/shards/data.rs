@@ -70,11 +70,12 @@ impl Hash for Call {
 /// The content of a shard.
 #[derive(Clone, Debug, Default)]
 pub struct Data {
-    items: Arc<CowMap<Item>>,
+    /// Answers share the items.
+    items: CowMap<Arc<Item>>,
     past: Option<Arc<past::Past>>,
     locks: Option<Arc<locks::Locks>>,
     window: Window,
-    told: Layered<ClientId, (u32, Outcome), 4>,
+    told: Layered<(u32, Outcome)>,
     /// Writes so far: the version of the last one. It goes on at the next owner.
     version: u64,
     bytes: u64,
@@ -131,7 +132,7 @@ impl Data {
 
     /// All keys that it knows, deleted ones among them.
     pub fn items(&self) -> impl Iterator<Item = &Item> {
-        self.items.iter()
+        self.items.iter().map(|item| &**item)
     }
 
     /// How many keys it knows.
@@ -174,7 +175,7 @@ impl Data {
     /// A key, if it was ever written.
     #[must_use]
     pub fn item(&self, key: &Key) -> Option<&Item> {
-        self.items.get(key)
+        self.items.get(key).map(|item| &**item)
     }
 
     /// What it has beside its keys.
@@ -194,7 +195,7 @@ impl Data {
         let upto = if copy.cursor.is_some() { copy.upto } else { self.version };
         let passed = |item: &Item| copy.cursor.as_ref().is_some_and(|cursor| item.key <= *cursor);
         let (mut items, mut bytes): (Vec<Item>, u64) = (Vec::new(), 0);
-        for item in self.items.iter().filter(|it| it.version.0 >= copy.from && !passed(it)) {
+        for item in self.items().filter(|it| it.version.0 >= copy.from && !passed(it)) {
             // The versions of a key go together.
             let versions = self.versions(item).filter(|it| it.version.0 >= copy.from);
             let size: u64 = versions.clone().map(Item::bytes).sum();
@@ -217,7 +218,7 @@ impl Data {
                 Some(held) if held > item.version => Some(item.clone()),
                 _ => {
                     self.digest = Fold::of(&(self.digest, &item.key, item.version.0));
-                    self.put(item.clone())
+                    self.put(item.clone()).map(Arc::unwrap_or_clone)
                 }
             };
             if let Some(older) = older.filter(|_| keeps) {
@@ -237,7 +238,7 @@ impl Data {
 
     /// Its first so many keys from one on.
     pub fn scan(&mut self, from: &Key, count: u16) -> Vec<Item> {
-        scan::read(Arc::make_mut(&mut self.items), (from, count), None, &|_| true)
+        scan::read(&mut self.items, (from, count), None, &|_| true)
     }
 
     /// Does what a client wants, once.
@@ -267,25 +268,26 @@ impl Data {
             return outcome;
         }
         let Some(value) = op.written(now) else {
-            return item.map_or(Outcome::Absent, |item| Outcome::Found(Arc::new(item.clone())));
+            return item.map_or(Outcome::Absent, |item| Outcome::Found(item.clone()));
         };
-        Outcome::Written(Arc::new(self.write(&op.key, value, at)))
+        Outcome::Written(self.write(&op.key, value, at))
     }
 
     /// Gives a key its next version, by a leader whose clock shows that if versions are kept.
-    fn write(&mut self, key: &Key, value: Value, at: Option<Stamp>) -> Item {
+    fn write(&mut self, key: &Key, value: Value, at: Option<Stamp>) -> Arc<Item> {
         self.version = at.map_or(self.version + 1, |now| self.next_version(now));
-        let item = Item { key: key.clone(), version: Version(self.version), value };
+        let item = Arc::new(Item { key: key.clone(), version: Version(self.version), value });
         if let Some(older) = self.put(item.clone()).filter(|_| at.is_some()) {
-            self.keep(older);
+            self.keep(Arc::unwrap_or_clone(older));
         }
         item
     }
 
     /// Makes an item the newest of its key, and gives the one that was.
-    fn put(&mut self, item: Item) -> Option<Item> {
+    fn put(&mut self, item: impl Into<Arc<Item>>) -> Option<Arc<Item>> {
+        let item = item.into();
         self.bytes += item.bytes();
-        let old = Arc::make_mut(&mut self.items).put(item)?;
+        let old = self.items.put(item)?;
         self.bytes -= old.bytes();
         Some(old)
     }

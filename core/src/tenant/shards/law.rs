@@ -19,6 +19,7 @@ use crate::sim::Fault;
 use crate::tenant::{Known, Moment, Seen, Site, Watched};
 use alloc::format;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A shard that two groups served at once.
@@ -34,10 +35,10 @@ struct Twice {
 pub struct Laws {
     applied: Applied,
     /// Who serves each shard.
-    served: VecMap<ShardId, Vec<GroupId>>,
+    served: Arc<VecMap<ShardId, Vec<GroupId>>>,
     twice: Option<Twice>,
     /// The groups' machines.
-    machines: VecMap<GroupId, Vec<NodeId>>,
+    machines: VecMap<GroupId, Arc<[NodeId]>>,
     /// Nothing unless versions are kept.
     snapshots: Option<Snapshots>,
     pairs: Pairs,
@@ -79,7 +80,7 @@ impl Laws {
     }
 
     /// The first read of a moment that was wrong: why, and its events.
-    fn misread(&self) -> Option<&(alloc::sync::Arc<str>, [u32; 2])> {
+    fn misread(&self) -> Option<&(Arc<str>, [u32; 2])> {
         self.snapshots.as_ref()?.wrong.as_ref()
     }
 
@@ -113,7 +114,7 @@ impl Laws {
         match what {
             Happened::Configured(next) => {
                 for group in next.groups.iter() {
-                    self.machines.insert(group.id, group.machines.to_vec());
+                    self.machines.insert(group.id, group.machines.clone());
                 }
             }
             Happened::Founded(founding) => {
@@ -152,7 +153,7 @@ impl Laws {
     }
 
     fn starts(&mut self, shard: ShardId, group: GroupId, seq: u32) {
-        let groups = self.served.of(shard);
+        let groups = Arc::make_mut(&mut self.served).of(shard);
         if let Some(other) = groups.iter().find(|other| **other != group)
             && self.twice.is_none()
         {
@@ -162,7 +163,7 @@ impl Laws {
     }
 
     fn stops(&mut self, shard: ShardId, group: GroupId) {
-        self.served.of(shard).retain(|other| *other != group);
+        Arc::make_mut(&mut self.served).of(shard).retain(|other| *other != group);
     }
 }
 

@@ -7,7 +7,7 @@ use super::server::{Server, ServerConfig};
 use crate::base::Rng;
 use crate::client::{Client, Noted, Reply};
 use crate::machine::{Input, Machine, Turn};
-use crate::raft::host::{Durable, Host, Write};
+use crate::raft::host::{Durable, Host, Label, Write};
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 
@@ -82,6 +82,12 @@ impl Machine for Process {
 
     fn message_entries(message: &Message) -> u64 {
         message.entries()
+    }
+
+    #[inline]
+    fn abridged(message: &Message, digest: u64) -> Option<Message> {
+        let Message::Groups(envelope) = message else { return None };
+        Some(Message::Label(Label::of(envelope, digest)))
     }
 
     fn write_bytes(write: &Write<Shards>) -> u64 {

@@ -111,7 +111,7 @@ pub struct Measures {
     /// All moves, in the order in which they were decided.
     pub moves: Vec<Move>,
     /// The groups that have begun.
-    pub groups: VecMap<GroupId, Standing>,
+    pub groups: Arc<VecMap<GroupId, Standing>>,
     /// Who leads each group, and in which term.
     leaders: VecMap<GroupId, (Term, NodeId)>,
     /// Who is to lead a group next, as the controller wants it; and how often that has come about.
@@ -203,6 +203,11 @@ impl Measures {
         }
     }
 
+    /// A group, to be changed.
+    fn standing(&mut self, group: GroupId) -> &mut Standing {
+        Arc::make_mut(&mut self.groups).of(group)
+    }
+
     /// The move of a shard with a configuration.
     fn at(&mut self, shard: ShardId, number: u32) -> Option<&mut Move> {
         self.moves.iter_mut().rev().find(|it| (it.shard, it.number) == (shard, number))
@@ -253,10 +258,12 @@ impl Measures {
         self.manner = founding.manner;
         let group = in_ledger(founding.group);
         common.ledger.power(group, true, at);
-        let standing = self.groups.of(founding.group);
+        let standing = self.standing(founding.group);
         standing.number = founding.first.number;
-        for (shard, data) in &founding.shards {
+        for (shard, _) in &founding.shards {
             standing.has.insert(*shard, ());
+        }
+        for (_, data) in &founding.shards {
             self.outages.know(data.items().map(|item| item.key.clone()));
             for item in data.items() {
                 common.ledger.hold(group, item, at);
@@ -267,7 +274,7 @@ impl Measures {
 
     fn adopted(&mut self, group: GroupId, adoption: &Adoption, at: Time) {
         let number = adoption.configuration.number;
-        let standing = self.groups.of(group);
+        let standing = self.standing(group);
         standing.number = number;
         standing.awaits = adoption.awaited.iter().map(|(shard, _)| *shard).collect();
         for shard in &adoption.stopped {
@@ -355,7 +362,7 @@ impl Measures {
 
     fn installed(&mut self, it: &Installation, at: Time, seq: u32, common: &mut Common) {
         let Installation { piece, data, .. } = it;
-        let standing = self.groups.of(piece.to);
+        let standing = self.standing(piece.to);
         standing.has.insert(piece.shard, ());
         standing.awaits.retain(|shard| *shard != piece.shard);
         for item in data.items() {
@@ -373,7 +380,7 @@ impl Measures {
 
     /// An old owner keeps a shard. So the move that was to bring it back has nothing to bring.
     fn kept(&mut self, group: GroupId, (shard, number): (ShardId, u32), starts: bool, at: Time) {
-        let standing = self.groups.of(group);
+        let standing = self.standing(group);
         if starts {
             standing.has.insert(shard, ());
             standing.awaits.retain(|other| *other != shard);
@@ -387,7 +394,7 @@ impl Measures {
 
     fn released(&mut self, parcel: &Parcel, stops: bool, at: Time, common: &mut Common) {
         if stops {
-            self.groups.of(parcel.from).has.remove(&parcel.shard);
+            self.standing(parcel.from).has.remove(&parcel.shard);
         }
         for item in parcel.data.items().filter(|item| !self.has_again(parcel, &item.key)) {
             common.ledger.drop_key(in_ledger(parcel.from), &item.key, at);
@@ -461,7 +468,7 @@ impl Measure for Measures {
                 self.kept(group, (*shard, *number), *starts, at);
             }
             Happened::Forgone(shard, _) => {
-                self.groups.of(group).awaits.retain(|other| other != shard);
+                self.standing(group).awaits.retain(|other| other != shard);
             }
             Happened::Released(parcel, stops) => self.released(parcel, *stops, at, common),
             Happened::Done { .. }

@@ -15,8 +15,8 @@ use crate::base::hash::tagged;
 use crate::base::{Form, NodeId, Span};
 use crate::client::workload::Workload;
 use crate::client::{Op, Outcome};
-use crate::raft::host::{self, Envelope, GroupId, Item};
-use crate::raft::{self, Index, Role, Term};
+use crate::raft::host::{self, Envelope, GroupId, Label};
+use crate::raft::{Index, Role, Term};
 use crate::store::Key;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -58,6 +58,8 @@ impl Hash for Forward {
 pub enum Message {
     /// Machine to machine: what the logs of groups agree by.
     Groups(Arc<Envelope<Shards>>),
+    /// What the trace keeps of [`Self::Groups`]. Nobody sends it.
+    Label(Label),
     /// Client to machine: let that group do this.
     Call(GroupId, Arc<Call>),
     /// Machine to client: it is done.
@@ -216,6 +218,7 @@ carried!(hashed Message {
     22 Forward(a),
     23 Stepped(a),
     24 Locked(a, b),
+    25 Label(a),
 });
 
 /// What a message takes beside what it carries.
@@ -227,6 +230,7 @@ impl Message {
     pub fn bytes(&self) -> u64 {
         match self {
             Self::Groups(envelope) => envelope.bytes(),
+            Self::Label(_) => 0,
             Self::Call(_, call) => HEADER + 16 + call.bytes(),
             Self::Forward(it) => HEADER + 24 + it.call.bytes(),
             Self::Answer { outcome, .. } => HEADER + outcome.bytes(),
@@ -262,19 +266,12 @@ impl Message {
         }
     }
 
-    /// The first message of a group in it, which stands for all.
-    fn first(envelope: &Envelope<Shards>) -> Option<&raft::Message<Shards>> {
-        envelope.items.iter().find_map(|(_, item)| match item {
-            Item::Raft(message) => Some(message),
-            _ => None,
-        })
-    }
-
     /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Groups(envelope) => Self::first(envelope).map_or("alive", raft::Message::kind),
+            Self::Groups(envelope) => Label::of(envelope, 0).kind(),
+            Self::Label(label) => label.kind(),
             Self::Call(_, call) if call.what.verb.reads() => "read",
             Self::Call(..) => "write",
             Self::Forward(_) => "forwarded",
@@ -305,9 +302,8 @@ impl Message {
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
-            Self::Groups(envelope) => {
-                Self::first(envelope).map_or(Form::Pulse, raft::Message::form)
-            }
+            Self::Groups(envelope) => Label::of(envelope, 0).form(),
+            Self::Label(label) => label.form(),
             Self::Call(..) | Self::Forward(_) | Self::Fetch { .. } => Form::Ask,
             Self::Answer { .. } | Self::Stepped(_) => Form::Tell,
             Self::NotLeader { .. }

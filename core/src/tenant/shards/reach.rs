@@ -456,6 +456,7 @@ impl Reach for ByConfiguration {
                 None
             }
             Message::Groups(_)
+            | Message::Label(_)
             | Message::Call(..)
             | Message::Forward(_)
             | Message::Ask { .. }

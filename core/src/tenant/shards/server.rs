@@ -152,6 +152,9 @@ pub struct Server {
     tallies: VecMap<(GroupId, ShardId), Tally>,
     /// What groups have said to the controller, if that is led here.
     planner: weigh::Planner,
+    /// Since the last poll, a group that is led here was found not to be at rest; the controller never is. Every change
+    /// of a group is attended to at once, so without that a poll has nothing to find.
+    is_stirred: bool,
     /// Room for what the host says, kept from turn to turn.
     room: Vec<Effect<Host<Shards>>>,
     /// And for the groups that are attended to after that.
@@ -211,6 +214,7 @@ impl Server {
             watched: Vec::new(),
             tallies: VecMap::new(),
             planner: weigh::Planner::new(turn.now),
+            is_stirred: false,
             room: Vec::new(),
             attended: VecDeque::new(),
         };
@@ -543,6 +547,7 @@ impl Server {
             Message::Retire(group, index) => self.retire(group, index, turn),
             Message::Stepped(it) => self.checked(&it, turn.id),
             Message::Groups(_)
+            | Message::Label(_)
             | Message::Locked(..)
             | Message::Call(..)
             | Message::Forward(_)

@@ -256,6 +256,11 @@ impl Store {
         })
     }
 
+    /// The shards that it answers calls about.
+    fn served(&self) -> impl Iterator<Item = ShardId> {
+        self.shards.keys().copied().filter(|shard| self.serves(*shard))
+    }
+
     /// True if it owns a shard that cannot be served, as its data has not come.
     #[must_use]
     pub fn awaits(&self, shard: ShardId) -> bool {
@@ -316,8 +321,7 @@ impl Store {
         if !follows || !self.is_settled() {
             return None;
         }
-        let all = || (0..next.owners.len() as u16).map(ShardId);
-        let before: Vec<ShardId> = all().filter(|shard| self.serves(*shard)).collect();
+        let before: Vec<ShardId> = self.served().collect();
         self.reshape(next);
         let (mut awaited, mut given) = (Vec::new(), Vec::new());
         for (shard, from, to) in now.moves(next) {
@@ -338,7 +342,7 @@ impl Store {
         self.configuration = Some(next.clone());
         let served = |shard: &ShardId| self.serves(*shard);
         let stopped = before.iter().copied().filter(|shard| !served(shard)).collect();
-        let started = all().filter(|shard| served(shard) && !before.contains(shard)).collect();
+        let started = self.served().filter(|shard| !before.contains(shard)).collect();
         Some(Adoption { configuration: next.clone(), stopped, started, awaited, given })
     }
 

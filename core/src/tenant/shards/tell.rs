@@ -15,7 +15,7 @@ use crate::base::{NodeId, NodeTable};
 use crate::client::tell::outcome_text;
 use crate::client::{Op, Outcome, Verb};
 use crate::raft::Role;
-use crate::raft::host::GroupId;
+use crate::raft::host::{GroupId, Label};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -154,9 +154,10 @@ fn snapshot(read: &Snapshot) -> String {
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
     match message {
-        Message::Groups(envelope) => {
+        Message::Groups(envelope) => self::message(&Message::Label(Label::of(envelope, 0)), nodes),
+        Message::Label(label) => {
             let mut groups: Vec<String> = Vec::new();
-            for (id, _) in envelope.items.iter() {
+            for id in label.groups() {
                 let name = group(*id);
                 if !groups.contains(&name) {
                     groups.push(name);

@@ -48,6 +48,13 @@ macro_rules! laws {
                 }
             }
 
+            /// False for the kinds of events that no law reads.
+            #[inline]
+            #[must_use]
+            pub fn sees(event: &Event<Process>) -> bool {
+                matches!(event.kind, Kind::Noted(_) | Kind::Landed { .. } | Kind::Fault(_))
+            }
+
             /// Reads an event of a node of the party of that number.
             pub fn read(
                 &mut self,

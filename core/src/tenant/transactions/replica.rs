@@ -128,8 +128,7 @@ impl Replica {
         self.log.node_mut().hold();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
-                let message = Arc::unwrap_or_clone(message);
-                turn.within(|inner| self.log.node_mut().receive(from, message, inner));
+                turn.within(|inner| self.log.node_mut().receive(from, &message, inner));
             }
             Input::Message { from, message: Message::Ask(asked) } => self.ask(from, &asked, turn),
             Input::Message { from, message: Message::Type(typed) } => {

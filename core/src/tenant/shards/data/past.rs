@@ -256,7 +256,7 @@ impl Data {
     /// The first so many keys from one on that had a value at a moment.
     pub fn scan_at(&mut self, from: &Key, count: u16, at: Stamp) -> Option<Vec<Item>> {
         self.seal(at)?;
-        let all = Arc::make_mut(&mut self.items).by_text(from.text());
+        let all = self.items.by_text(from.text());
         let found = all.filter_map(|newest| held(self.past.as_deref(), newest, at));
         Some(found.take(count.into()).cloned().collect())
     }

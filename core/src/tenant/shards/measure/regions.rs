@@ -147,8 +147,8 @@ mod tests {
             };
             measures.configurations.push((Time(0), Arc::new(next)));
         }
-        measures.groups.of(GroupId(1)).number = 4;
-        measures.groups.of(GroupId(1)).has.insert(new, ());
+        measures.standing(GroupId(1)).number = 4;
+        measures.standing(GroupId(1)).has.insert(new, ());
         measures
     }
 
@@ -174,9 +174,9 @@ mod tests {
     fn a_region_is_served_before_its_group_has_heard_of_the_cut() {
         let mut measures = came_back();
         measures.configurations.truncate(3);
-        let group = measures.groups.of(GroupId(2));
+        let group = measures.standing(GroupId(2));
         (group.number, group.has) = (2, VecMap::from_iter([(ShardId(0), ())]));
-        let group = measures.groups.of(GroupId(2)).clone();
+        let group = measures.standing(GroupId(2)).clone();
         assert!(measures.has_uncut(&group, ShardId(1)));
     }
 }

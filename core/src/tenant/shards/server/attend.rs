@@ -40,7 +40,11 @@ impl Server {
     /// Does what there is to do for a group, if it is led here.
     pub(super) fn attend(&mut self, group: GroupId, turn: &mut ProcessTurn<'_>) {
         let Some(member) = self.led(group) else { return };
+        if group != CONTROLLER && self.is_at_rest(group, &member.state().store) {
+            return;
+        }
         let state = member.state().clone();
+        self.is_stirred = true;
         if group != CONTROLLER {
             return self.attend_store(group, &state.store, turn);
         }
@@ -48,6 +52,21 @@ impl Server {
             return self.propose(group, Command::Begin(self.config.first.clone()), turn.now);
         }
         self.propose_orders(&state.controller, turn.now);
+    }
+
+    /// True if a group goes by the last configuration, has its share, no lock and no shard to give, and no piece waits here.
+    fn is_at_rest(&self, group: GroupId, store: &Store) -> bool {
+        store.number() as usize >= self.known.len()
+            && store.parcels().next().is_none()
+            && store.locks().next().is_none()
+            && self.arrived.is_empty()
+            && !self.awaits_share(group, store)
+    }
+
+    /// True if a group has joined by the last configuration, and has no share yet.
+    fn awaits_share(&self, group: GroupId, store: &Store) -> bool {
+        let last = self.known.last().filter(|last| last.number == store.number());
+        last.and_then(|last| last.group(group)).is_some_and(|it| it.capacity == 0)
     }
 
     fn attend_store(&mut self, group: GroupId, store: &Store, turn: &mut ProcessTurn<'_>) {
@@ -68,12 +87,8 @@ impl Server {
 
     /// Tells the controllers that a group which joined has a leader, until it has got its share.
     fn hail(&mut self, group: GroupId, store: &Store, turn: &mut ProcessTurn<'_>) {
-        let waits = |last: &Arc<Configuration>| {
-            let capacity = last.group(group).map(|it| it.capacity);
-            last.number == store.number() && capacity == Some(0)
-        };
         let lately = |at: &Time| turn.now.since(*at) < AGAIN;
-        if !self.known.last().is_some_and(waits) || self.hailed.get(&group).is_some_and(lately) {
+        if !self.awaits_share(group, store) || self.hailed.get(&group).is_some_and(lately) {
             return;
         }
         self.hailed.insert(group, turn.now);
@@ -160,9 +175,16 @@ impl Server {
         self.tell_disk(turn);
         self.tend_replicas(turn);
         self.collect(turn);
-        self.tend_locks(turn);
+        let is_stirred = core::mem::take(&mut self.is_stirred)
+            || !self.arrived.is_empty()
+            || !self.watched.is_empty();
+        if is_stirred {
+            self.tend_locks(turn);
+        }
         self.decide(turn);
-        self.attend_all(turn);
+        if is_stirred {
+            self.attend_all(turn);
+        }
     }
 
     /// Has the versions collected that are older than they are kept, in steps of a quarter of that time.

@@ -1,0 +1,83 @@
+//! What a trace keeps of an envelope.
+//!
+//! A reader is told what an envelope is about and which groups speak in it. The envelopes themselves were two fifths of the
+//! memory of a run with a hundred groups.
+
+use super::{Envelope, GroupId, Item};
+use crate::base::Form;
+use crate::base::carry::{Bytes, Carry};
+use crate::raft::entry::Payload;
+use crate::raft::subject::Subject;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+
+/// The label of an envelope.
+#[derive(Clone, Debug)]
+pub struct Label {
+    /// That of the first Raft message in it, which stands for all.
+    subject: Option<Subject>,
+    groups: Groups,
+    /// Stands for the whole content when traces are compared.
+    digest: u64,
+}
+
+/// Most envelopes have one item, and their labels need no allocation.
+#[derive(Clone, Debug)]
+enum Groups {
+    One(GroupId),
+    Many(Box<[GroupId]>),
+}
+
+impl Label {
+    /// The label of an envelope that was sent by an event of that digest.
+    #[inline]
+    #[must_use]
+    pub fn of<P: Payload>(envelope: &Envelope<P>, digest: u64) -> Self {
+        let subject = envelope.items.iter().find_map(|(_, item)| match item {
+            Item::Raft(message) => Some(Subject::of(&message.body)),
+            _ => None,
+        });
+        let groups = match &*envelope.items {
+            [(group, _)] => Groups::One(*group),
+            items => Groups::Many(items.iter().map(|(group, _)| *group).collect()),
+        };
+        Self { subject, groups, digest }
+    }
+
+    /// A word for its kind.
+    #[must_use]
+    pub fn kind(&self) -> &'static str {
+        self.subject.map_or("alive", Subject::word)
+    }
+
+    /// How it is drawn.
+    #[must_use]
+    pub fn form(&self) -> Form {
+        self.subject.map_or(Form::Pulse, Subject::form)
+    }
+
+    /// The group of each item.
+    #[must_use]
+    pub fn groups(&self) -> &[GroupId] {
+        match &self.groups {
+            Groups::One(group) => core::slice::from_ref(group),
+            Groups::Many(groups) => groups,
+        }
+    }
+}
+
+impl Hash for Label {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.digest);
+    }
+}
+
+/// A label never travels: a process refuses one.
+impl Carry for Label {
+    fn pack(&self, _: &mut Vec<u8>) {}
+
+    fn unpack(_: &mut Bytes<'_>) -> Option<Self> {
+        None
+    }
+}
