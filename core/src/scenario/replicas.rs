@@ -23,11 +23,26 @@ pub fn led_by<'n>(scenario: &Scenario, name: &'n str) -> Option<&'n str> {
     leader_of(name).filter(|group| is_group(scenario, group))
 }
 
+/// True if a client may have that name, as `g1` in `g1: put x 1` and in `traffic g`.
+fn is_client(scenario: &Scenario, name: &str) -> bool {
+    scenario.statements.iter().any(|statement| match &statement.what {
+        Command::Get(client, ..)
+        | Command::Put(client, ..)
+        | Command::Delete(client, ..)
+        | Command::Operate(client, ..) => client == name,
+        Command::Traffic(traffic) => {
+            name.trim_end_matches(|it: char| it.is_ascii_digit()) == traffic.name
+        }
+        _ => false,
+    })
+}
+
 /// What to say of a statement that takes a group for a machine, or a machine for a group.
 #[must_use]
 pub fn mistaken(scenario: &Scenario, statement: &Statement) -> Option<String> {
+    let is_no_node = |name: &str| is_group(scenario, name) && !is_client(scenario, name);
     if let When::On { node: Some(name), event, .. } = &statement.when
-        && is_group(scenario, name)
+        && is_no_node(name)
     {
         return Some(format!(
             "{name} is a group, and events happen at machines: this never comes. \"when {event}\" waits for any machine."
@@ -40,7 +55,7 @@ pub fn mistaken(scenario: &Scenario, statement: &Statement) -> Option<String> {
             (has_groups && !is_group(scenario, to))
                 .then(|| format!("Shards lie on groups such as g1, and {to} is none: this changes nothing."))
         }
-        command => names_of(command).find(|name| is_group(scenario, name)).map(|name| {
+        command => names_of(command).find(|name| is_no_node(name)).map(|name| {
             format!("{name} is a group and no machine: nothing happens to it. The machine that leads it is {name}.{LEADER}.")
         }),
     }

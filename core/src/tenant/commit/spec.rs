@@ -236,6 +236,14 @@ impl Spec {
         let ahead = reader.ahead();
         if let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, (word, _))| *word == ahead) {
             reader.take();
+            let before = self.protocol.word();
+            if before != ahead
+                && reader.line().tokens[..reader.place()]
+                    .windows(2)
+                    .any(|it| (it[0].raw, it[1].raw) == (before, ","))
+            {
+                reader.remark(format!("A bank has one protocol: {ahead} replaces {before}. To compare them, write a line for each."));
+            }
             self.protocol = *protocol;
             return Ok(());
         }

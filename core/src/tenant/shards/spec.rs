@@ -182,6 +182,9 @@ impl Spec {
             }
             "split-load" => {
                 reader.take();
+                if !reader.line().tokens.iter().any(|it| matches!(it.raw, "region" | "regions")) {
+                    reader.remark(String::from("Hashed shards are never cut. Regions are: shards 1 region, split-load 100/s"));
+                }
                 let what = "how busy a region may be before it is cut, such as 100/s";
                 self.limits.load = (reader.amount(what, Unit::Rate)? / 1_000_000).max(1);
             }
