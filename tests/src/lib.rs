@@ -27,3 +27,7 @@ pub mod suite;
 pub mod table;
 pub mod vector;
 pub mod visit;
+
+/// A run makes and frees millions of small things all over a large heap, and much of its time goes to waiting for memory.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -20,6 +20,9 @@ mod survey;
 mod tpch;
 mod txn;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() {
     let names: Vec<String> = std::env::args().skip(1).collect();
     // For the harness alone, which compares it with the same machine in a browser.
