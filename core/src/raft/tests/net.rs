@@ -317,7 +317,7 @@ impl Net {
     pub(crate) fn hand(&mut self, from: u32, to: u32, message: Said) {
         if self.places.get(to as usize).is_some_and(|place| place.node.is_some()) {
             self.delivered += 1;
-            self.turn(to, |node, turn| node.receive(NodeId(from), &message, turn));
+            self.turn(to, move |node, turn| node.receive(NodeId(from), &message, turn));
         }
     }
 
