@@ -8,7 +8,7 @@
 //! failures alone.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::{NodeId, Rng, Span};
 use shardlab::client::Noted;
@@ -43,13 +43,13 @@ struct Store {
 
 impl Store {
     fn new(seed: u64) -> Self {
-        let row: Vec<(NodeId, Arc<str>, Site)> = (0..NODES)
+        let row: Vec<(NodeId, Rc<str>, Site)> = (0..NODES)
             .map(|node| (NodeId(node), format!("n{node}").into(), Site::default()))
             .collect();
         let spec = Spec::default();
-        let layout = Arc::new(Layout::new(&row, spec.replicas as usize));
+        let layout = Rc::new(Layout::new(&row, spec.replicas as usize));
         let mut world = World::new(seed, LinkProfile::default());
-        let config = Arc::new(spec.build(layout.clone(), &[]));
+        let config = Rc::new(spec.build(layout.clone(), &[]));
         for node in 0..NODES {
             world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
@@ -62,7 +62,7 @@ impl Store {
                 reads: spec.reads(),
                 writes: spec.writes(),
             };
-            let config = Arc::new(ClientConfig::new((Span::millis(150), Span::millis(600)), start));
+            let config = Rc::new(ClientConfig::new((Span::millis(150), Span::millis(600)), start));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
         let mut store = Self { world, versions: BTreeMap::new(), failed: 0 };

@@ -4,7 +4,7 @@
 //! The variable `HISTORIES` says how many, if it is there.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::Rng;
 use shardlab::check::{
@@ -432,7 +432,7 @@ fn keys_that_batches_join_are_judged_as_by_brute_force() {
     let rounds: u64 = wanted.unwrap_or(HISTORIES);
     let mut counts = Counts::default();
     for seed in 0..rounds {
-        let history = Arc::new(Chance::new(seed).run());
+        let history = Rc::new(Chance::new(seed).run());
         let all: Vec<u32> = (0..history.operations.len() as u32).collect();
         let keys = keys_of(&history);
         counts.see(&history);

@@ -7,7 +7,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::{NodeId, Rng, Span, Time};
 use shardlab::machine::{Effect, Input, Machine, Turn};
@@ -67,12 +67,12 @@ struct Store {
     waiting: Vec<Option<(NodeId, Message)>>,
     /// What the client was told, and when.
     told: Vec<(Time, Message)>,
-    layout: Arc<Layout>,
+    layout: Rc<Layout>,
 }
 
 impl Store {
     fn new(seed: u64, read: u32, write: u32, ways: Ways) -> Self {
-        let row: Vec<(NodeId, Arc<str>, Site)> = (0..NODES)
+        let row: Vec<(NodeId, Rc<str>, Site)> = (0..NODES)
             .map(|node| (NodeId(node), format!("n{node}").into(), Site::default()))
             .collect();
         let spec = Spec {
@@ -84,8 +84,8 @@ impl Store {
             entropy: None,
             ..Spec::default()
         };
-        let layout = Arc::new(Layout::new(&row, spec.replicas as usize));
-        let config = Config::Node(Arc::new(spec.build(layout.clone(), &[])));
+        let layout = Rc::new(Layout::new(&row, spec.replicas as usize));
+        let config = Config::Node(Rc::new(spec.build(layout.clone(), &[])));
         let mut rng = Rng::derive(seed, 5);
         let nodes = (0..NODES)
             .map(|node| {

@@ -1,7 +1,7 @@
 //! Laws of the placement of keys, for any nodes, weights and numbers of copies.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use proptest::prelude::*;
 use shardlab::base::NodeId;
@@ -56,8 +56,8 @@ fn every() -> impl Strategy<Value = Way> {
         (7..3_000_u32).prop_map(|size| Way::Maglev { size }),
         (1..50_u32).prop_map(|vnodes| Way::Bounded { vnodes, over: 25 }),
         Just(Way::Slots { count: 16_384, slotting: Slotting::Redis }),
-        Just(Way::Range { splits: Arc::from([]), each: 2, most: None }),
-        Just(Way::List { values: Arc::from([]) }),
+        Just(Way::Range { splits: Rc::from([]), each: 2, most: None }),
+        Just(Way::List { values: Rc::from([]) }),
         Just(Way::Directory),
         Just(Way::Ring { vnodes: 1, circle: shardlab::placement::ring::Circle::Ketama }),
         Just(Way::Ring { vnodes: 1, circle: shardlab::placement::ring::Circle::Cassandra }),
@@ -272,8 +272,8 @@ proptest! {
         user in 0..50_u32, ask_user in any::<bool>(),
     ) {
         const REGIONS: [&str; 4] = ["eu", "us", "ap", "br"];
-        let texts = |values: &[&str]| values.iter().map(|value| Arc::from(*value)).collect();
-        let levels: Arc<[Level]> = Arc::from([
+        let texts = |values: &[&str]| values.iter().map(|value| Rc::from(*value)).collect();
+        let levels: Rc<[Level]> = Rc::from([
             Level { column: "region".into(), part: Some(0), cut: Cut::Values(texts(&REGIONS[..3])) },
             Level { column: "month".into(), part: Some(1), cut: Cut::From(texts(&["03", "06", "09"])) },
             Level { column: "user".into(), part: Some(2), cut: Cut::Hash(5) },

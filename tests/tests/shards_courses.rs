@@ -5,7 +5,7 @@
 //! states, seeds order the messages.
 
 use std::fmt::Write;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::Time;
 use shardlab::session::Session;
@@ -65,7 +65,7 @@ fn at(session: &mut Session, millis: u64, name: &str) -> i64 {
 }
 
 /// All configurations of a run, each as the number of shards that its groups own, and itself.
-fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Arc<Configuration>)> {
+fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
     session.seek(session.end());
     while !session.compute(1_000_000) {}
     let view = session.views::<Process>().next().expect("there is a store");
@@ -343,7 +343,7 @@ mod dslabs {
 
     const ORDERS: &str = "at 1s join g2\nat 2s join g3\nat 3s move s0 to g3\nat 4s leave g1\n";
 
-    fn master(seed: u32, orders: &str) -> Vec<(Vec<usize>, Arc<Configuration>)> {
+    fn master(seed: u32, orders: &str) -> Vec<(Vec<usize>, Rc<Configuration>)> {
         configurations(&mut played(&format!(
             "seed {seed}\n{RELIABLE}shards 9 machines, 1 group, 10 shards\n{orders}end 5s\n"
         )))

@@ -2,7 +2,7 @@
 //! and once all is well again every group goes on, agrees and falls quiet. On every second day the groups
 //! are those of the replicated store: it runs behind any host.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::hash::mix;
 use shardlab::base::{NodeId, Rng, Span};
@@ -76,16 +76,16 @@ impl Tried for Numbers {
 
 /// The store of keys and values: three clients append to keys, each with numbers of its own.
 impl Tried for Kv {
-    fn command(number: u32) -> Arc<Command> {
+    fn command(number: u32) -> Rc<Command> {
         let op = Op {
             verb: Verb::Append,
             key: Key::new(&format!("k{}", number % 7)),
             value: Some(Value::Text(format!("{number};").into())),
             expected: None,
         };
-        Arc::new(Command::new(u64::from(number % 3), number / 3, Arc::new([op])))
+        Rc::new(Command::new(u64::from(number % 3), number / 3, Rc::new([op])))
     }
-    fn count(state: &Arc<Store>) -> u64 {
+    fn count(state: &Rc<Store>) -> u64 {
         state.items().count() as u64
     }
 }
@@ -135,8 +135,8 @@ impl<A: Tried> Day<A> {
                 // Groups of three on five machines lie in different places.
                 Membership::of((0..3).map(|at| NodeId((group + at) % hosts)))
             };
-            let of = |group| (GroupId(group), Arc::new(members(group)));
-            let here = |(_, members): &(GroupId, Arc<Membership>)| members.contains(NodeId(host));
+            let of = |group| (GroupId(group), Rc::new(members(group)));
+            let here = |(_, members): &(GroupId, Rc<Membership>)| members.contains(NodeId(host));
             let config = Config {
                 groups: (0..groups).map(of).filter(here).collect(),
                 chance: Rng::derive(seed, u64::from(host)).bits(),
@@ -145,7 +145,7 @@ impl<A: Tried> Day<A> {
                 raft: raft::Config { kept: 4, ..raft::Config::default() },
                 ..Config::default()
             };
-            world.add(u64::from(host), Arc::new(config), DiskProfile::default());
+            world.add(u64::from(host), Rc::new(config), DiskProfile::default());
         }
         let laws = (0..groups).map(|_| Laws::new()).collect();
         let mut day = Self { world, rng, laws, seen: Seen::default(), hosts, loss: false, next: 0 };

@@ -4,7 +4,7 @@ use crate::player::fact::MetricFact;
 use crate::player::fact::source::Files;
 use serde::Deserialize;
 use shardlab_view::prelude::*;
-use std::sync::Arc;
+use std::rc::Rc;
 use wasm_bindgen::prelude::Closure;
 use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{MessageEvent, Worker, WorkerOptions, WorkerType};
@@ -66,7 +66,7 @@ pub struct Sweep {
     /// The text that is run with each of them.
     pub text: RwSignal<String>,
     /// The files that it reads keys from.
-    pub files: StoredValue<Arc<Files>>,
+    pub files: StoredValue<Rc<Files>, LocalStorage>,
     /// Whether all of them have been run.
     pub ended: RwSignal<bool>,
     /// How many there will be.
@@ -84,7 +84,7 @@ impl Default for Sweep {
         Self {
             seeds: RwSignal::new(Vec::new()),
             text: RwSignal::new(String::new()),
-            files: StoredValue::new(Arc::default()),
+            files: StoredValue::new_local(Rc::default()),
             ended: RwSignal::new(false),
             total: RwSignal::new(0),
             running: RwSignal::new(false),
@@ -97,7 +97,7 @@ impl Default for Sweep {
 
 impl Sweep {
     /// Runs `text` with the seeds from `from` up to but not including `to`.
-    pub fn start(self, text: String, files: Arc<Files>, from: u64, to: u64) {
+    pub fn start(self, text: String, files: Rc<Files>, from: u64, to: u64) {
         self.cancel();
         self.seeds.set(Vec::new());
         self.text.set(text.clone());
@@ -291,7 +291,7 @@ impl Family {
 /// The same as [`hire`], for a run that may read its keys from files.
 pub(crate) fn hire_with(files: &Files) -> Option<(Worker, JsValue)> {
     let (worker, load) = hire()?;
-    let pair = |(name, bytes): (&String, &Arc<[u8]>)| {
+    let pair = |(name, bytes): (&String, &Rc<[u8]>)| {
         js_sys::Array::of2(&name.into(), &js_sys::Uint8Array::from(&bytes[..]))
     };
     let pairs: js_sys::Array = files.iter().map(pair).collect();

@@ -5,7 +5,7 @@
 
 use super::vec_map::VecMap;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
@@ -164,7 +164,7 @@ impl<T: Carry> Carry for Box<T> {
     }
 }
 
-impl<T: Carry> Carry for Arc<T> {
+impl<T: Carry> Carry for Rc<T> {
     fn pack(&self, out: &mut Vec<u8>) {
         T::pack(self, out);
     }
@@ -195,7 +195,7 @@ impl<T: Carry> Carry for Vec<T> {
     }
 }
 
-impl<T: Carry> Carry for Arc<[T]> {
+impl<T: Carry> Carry for Rc<[T]> {
     fn pack(&self, out: &mut Vec<u8>) {
         pack_all(self.len() as u64, self.iter(), out);
     }
@@ -215,7 +215,7 @@ impl<T: Carry> Carry for SmallVec<[T; 1]> {
     }
 }
 
-impl Carry for Arc<str> {
+impl Carry for Rc<str> {
     fn pack(&self, out: &mut Vec<u8>) {
         pack_all(self.len() as u64, self.as_bytes().iter(), out);
     }
@@ -245,7 +245,7 @@ mod tests {
 
     #[derive(Debug, PartialEq)]
     enum Nest {
-        Words(Vec<(Arc<str>, Option<u16>)>),
+        Words(Vec<(Rc<str>, Option<u16>)>),
         Within(Box<Self>),
     }
 

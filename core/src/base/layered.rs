@@ -6,13 +6,13 @@
 use super::carry::{Bytes, Carry};
 use super::hash::mix;
 use super::vec_map::VecMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The map.
 #[derive(Clone, Debug)]
 pub struct Layered<V> {
-    top: Option<Arc<Layer<V>>>,
+    top: Option<Rc<Layer<V>>>,
     /// A Bloom filter of the keys: most that are not there are not looked for in the layers.
     filter: [u64; 4],
     len: u32,
@@ -24,7 +24,7 @@ struct Layer<V> {
     /// The entry that it began with. Many layers get no other.
     first: (u64, V),
     others: VecMap<u64, V>,
-    below: Option<Arc<Self>>,
+    below: Option<Rc<Self>>,
 }
 
 /// So many layers are merged at the next change.
@@ -92,12 +92,12 @@ impl<V: Clone> Layered<V> {
         self.len += u32::from(self.get(&key).is_none());
         let (word, bit) = bit(key);
         self.filter[word] |= bit;
-        match self.top.as_mut().and_then(Arc::get_mut) {
+        match self.top.as_mut().and_then(Rc::get_mut) {
             Some(own) if own.first.0 == key => own.first.1 = value,
             Some(own) => drop(own.others.insert(key, value)),
             None => {
                 let (others, below) = (VecMap::new(), self.top.take());
-                self.top = Some(Arc::new(Layer { first: (key, value), others, below }));
+                self.top = Some(Rc::new(Layer { first: (key, value), others, below }));
                 self.layers += 1;
             }
         }

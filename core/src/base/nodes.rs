@@ -2,8 +2,8 @@
 
 use super::NodeId;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What a node is for.
@@ -27,9 +27,9 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeEntry {
     /// Its name in its cluster: `n3`.
-    pub short: Arc<str>,
+    pub short: Rc<str>,
     /// Its name in the run: `n3`, or `a.n3` where there are several clusters.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// The place of its cluster in the text.
     pub cluster: usize,
     /// What it is for.
@@ -39,13 +39,13 @@ pub struct NodeEntry {
 /// All nodes so far, in the order in which they came. Copies share the list until one of them grows.
 #[derive(Clone, Debug, Default)]
 pub struct NodeTable {
-    entries: Arc<Vec<NodeEntry>>,
+    entries: Rc<Vec<NodeEntry>>,
     /// The names of the parties, by number.
-    parties: Arc<[Arc<str>]>,
+    parties: Rc<[Rc<str>]>,
     /// Names for sets of nodes.
-    groups: Arc<[(String, Vec<String>)]>,
+    groups: Rc<[(String, Vec<String>)]>,
     /// Racks and regions: names for the nodes that stand there, unless a node or a group is called so.
-    places: Arc<[(String, Vec<String>)]>,
+    places: Rc<[(String, Vec<String>)]>,
 }
 
 impl NodeTable {
@@ -57,8 +57,8 @@ impl NodeTable {
         places: Vec<(String, Vec<String>)>,
     ) -> Self {
         Self {
-            entries: Arc::default(),
-            parties: parties.map(Arc::from).collect(),
+            entries: Rc::default(),
+            parties: parties.map(Rc::from).collect(),
             groups: groups.into(),
             places: places.into(),
         }
@@ -103,7 +103,7 @@ impl NodeTable {
             _ => String::from(short),
         };
         let entry = NodeEntry { short: short.into(), name: name.as_str().into(), cluster, role };
-        let list = Arc::make_mut(&mut self.entries);
+        let list = Rc::make_mut(&mut self.entries);
         list.push(entry);
         NodeId((list.len() - 1) as u32)
     }

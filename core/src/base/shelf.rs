@@ -2,7 +2,7 @@
 //!
 //! A checkpoint of a run copies every log of every replica. As rows, the logs of a hundred groups took half of a run's time.
 
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A page has so many things.
@@ -11,7 +11,7 @@ const PAGE: usize = 16;
 /// The list.
 #[derive(Clone, Debug)]
 pub struct Shelf<T> {
-    pages: Arc<Vec<Arc<[T]>>>,
+    pages: Rc<Vec<Rc<[T]>>>,
     /// How many things they have: the end of the list is found without a look at them.
     paged: usize,
     /// What does not fill a page.
@@ -22,7 +22,7 @@ pub struct Shelf<T> {
 
 impl<T> Default for Shelf<T> {
     fn default() -> Self {
-        Self { pages: Arc::default(), paged: 0, tail: Vec::new(), gone: 0 }
+        Self { pages: Rc::default(), paged: 0, tail: Vec::new(), gone: 0 }
     }
 }
 
@@ -69,7 +69,7 @@ impl<T> Shelf<T> {
     /// Adds a thing at the end.
     pub fn push(&mut self, thing: T) {
         if self.tail.len() == PAGE {
-            Arc::make_mut(&mut self.pages).push(self.tail.drain(..).collect());
+            Rc::make_mut(&mut self.pages).push(self.tail.drain(..).collect());
             self.paged += PAGE;
         }
         self.tail.push(thing);
@@ -79,7 +79,7 @@ impl<T> Shelf<T> {
     pub fn forget(&mut self, count: usize) {
         self.gone += count.min(self.len());
         let whole = (self.gone / PAGE).min(self.pages.len());
-        Arc::make_mut(&mut self.pages).drain(..whole);
+        Rc::make_mut(&mut self.pages).drain(..whole);
         self.gone -= whole * PAGE;
         self.paged -= whole * PAGE;
         if self.pages.is_empty() {
@@ -95,7 +95,7 @@ impl<T> Shelf<T> {
         let end = count.min(self.len()) + self.gone;
         if let Some(page) = self.pages.get(end / PAGE) {
             self.tail = page.to_vec();
-            Arc::make_mut(&mut self.pages).truncate(end / PAGE);
+            Rc::make_mut(&mut self.pages).truncate(end / PAGE);
             self.paged = self.pages.len() * PAGE;
         }
         self.tail.truncate(end - self.paged);

@@ -21,7 +21,7 @@ use crate::base::{NodeId, Span, Time};
 use crate::machine::{Input, RequestId};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// An operation that has not ended, or several that are asked together.
 #[derive(Clone, Debug)]
@@ -61,11 +61,11 @@ struct Waiting<R: Reach> {
 /// The machine that reads and writes.
 #[derive(Clone, Debug)]
 pub struct Client<R: Reach> {
-    config: Arc<Config<R::Config>>,
+    config: Rc<Config<R::Config>>,
     reach: R,
     open: VecMap<u32, Operation<R>>,
     line: VecDeque<Waiting<R>>,
-    work: Option<Arc<Workload>>,
+    work: Option<Rc<Workload>>,
     /// The number of the last operation.
     count: u32,
     /// How many values its workload has made.
@@ -74,7 +74,7 @@ pub struct Client<R: Reach> {
 
 impl<R: Reach> Client<R> {
     /// Starts.
-    pub fn boot(config: &Arc<Config<R::Config>>, turn: &mut ReachTurn<'_, R>) -> Self {
+    pub fn boot(config: &Rc<Config<R::Config>>, turn: &mut ReachTurn<'_, R>) -> Self {
         let (reach, count) = R::boot(config, turn);
         Self {
             config: config.clone(),

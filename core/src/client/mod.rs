@@ -28,7 +28,7 @@ use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::store::{Item, Key, Value};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
 
 /// Trace annotations of a client's operations.
@@ -143,11 +143,11 @@ tagged!(Reply {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// A read found this.
-    Found(Arc<Item>),
+    Found(Rc<Item>),
     /// A read found nothing.
     Absent,
     /// A write is acknowledged, as this version.
-    Written(Arc<Item>),
+    Written(Rc<Item>),
     /// The key held something else than was expected, and nothing was written.
     Differs(Value),
     /// It was refused, and never happened.
@@ -155,7 +155,7 @@ pub enum Outcome {
     /// No answer in time: a write may have happened, or not, or may still happen.
     Unknown,
     /// A scan found these.
-    Rows(Arc<Rows>),
+    Rows(Rc<Rows>),
     /// A write is acknowledged together with another one, and has no version yet.
     Committed,
     /// A write had begun together with another one. Both were rolled back, and never happened.

@@ -6,7 +6,7 @@ use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Rng, Span, Time};
 use crate::machine::{Machine, Turn};
 use crate::store::{Key, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::fmt::Debug;
 use core::hash::Hash;
 
@@ -34,7 +34,7 @@ pub enum Wish<R: Reach> {
     /// Do this: all of it or nothing, and in this way.
     Do(R::Ops, Option<R::Way>),
     /// Work like this from now on; nothing stops it.
-    Work(Option<Arc<Workload>>),
+    Work(Option<Rc<Workload>>),
     /// It is not for clients.
     Other,
 }
@@ -83,7 +83,7 @@ pub trait Reach: Clone + Debug + Sized {
     const NOTES_FIRST: bool = false;
 
     /// Starts, and gives the number before that of the first operation.
-    fn boot(config: &Arc<Config<Self::Config>>, turn: &mut ReachTurn<'_, Self>) -> (Self, u32);
+    fn boot(config: &Rc<Config<Self::Config>>, turn: &mut ReachTurn<'_, Self>) -> (Self, u32);
 
     /// The client's alarm that has this name in the store.
     fn alarm(timer: TimerOf<Self>) -> Option<Alarm>;

@@ -10,7 +10,7 @@ use crate::base::hash::Fold;
 use crate::base::order;
 use crate::store::{CowMap, Item, Key, Keyed, Value};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::hash::{Hash, Hasher};
@@ -43,9 +43,9 @@ impl Hash for Rows {
 impl Rows {
     /// These.
     #[must_use]
-    pub fn new(from: &Key, items: Vec<Item>, next: Option<Key>, parts: Vec<u32>) -> Arc<Self> {
+    pub fn new(from: &Key, items: Vec<Item>, next: Option<Key>, parts: Vec<u32>) -> Rc<Self> {
         let digest = Fold::of(&(from, &items, &next, &parts));
-        Arc::new(Self { from: from.clone(), items, next, parts, digest })
+        Rc::new(Self { from: from.clone(), items, next, parts, digest })
     }
 
     /// How many bytes they take.

@@ -8,8 +8,8 @@ use crate::base::{NodeId, Rng, Span, Time};
 use crate::machine::{Effect, Input, Machine, RequestId, Turn};
 use crate::store::{Key, Value};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What the store of the test says and hears.
@@ -59,7 +59,7 @@ struct Way<const ONE: bool>;
 struct Process<const ONE: bool>(Client<Way<ONE>>);
 
 impl<const ONE: bool> Machine for Process<ONE> {
-    type Config = Arc<Config<()>>;
+    type Config = Rc<Config<()>>;
     type Durable = ();
     type Write = ();
     type Message = Message;
@@ -96,7 +96,7 @@ impl<const ONE: bool> Reach for Way<ONE> {
     type Process = Process<ONE>;
     type Note = ();
     type Config = ();
-    type Ops = Arc<[Op]>;
+    type Ops = Rc<[Op]>;
     type Answer = Vec<Outcome>;
     type Way = ();
     /// How often it was sent.
@@ -106,7 +106,7 @@ impl<const ONE: bool> Reach for Way<ONE> {
     const LINE_MAX: usize = if ONE { 1 } else { 0 };
     const AGAIN: Option<Timer> = if ONE { Some(Timer::Again) } else { None };
 
-    fn boot(_: &Arc<Config<()>>, _: &mut Turn<'_, Process<ONE>>) -> (Self, u32) {
+    fn boot(_: &Rc<Config<()>>, _: &mut Turn<'_, Process<ONE>>) -> (Self, u32) {
         (Self, 0)
     }
     fn alarm(timer: Timer) -> Option<Alarm> {
@@ -124,7 +124,7 @@ impl<const ONE: bool> Reach for Way<ONE> {
     fn begin(
         &mut self,
         _: u32,
-        _: &Arc<[Op]>,
+        _: &Rc<[Op]>,
         _: Option<()>,
         _: &mut Turn<'_, Process<ONE>>,
     ) -> u32 {
@@ -177,7 +177,7 @@ struct Bench<const ONE: bool> {
 
 impl<const ONE: bool> Bench<ONE> {
     fn new() -> Self {
-        let config = Arc::new(Config::new((Span::millis(100), Span::millis(250)), ()));
+        let config = Rc::new(Config::new((Span::millis(100), Span::millis(250)), ()));
         let mut rng = Rng::derive(1, 1);
         let mut effects = Vec::new();
         let mut turn = Turn::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);

@@ -6,7 +6,7 @@ use crate::base::fixed::{exp2, exponential, log2};
 use crate::base::hash::{Fold, tagged};
 use crate::base::{Rng, Span};
 use crate::store::{Key, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -61,18 +61,18 @@ const SCANNED_MAX: u64 = 100;
 #[derive(Clone, Debug)]
 pub struct Keys {
     /// The text of a key, with `{n}` where its number stands.
-    pub pattern: Arc<str>,
+    pub pattern: Rc<str>,
     /// How many there are; sequential keys go on behind it.
     pub count: u32,
     /// Which of them.
     pub choice: Choice,
-    weights: Arc<Vec<u64>>,
-    read: Arc<Pattern>,
+    weights: Rc<Vec<u64>>,
+    read: Rc<Pattern>,
     /// The first keys by name, as a table has them: what stands there often is asked for often. And their hash, as
     /// every client has them.
-    listed: (Arc<[Key]>, u64),
+    listed: (Rc<[Key]>, u64),
     /// The first keys of the pattern, as a store has them. They change nothing but how quickly keys are made and compared.
-    shared: Arc<[Key]>,
+    shared: Rc<[Key]>,
 }
 
 /// Which of the keys.
@@ -140,10 +140,10 @@ impl Keys {
             pattern: pattern.into(),
             count: count.max(1),
             choice,
-            weights: Arc::new(weights),
-            read: Arc::new(Pattern::new(pattern, 1)),
-            listed: (Arc::default(), 0),
-            shared: Arc::default(),
+            weights: Rc::new(weights),
+            read: Rc::new(Pattern::new(pattern, 1)),
+            listed: (Rc::default(), 0),
+            shared: Rc::default(),
         }
     }
 

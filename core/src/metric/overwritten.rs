@@ -3,7 +3,7 @@
 use super::ledger::Newest;
 use crate::base::Time;
 use crate::store::{CowMap, Item, Key, Keyed, Value, Version};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// An acknowledged version of a key.
@@ -32,7 +32,7 @@ impl Mark {
 struct Past {
     key: Key,
     /// Shared, as a write after a checkpoint copies the neighbours of its key, too.
-    marks: Arc<Vec<Mark>>,
+    marks: Rc<Vec<Mark>>,
 }
 
 /// Of one key so many versions are remembered. A read that missed more of them than that is taken to
@@ -62,7 +62,7 @@ impl Overwritten {
                 acked: Time::ZERO,
                 gone: newest.gone,
             };
-            let marks = Arc::new(before.map(mark).into_iter().collect());
+            let marks = Rc::new(before.map(mark).into_iter().collect());
             self.0.put(Past { key: item.key.clone(), marks });
         }
         let Some(past) = self.0.get_mut(&item.key) else { return };
@@ -75,7 +75,7 @@ impl Overwritten {
         let since = next.map_or(now, |mark| mark.since);
         let gone = item.value == Value::Gone;
         let mark = Mark { version: item.version, since, began, acked: now, gone };
-        let marks = Arc::make_mut(&mut past.marks);
+        let marks = Rc::make_mut(&mut past.marks);
         marks.insert(place, mark);
         if marks.len() > MARKS_MAX {
             marks.remove(0);

@@ -2,7 +2,7 @@
 
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Time};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// How many stretches a run has in its charts: few enough that each has the operations that a percentile needs.
@@ -12,7 +12,7 @@ pub const STRETCHES: u64 = 96;
 #[derive(Clone, Debug, Default)]
 pub struct Peaks {
     stretch: u64,
-    nodes: VecMap<NodeId, Arc<Vec<u32>>>,
+    nodes: VecMap<NodeId, Rc<Vec<u32>>>,
 }
 
 impl Peaks {
@@ -29,7 +29,7 @@ impl Peaks {
         if own.get(place).is_some_and(|most| *most >= much) {
             return;
         }
-        let own = Arc::make_mut(own);
+        let own = Rc::make_mut(own);
         if own.len() <= place {
             own.resize(place + 1, 0);
         }

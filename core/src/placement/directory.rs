@@ -16,13 +16,13 @@ use crate::base::NodeId;
 use crate::base::hash::Family;
 use crate::base::order::{sort, sort_by};
 use crate::base::paged::PagedMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A tenant's entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
-    tenant: Arc<[u8]>,
+    tenant: Rc<[u8]>,
     node: NodeId,
     keys: u32,
 }

@@ -8,21 +8,21 @@ use super::ring::{Circle, Ring};
 use super::{Owners, Place, Placement, Spot};
 use crate::base::NodeId;
 use crate::base::hash::Family;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A ring whose points stand in the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Laid {
     /// The name of a node and where its point lies, of 2^64 places.
-    points: Arc<[(Arc<str>, u64)]>,
+    points: Rc<[(Rc<str>, u64)]>,
     ring: Ring,
 }
 
 impl Laid {
     /// These points, of no node yet.
     #[must_use]
-    pub fn new(points: &Arc<[(Arc<str>, u64)]>) -> Self {
+    pub fn new(points: &Rc<[(Rc<str>, u64)]>) -> Self {
         let ring = Ring::of(Circle::Wide(Family::Xxh3), Vec::new());
         Self { points: points.clone(), ring }
     }

@@ -14,16 +14,16 @@ use crate::base::NodeId;
 use crate::base::hash::Family;
 use crate::base::hash::tagged;
 use crate::base::paged::PagedSet;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// How a level cuts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cut {
     /// One partition a value, and one for all others.
-    Values(Arc<[Arc<str>]>),
+    Values(Rc<[Rc<str>]>),
     /// From each of these values on, and one before the first.
-    From(Arc<[Arc<str>]>),
+    From(Rc<[Rc<str>]>),
     /// So many partitions by hash.
     Hash(u32),
 }
@@ -38,7 +38,7 @@ tagged!(Cut {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Level {
     /// The column's name.
-    pub column: Arc<str>,
+    pub column: Rc<str>,
     /// Which part of the key it is, from nought; a hash level may take the whole key.
     pub part: Option<u32>,
     /// How it cuts.
@@ -82,7 +82,7 @@ impl Level {
 /// Partitions on nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layered {
-    levels: Arc<[Level]>,
+    levels: Rc<[Level]>,
     table: Table,
 }
 
@@ -92,7 +92,7 @@ pub const PARTITIONS_MAX: u32 = 65_536;
 impl Layered {
     /// The partitions of these levels, on no node yet.
     #[must_use]
-    pub fn new(levels: &Arc<[Level]>) -> Self {
+    pub fn new(levels: &Rc<[Level]>) -> Self {
         let count = levels.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
         Self { levels: levels.clone(), table: Table::new(count.min(PARTITIONS_MAX)) }
     }

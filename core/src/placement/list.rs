@@ -8,7 +8,7 @@
 
 use super::{Owners, Place, Placement, Spot};
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The part of a key before the first colon, which names a region, a tenant or a kind.
@@ -28,21 +28,21 @@ pub fn part(key: &[u8], number: usize) -> &[u8] {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
     /// The values in order, each with the name of its node.
-    wanted: Arc<[(Arc<str>, Arc<str>)]>,
-    values: Vec<(Arc<str>, NodeId)>,
+    wanted: Rc<[(Rc<str>, Rc<str>)]>,
+    values: Vec<(Rc<str>, NodeId)>,
     nodes: Vec<NodeId>,
 }
 
 impl List {
     /// Values with the names of their nodes.
     #[must_use]
-    pub fn new(wanted: &Arc<[(Arc<str>, Arc<str>)]>) -> Self {
+    pub fn new(wanted: &Rc<[(Rc<str>, Rc<str>)]>) -> Self {
         Self { wanted: wanted.clone(), values: Vec::new(), nodes: Vec::new() }
     }
 
     /// The values that have a node.
     #[must_use]
-    pub fn values(&self) -> &[(Arc<str>, NodeId)] {
+    pub fn values(&self) -> &[(Rc<str>, NodeId)] {
         &self.values
     }
 

@@ -8,7 +8,7 @@ use super::bounded::{Rows, Settling};
 use super::keys::KeySet;
 use super::{Place, Placed, Placement, Strategy};
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The least keys that are placed at once.
@@ -22,7 +22,7 @@ const LEARN: u64 = 16;
 #[derive(Clone, Debug)]
 pub struct Placing {
     placed: Placed,
-    keys: Arc<KeySet>,
+    keys: Rc<KeySet>,
     held: Vec<NodeId>,
     stage: Stage,
 }
@@ -30,7 +30,7 @@ pub struct Placing {
 #[derive(Clone, Debug)]
 enum Stage {
     /// Nodes are let in, from that one on.
-    Nodes(Arc<[(Arc<str>, u32)]>, usize),
+    Nodes(Rc<[(Rc<str>, u32)]>, usize),
     /// A table is filled; then keys are seen, if this is the first time.
     Table(bool),
     /// Every key is looked up.
@@ -45,14 +45,14 @@ enum Stage {
 impl Placing {
     /// Keys on nodes, for the first time; of each node its name and its weight in hundredths.
     #[must_use]
-    pub fn first(strategy: &Strategy, nodes: &[(Arc<str>, u32)], keys: &Arc<KeySet>) -> Self {
+    pub fn first(strategy: &Strategy, nodes: &[(Rc<str>, u32)], keys: &Rc<KeySet>) -> Self {
         let stage = Stage::Nodes(nodes.into(), 0);
         Self { placed: Placed::new(strategy), keys: keys.clone(), held: Vec::new(), stage }
     }
 
     /// Keys after a change of the nodes; `held` says where each of them is until now.
     #[must_use]
-    pub fn again(placed: Placed, keys: &Arc<KeySet>, held: &[NodeId]) -> Self {
+    pub fn again(placed: Placed, keys: &Rc<KeySet>, held: &[NodeId]) -> Self {
         let (held, stage) = match &placed {
             Placed::Bounded(bounded) => (held.to_vec(), Stage::Settle(bounded.settling(held))),
             _ => (Vec::new(), Stage::Table(false)),
@@ -158,15 +158,15 @@ impl Placing {
 #[derive(Clone, Debug)]
 pub struct Start {
     /// The nodes, as they place.
-    pub placed: Arc<Placed>,
+    pub placed: Rc<Placed>,
     /// The node of each key.
-    pub held: Arc<Vec<NodeId>>,
+    pub held: Rc<Vec<NodeId>>,
 }
 
 impl Start {
     /// Places keys on nodes, of each its name and its weight in hundredths.
     #[must_use]
-    pub fn of(strategy: &Strategy, nodes: &[(Arc<str>, u32)], keys: &Arc<KeySet>) -> Self {
+    pub fn of(strategy: &Strategy, nodes: &[(Rc<str>, u32)], keys: &Rc<KeySet>) -> Self {
         Self::placed(Placing::first(strategy, nodes, keys))
     }
 
@@ -174,7 +174,7 @@ impl Start {
     #[must_use]
     pub fn placed(placing: Placing) -> Self {
         let (placed, held) = placing.finish();
-        Self { placed: Arc::new(placed), held: Arc::new(held) }
+        Self { placed: Rc::new(placed), held: Rc::new(held) }
     }
 }
 
@@ -182,15 +182,15 @@ impl Start {
 #[derive(Clone, Debug)]
 pub struct Given {
     /// Its nodes with their weights in hundredths.
-    pub nodes: Vec<(Arc<str>, u32)>,
+    pub nodes: Vec<(Rc<str>, u32)>,
     /// Its keys.
-    pub keys: Arc<KeySet>,
+    pub keys: Rc<KeySet>,
     /// Where those are placed.
-    pub start: Arc<Start>,
+    pub start: Rc<Start>,
 }
 
 /// Lets the next node in, or all of them where a table is filled once for all; what it cost.
-fn enter(placed: &mut Placed, nodes: &[(Arc<str>, u32)], next: &mut usize) -> u64 {
+fn enter(placed: &mut Placed, nodes: &[(Rc<str>, u32)], next: &mut usize) -> u64 {
     let place = |number: usize| {
         let (name, weight) = &nodes[number];
         Place { node: NodeId(number as u32), name, weight: *weight }

@@ -7,21 +7,21 @@
 use super::layered::{Cut, Level};
 use crate::base::hash::tagged;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What must hold of a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Test {
     /// It is one of these.
-    In(Arc<[Arc<str>]>),
+    In(Rc<[Rc<str>]>),
     /// It is not below this.
-    AtLeast(Arc<str>),
+    AtLeast(Rc<str>),
     /// It is below this.
-    Below(Arc<str>),
+    Below(Rc<str>),
     /// It is not one of these.
-    NotIn(Arc<[Arc<str>]>),
+    NotIn(Rc<[Rc<str>]>),
 }
 
 tagged!(Test {
@@ -35,7 +35,7 @@ tagged!(Test {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition {
     /// The column's name.
-    pub column: Arc<str>,
+    pub column: Rc<str>,
     /// What must hold.
     pub test: Test,
 }
@@ -44,7 +44,7 @@ pub struct Condition {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Left {
     /// The level's column.
-    pub column: Arc<str>,
+    pub column: Rc<str>,
     /// How many partitions it has.
     pub of: u32,
     /// Which of them can hold an answer, and how they are called.
@@ -112,7 +112,7 @@ fn possible(level: &Level, number: u32, test: &Test) -> bool {
     }
 }
 
-fn passes(value: &Arc<str>, test: &Test) -> bool {
+fn passes(value: &Rc<str>, test: &Test) -> bool {
     match test {
         Test::In(values) => values.contains(value),
         Test::NotIn(values) => !values.contains(value),
@@ -196,16 +196,16 @@ pub fn question(text: &str) -> Result<Vec<Condition>, String> {
     let mut conditions = Vec::new();
     let example = "such as: region = eu and month >= 2026-03";
     while let Some(column) = words.next() {
-        let column: Arc<str> = column.into();
+        let column: Rc<str> = column.into();
         let Some(sign) = words.next() else {
             return Err(format!("{column} stands alone; {example}"));
         };
         let negated = sign == "not";
         let sign = if negated { words.next().unwrap_or("") } else { sign };
         let mut value = |what: &str| {
-            words.next().map(Arc::<str>::from).ok_or_else(|| format!("{what} what? {example}"))
+            words.next().map(Rc::<str>::from).ok_or_else(|| format!("{what} what? {example}"))
         };
-        let one = |value: Arc<str>| -> Arc<[Arc<str>]> { Arc::from([value]) };
+        let one = |value: Rc<str>| -> Rc<[Rc<str>]> { Rc::from([value]) };
         let test = match sign {
             "=" => Test::In(one(value("=")?)),
             "!=" => Test::NotIn(one(value("!=")?)),
@@ -223,7 +223,7 @@ pub fn question(text: &str) -> Result<Vec<Condition>, String> {
                     match words.next() {
                         Some(")") => break,
                         Some(",") => {}
-                        Some(value) => values.push(Arc::from(value)),
+                        Some(value) => values.push(Rc::from(value)),
                         None => return Err(String::from("The list has no closing bracket.")),
                     }
                 }
@@ -245,8 +245,8 @@ pub fn question(text: &str) -> Result<Vec<Condition>, String> {
 mod tests {
     use super::*;
 
-    fn texts(values: &[&str]) -> Arc<[Arc<str>]> {
-        values.iter().map(|value| Arc::from(*value)).collect()
+    fn texts(values: &[&str]) -> Rc<[Rc<str>]> {
+        values.iter().map(|value| Rc::from(*value)).collect()
     }
 
     fn levels() -> Vec<Level> {

@@ -12,14 +12,14 @@
 use super::keys::KeySet;
 use super::{Owners, Place, Placement, Spot};
 use crate::base::{NodeId, order};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Where a range begins, and the node that it lies on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Piece {
     /// The first key that belongs to it; the first range begins with the empty key.
-    pub start: Arc<[u8]>,
+    pub start: Rc<[u8]>,
     /// Its node.
     pub node: NodeId,
 }
@@ -30,7 +30,7 @@ pub struct Range {
     pieces: Vec<Piece>,
     nodes: Vec<(NodeId, u32)>,
     /// Some keys in order, from which sizes are guessed when a node joins.
-    sample: Arc<Vec<Arc<[u8]>>>,
+    sample: Rc<Vec<Rc<[u8]>>>,
     /// Ranges a node that are cut when the keys are first seen.
     each: usize,
 }
@@ -44,9 +44,9 @@ const LEARNED: usize = 50_000;
 impl Range {
     /// One range over everything, cut at these keys.
     #[must_use]
-    pub fn new(splits: &[Arc<str>], each: u32) -> Self {
-        let mut starts: Vec<Arc<[u8]>> = alloc::vec![Arc::from(&b""[..])];
-        starts.extend(splits.iter().map(|split| Arc::from(split.as_bytes())));
+    pub fn new(splits: &[Rc<str>], each: u32) -> Self {
+        let mut starts: Vec<Rc<[u8]>> = alloc::vec![Rc::from(&b""[..])];
+        starts.extend(splits.iter().map(|split| Rc::from(split.as_bytes())));
         order::sort(&mut starts);
         starts.dedup();
         let pieces = starts.into_iter().map(|start| Piece { start, node: NodeId::WORLD });
@@ -153,7 +153,7 @@ impl Range {
         order::sort(&mut seen);
         let seen: Vec<&[u8]> = seen.into_iter().map(|(_, key)| key).collect();
         let step = seen.len().div_ceil(SAMPLE_MAX).max(1);
-        self.sample = Arc::new(seen.iter().step_by(step).map(|key| Arc::from(*key)).collect());
+        self.sample = Rc::new(seen.iter().step_by(step).map(|key| Rc::from(*key)).collect());
         if self.pieces.len() > 1 || self.nodes.is_empty() || seen.is_empty() {
             return;
         }
@@ -192,7 +192,7 @@ impl Range {
         let own = self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, w)| *w);
         let wanted = (self.sample.len() as u64 * u64::from(own) / all.max(1)) as usize;
         // Ranges that cannot be cut, as their end is one key with many rows.
-        let mut whole: Vec<Arc<[u8]>> = Vec::new();
+        let mut whole: Vec<Rc<[u8]>> = Vec::new();
         for _ in 0..4 * self.nodes.len() + self.pieces.len() {
             let sizes = self.sizes();
             let load = |node: NodeId| -> usize {

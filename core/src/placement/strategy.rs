@@ -5,7 +5,7 @@ use super::ring::Circle;
 use super::slots::Slotting;
 use crate::base::hash::Family;
 use crate::base::hash::tagged;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// How keys are placed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub enum Strategy {
     /// A ring whose points are laid by hand.
     Laid {
         /// Nodes by name, each with a place of 2^64.
-        points: Arc<[(Arc<str>, u64)]>,
+        points: Rc<[(Rc<str>, u64)]>,
     },
     /// The node with the highest score.
     Rendezvous,
@@ -65,7 +65,7 @@ pub enum Strategy {
     /// Ranges of keys in order.
     Range {
         /// Where they are cut at the start.
-        splits: Arc<[Arc<str>]>,
+        splits: Rc<[Rc<str>]>,
         /// Or how many a node, cut by the keys that there are.
         each: u32,
         /// A range with more keys than this is split.
@@ -74,12 +74,12 @@ pub enum Strategy {
     /// The first part of a key decides, by a table.
     List {
         /// Values, each with the name of its node.
-        values: Arc<[(Arc<str>, Arc<str>)]>,
+        values: Rc<[(Rc<str>, Rc<str>)]>,
     },
     /// Partitions of partitions.
     Layered {
         /// The levels, the outermost first.
-        levels: Arc<[Level]>,
+        levels: Rc<[Level]>,
     },
     /// An entry for each tenant.
     Directory,

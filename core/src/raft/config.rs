@@ -3,13 +3,13 @@
 use super::bug::Bugs;
 use super::membership::Membership;
 use crate::base::Span;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// How a node is set up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// The members at the very start; empty for a node that is told later.
-    pub members: Arc<Membership>,
+    pub members: Rc<Membership>,
     /// How long a follower waits for a leader: somewhere in this range, drawn for each wait.
     pub election: (Span, Span),
     /// How often a leader says that it is there.
@@ -39,7 +39,7 @@ pub struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            members: Arc::default(),
+            members: Rc::default(),
             election: (Span::millis(150), Span::millis(300)),
             heartbeat: Span::millis(30),
             pre_vote: true,

@@ -15,7 +15,7 @@ use super::entry_id::{EntryId, Index, Term};
 use super::log::Log;
 use super::membership::ReplicaId;
 use crate::base::{NodeId, Rng};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What must not be forgotten: the term, and whom the node voted for in it.
@@ -35,7 +35,7 @@ pub struct Durable<P: Payload> {
     /// Term and vote.
     pub hard: Hard,
     /// The snapshot that the log begins behind.
-    pub snapshot: Option<Arc<Snapshot<P>>>,
+    pub snapshot: Option<Rc<Snapshot<P>>>,
     /// The log.
     pub log: Log<P>,
     /// What of this cannot be read.
@@ -176,14 +176,14 @@ pub enum Write<P: Payload> {
         /// earlier write is missing is not continued with entries of another.
         prev: EntryId,
         /// The entries.
-        entries: Arc<[Entry<P>]>,
+        entries: Rc<[Entry<P>]>,
     },
     /// Replaces everything by a snapshot from the leader.
-    Install(Option<Hard>, Arc<Snapshot<P>>),
+    Install(Option<Hard>, Rc<Snapshot<P>>),
     /// Replaces the log up to a place by a snapshot of one's own.
-    Compact(Arc<Snapshot<P>>, Index),
+    Compact(Rc<Snapshot<P>>, Index),
     /// Replaces everything by what a start has made of it.
-    Reset(Arc<Durable<P>>),
+    Reset(Rc<Durable<P>>),
     /// Gives the disk to another replica.
     Rename(ReplicaId),
     /// All of these, in order.
@@ -246,7 +246,7 @@ impl<P: Payload> Write<P> {
                 durable.damage.snapshot = false;
                 durable.snapshot = Some(snapshot);
             }
-            Self::Reset(disk) => *durable = Arc::unwrap_or_clone(disk),
+            Self::Reset(disk) => *durable = Rc::unwrap_or_clone(disk),
             Self::Rename(replica) => durable.replica = Some(replica),
             Self::All(writes) => {
                 for write in writes {

@@ -5,7 +5,7 @@ use super::membership::Membership;
 use crate::base::carry::{Carry, carried};
 use crate::base::hash::Fold;
 use crate::base::hash::tagged;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::fmt::Debug;
 use core::hash::{Hash, Hasher};
 
@@ -37,7 +37,7 @@ pub enum What<P: Payload> {
     /// A command.
     Command(P::Command),
     /// From here on these are the members.
-    Members(Arc<Membership>),
+    Members(Rc<Membership>),
 }
 
 carried!(enum What<P> where P: Portable { 0 Nothing, 1 Command(a), 2 Members(a) });
@@ -101,7 +101,7 @@ pub struct Snapshot<P: Payload> {
     /// The last entry that it stands for.
     pub mark: EntryId,
     /// The members at that place.
-    pub members: Arc<Membership>,
+    pub members: Rc<Membership>,
     /// What the commands have led to.
     pub state: P::State,
     bytes: u64,
@@ -113,7 +113,7 @@ carried!(struct Snapshot<P> where P: Portable { mark, members, state, bytes, dig
 impl<P: Payload> Snapshot<P> {
     /// The snapshot of a state at a mark.
     #[must_use]
-    pub fn new(mark: EntryId, members: Arc<Membership>, state: P::State) -> Self {
+    pub fn new(mark: EntryId, members: Rc<Membership>, state: P::State) -> Self {
         let bytes = OVERHEAD + P::state_bytes(&state);
         let digest = Fold::of(&(mark, &*members, P::state_digest(&state)));
         Self { mark, members, state, bytes, digest }

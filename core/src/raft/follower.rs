@@ -8,14 +8,14 @@ use super::membership::Membership;
 use super::message::{Body, Note};
 use super::node::{Node, NodeTurn};
 use crate::base::{NodeId, Time};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 impl<P: Payload> Node<P> {
     pub(super) fn on_append(
         &mut self,
         from: NodeId,
         prev: EntryId,
-        entries: &Arc<[Entry<P>]>,
+        entries: &Rc<[Entry<P>]>,
         commit: Index,
         acked: bool,
         turn: &mut NodeTurn<'_, P>,
@@ -52,7 +52,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         if fresh {
-            let fresh: Arc<[Entry<P>]> =
+            let fresh: Rc<[Entry<P>]> =
                 if known == 0 { entries.clone() } else { entries[known..].into() };
             self.truncate(after, turn);
             self.take_entries(&fresh);
@@ -78,7 +78,7 @@ impl<P: Payload> Node<P> {
     pub(super) fn commit_to(
         &mut self,
         upto: Index,
-        counted: Option<Arc<Membership>>,
+        counted: Option<Rc<Membership>>,
         turn: &mut NodeTurn<'_, P>,
     ) {
         let upto = upto.min(self.log.last().index);

@@ -10,7 +10,7 @@ use super::node::{LeaderState, Node, NodeTurn, Role};
 use super::progress::{Progress, Stage};
 use super::quorum::{self, Tally};
 use crate::base::{NodeId, Time};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl<P: Payload> Node<P> {
@@ -77,7 +77,7 @@ impl<P: Payload> Node<P> {
         let term = self.term;
         let prev = self.log.last();
         let after = prev.index;
-        let entries: Arc<[Entry<P>]> =
+        let entries: Rc<[Entry<P>]> =
             whats.into_iter().map(|what| Entry::new(term, what)).collect();
         self.leading.uncommitted += entries.iter().map(Entry::bytes).sum::<u64>();
         self.take_entries(&entries);
@@ -144,7 +144,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// The entries from a place on; nodes that stand at the same place share one copy.
-    fn slice(&mut self, from: Index) -> Arc<[Entry<P>]> {
+    fn slice(&mut self, from: Index) -> Rc<[Entry<P>]> {
         let last = self.log.last().index;
         if let Some((start, entries)) = &self.leading.slice
             && *start == from
@@ -303,7 +303,7 @@ impl<P: Payload> Node<P> {
         let Some(progress) = self.progress_of(node) else { return };
         let careful = !progress.forgot && !matches!(progress.stage, Stage::Snapshot { .. });
         if careful && progress.next > last.index && progress.matched < last.index {
-            let entries: Arc<[Entry<P>]> = Arc::new([]);
+            let entries: Rc<[Entry<P>]> = Rc::new([]);
             self.say(node, Body::Append { prev: last, entries, commit, acked: false }, turn);
         }
     }

@@ -3,7 +3,7 @@
 use super::entry::{Entry, Payload};
 use super::entry_id::{EntryId, Index, Term};
 use crate::base::shelf::Shelf;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// The entries behind a mark. What was appended together is shared with the message that brought it and
 /// the write that keeps it, so that a log, its disk and their copies hold one entry once.
@@ -19,7 +19,7 @@ pub struct Log<P: Payload> {
 /// One entry, among those that were appended together.
 #[derive(Clone, Debug)]
 struct Slot<P: Payload> {
-    among: Arc<[Entry<P>]>,
+    among: Rc<[Entry<P>]>,
     at: u32,
     /// The entry's, so that it is known without a look at the entry.
     term: Term,
@@ -121,8 +121,8 @@ impl<P: Payload> Log<P> {
     /// The entries from a place on: at least one if there is any, then as many as fit. They are not copied
     /// if they were appended together.
     #[must_use]
-    pub fn slice(&self, from: Index, bytes_max: u64) -> Arc<[Entry<P>]> {
-        let Some(place) = self.place(from) else { return Arc::new([]) };
+    pub fn slice(&self, from: Index, bytes_max: u64) -> Rc<[Entry<P>]> {
+        let Some(place) = self.place(from) else { return Rc::new([]) };
         let mut bytes = 0;
         let mut count = 0;
         for slot in self.entries.from(place) {
@@ -136,7 +136,7 @@ impl<P: Payload> Log<P> {
             // Those that were appended together stand side by side, from the first of them on.
             (Some(first), Some(last))
                 if (first.at, first.among.len()) == (0, count)
-                    && Arc::ptr_eq(&first.among, &last.among) =>
+                    && Rc::ptr_eq(&first.among, &last.among) =>
             {
                 first.among.clone()
             }
@@ -145,7 +145,7 @@ impl<P: Payload> Log<P> {
     }
 
     /// Adds entries at the end.
-    pub fn append(&mut self, entries: &Arc<[Entry<P>]>) {
+    pub fn append(&mut self, entries: &Rc<[Entry<P>]>) {
         self.bytes += entries.iter().map(Entry::bytes).sum::<u64>();
         for (at, entry) in (0..).zip(entries.iter()) {
             self.entries.push(Slot { among: entries.clone(), at, term: entry.term });

@@ -9,7 +9,7 @@ use super::node::{Node, NodeTurn};
 use crate::base::hash::tagged;
 use crate::base::{NodeId, Rng};
 use crate::machine::{Input, Machine, RequestId, Turn};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What comes from outside.
@@ -86,7 +86,7 @@ impl<P: Payload> Node<P> {
 }
 
 impl<P: Payload> Machine for Node<P> {
-    type Config = Arc<Config>;
+    type Config = Rc<Config>;
     type Durable = Durable<P>;
     type Write = Write<P>;
     type Message = Message<P>;
@@ -95,7 +95,7 @@ impl<P: Payload> Machine for Node<P> {
     type Reply = Reply;
     type Note = Note<P>;
 
-    fn boot(config: &Arc<Config>, durable: &Durable<P>, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Rc<Config>, durable: &Durable<P>, turn: &mut Turn<'_, Self>) -> Self {
         Self::start(config, durable, turn)
     }
 

@@ -9,7 +9,7 @@ use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::base::{Form, NodeId, Time};
 use crate::raft::entry::Portable;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -53,7 +53,7 @@ pub enum Body<P: Payload> {
         /// What must stand before them.
         prev: EntryId,
         /// The entries.
-        entries: Arc<[Entry<P>]>,
+        entries: Rc<[Entry<P>]>,
         /// Up to here everything is committed.
         commit: Index,
         /// The follower has acknowledged `prev` to this leader: if it does not hold it, it lost it.
@@ -100,7 +100,7 @@ pub enum Body<P: Payload> {
         /// How long it is.
         bytes: u64,
         /// With the last piece it is whole.
-        whole: Option<Arc<Snapshot<P>>>,
+        whole: Option<Rc<Snapshot<P>>>,
     },
     /// I have so much of it.
     SnapshotTaken {
@@ -276,7 +276,7 @@ pub enum Note<P: Payload> {
         /// Behind which place.
         after: Index,
         /// The entries.
-        entries: Arc<[Entry<P>]>,
+        entries: Rc<[Entry<P>]>,
     },
     /// It cut off what stood behind a place.
     Truncated {
@@ -288,7 +288,7 @@ pub enum Note<P: Payload> {
         /// The place.
         upto: Index,
         /// The members among whom a leader has counted a majority; nothing if the node was told.
-        counted: Option<Arc<Membership>>,
+        counted: Option<Rc<Membership>>,
     },
     /// It compacted the log up to a place into a snapshot.
     Compacted {
@@ -324,7 +324,7 @@ pub enum Note<P: Payload> {
         /// The place.
         index: Index,
         /// The members.
-        members: Arc<Membership>,
+        members: Rc<Membership>,
     },
     /// It hands leadership over.
     Transferring {

@@ -19,7 +19,7 @@ use super::snapshot::Incoming;
 use crate::base::{NodeId, Span, Time};
 use crate::machine::Turn;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 pub(super) use saving::Disk;
 use smallvec::SmallVec;
@@ -62,7 +62,7 @@ pub struct Node<P: Payload> {
     pub(super) term: Term,
     pub(super) role: Role,
     pub(super) leader: Option<NodeId>,
-    pub(super) config: Arc<Config>,
+    pub(super) config: Rc<Config>,
     /// When it last heard a leader, on its own clock.
     pub(super) heard_at: Option<Time>,
     /// Since when it waits to stand for election, and for how long.
@@ -71,15 +71,15 @@ pub struct Node<P: Payload> {
     pub(super) fresh: Option<Time>,
     pub(super) commit: Index,
     pub(super) applied: Index,
-    pub(super) installed: Option<Arc<Snapshot<P>>>,
+    pub(super) installed: Option<Rc<Snapshot<P>>>,
     /// The members from a place on, oldest first; the last ones are in force.
-    pub(super) memberships: SmallVec<[(Index, Arc<Membership>); 1]>,
+    pub(super) memberships: SmallVec<[(Index, Rc<Membership>); 1]>,
     pub(super) log: Log<P>,
     pub(super) disk: Disk<P>,
     pub(super) leading: LeaderState<P>,
     pub(super) reading: PendingReads,
     pub(super) vote: Option<NodeId>,
-    pub(super) snapshot: Option<Arc<Snapshot<P>>>,
+    pub(super) snapshot: Option<Rc<Snapshot<P>>>,
     pub(super) votes: Vec<(NodeId, bool)>,
     pub(super) incoming: Option<Incoming>,
 }
@@ -104,7 +104,7 @@ pub(super) struct LeaderState<P: Payload> {
     pub lease_void: bool,
     pub transfer: Option<(NodeId, bool)>,
     /// The last slice that was sent, for the next node that needs the same.
-    pub slice: Option<(Index, Arc<[Entry<P>]>)>,
+    pub slice: Option<(Index, Rc<[Entry<P>]>)>,
 }
 
 impl<P: Payload> Default for LeaderState<P> {
@@ -129,7 +129,7 @@ pub(super) type NodeTurn<'a, P> = Turn<'a, Node<P>>;
 
 impl<P: Payload> Node<P> {
     /// Starts from what survived.
-    pub fn start(config: &Arc<Config>, durable: &Durable<P>, turn: &mut NodeTurn<'_, P>) -> Self {
+    pub fn start(config: &Rc<Config>, durable: &Durable<P>, turn: &mut NodeTurn<'_, P>) -> Self {
         let Recovered { mut durable, mut lost, changed } = durable.recover();
         if config.bugs.has(Bug::Amnesia) {
             lost = false;
@@ -176,7 +176,7 @@ impl<P: Payload> Node<P> {
         }
         if changed || renamed {
             // The disk must say what memory says before anything is added to either.
-            node.seal(Write::Reset(Arc::new(durable)));
+            node.seal(Write::Reset(Rc::new(durable)));
             node.finish(turn);
         }
         node
@@ -202,7 +202,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// A snapshot that the owner must begin anew from before it takes more entries.
-    pub fn next_installed(&mut self) -> Option<Arc<Snapshot<P>>> {
+    pub fn next_installed(&mut self) -> Option<Rc<Snapshot<P>>> {
         self.installed.take()
     }
 
@@ -222,7 +222,7 @@ impl<P: Payload> Node<P> {
             true => self.config.members.clone(),
             false => self.members_at(upto),
         };
-        let snapshot = Arc::new(Snapshot::new(mark, members, state));
+        let snapshot = Rc::new(Snapshot::new(mark, members, state));
         // What a slow node may still need stays in the log for a while.
         let cut = Index(upto.0.saturating_sub(self.config.kept)).max(self.log.base().index);
         turn.note(Note::Compacted { mark, bytes: snapshot.bytes() });
@@ -363,7 +363,7 @@ impl<P: Payload> Node<P> {
     // --- Log -------------------------------------------------------------------------------------
 
     /// Adds entries at the end, in the node's own memory.
-    pub(super) fn take_entries(&mut self, entries: &Arc<[Entry<P>]>) {
+    pub(super) fn take_entries(&mut self, entries: &Rc<[Entry<P>]>) {
         let before = self.log.last().index;
         self.log.append(entries);
         if entries.iter().any(|entry| matches!(entry.what, super::entry::What::Members(_))) {
@@ -402,7 +402,7 @@ impl<P: Payload> Node<P> {
 
 fn membership_at<P: Payload>(
     (index, entry): (Index, &Entry<P>),
-) -> Option<(Index, Arc<Membership>)> {
+) -> Option<(Index, Rc<Membership>)> {
     match &entry.what {
         super::entry::What::Members(members) => Some((index, members.clone())),
         super::entry::What::Nothing | super::entry::What::Command(_) => None,

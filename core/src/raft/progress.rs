@@ -5,7 +5,7 @@ use super::entry_id::Index;
 use super::membership::ReplicaId;
 use crate::base::{Span, Time};
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// How a leader sends to a node.
 #[derive(Clone, Debug, PartialEq)]
@@ -20,7 +20,7 @@ pub enum Stage<P: Payload> {
     /// The log no longer reaches back so far: a snapshot goes over, piece by piece.
     Snapshot {
         /// What goes over.
-        snapshot: Arc<Snapshot<P>>,
+        snapshot: Rc<Snapshot<P>>,
         /// How many bytes are there.
         offset: u64,
         /// When the node was last heard on it.

@@ -8,7 +8,7 @@ use super::message::{Body, Note, Refusal, Timer};
 use super::node::{Node, NodeTurn};
 use super::progress::Progress;
 use crate::base::{NodeId, Time};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 impl<P: Payload> Node<P> {
     pub(super) fn note_members(&self, turn: &mut NodeTurn<'_, P>) {
@@ -144,7 +144,7 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn append_members(&mut self, next: Membership, turn: &mut NodeTurn<'_, P>) -> Index {
-        self.append_own(alloc::vec![What::Members(Arc::new(next))], turn);
+        self.append_own(alloc::vec![What::Members(Rc::new(next))], turn);
         self.finish(turn);
         self.log.last().index
     }
@@ -158,7 +158,7 @@ impl<P: Payload> Node<P> {
         let members = self.members().clone();
         if members.is_joint() && members.auto_leave {
             if let Ok(next) = members.leave() {
-                self.append_own(alloc::vec![What::Members(Arc::new(next))], turn);
+                self.append_own(alloc::vec![What::Members(Rc::new(next))], turn);
             }
         } else if !members.votes(self.id) {
             self.become_follower(self.term, None, turn);

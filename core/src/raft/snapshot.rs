@@ -7,7 +7,7 @@ use super::message::{Body, Note};
 use super::node::{Node, NodeTurn};
 use super::progress::Stage;
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// A snapshot that is arriving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ impl<P: Payload> Node<P> {
         mark: EntryId,
         offset: u64,
         bytes: u64,
-        whole: Option<Arc<Snapshot<P>>>,
+        whole: Option<Rc<Snapshot<P>>>,
         turn: &mut NodeTurn<'_, P>,
     ) {
         if mark.index <= self.commit {
@@ -134,7 +134,7 @@ impl<P: Payload> Node<P> {
         self.say(to, Body::SnapshotTaken { index: of.index, offset: have, piece }, turn);
     }
 
-    fn install(&mut self, from: NodeId, snapshot: &Arc<Snapshot<P>>, turn: &mut NodeTurn<'_, P>) {
+    fn install(&mut self, from: NodeId, snapshot: &Rc<Snapshot<P>>, turn: &mut NodeTurn<'_, P>) {
         let mark = snapshot.mark;
         self.incoming = None;
         turn.note(Note::Installed { mark, digest: snapshot.digest() });

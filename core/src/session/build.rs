@@ -16,8 +16,8 @@ use crate::sim::{DiskProfile, Event, LinkProfile, World};
 use crate::store::{Item, Value};
 use crate::tenant::{Bug, Builder, Config, Process, Request};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub(super) type Out<'o> = &'o mut Vec<Event<Process>>;
@@ -40,7 +40,7 @@ pub(super) fn build(run: &mut Run, script: &Script, out: Out<'_>) {
             built.push(site.spec.kind.build(&mut site));
         }
     }
-    run.built = Arc::new(built);
+    run.built = Rc::new(built);
     let start = |command: &&Command| is_ground(command);
     let at_start = scenario.statements.iter().filter(|statement| statement.when == When::Start);
     let commands: Vec<&Command> = at_start.map(|statement| &statement.what).collect();

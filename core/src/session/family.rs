@@ -5,8 +5,8 @@ use super::source::Files;
 use super::{MetricFact, Session};
 use crate::scenario::vary::variants;
 use crate::text::quantity::quantity;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A family of texts on its way to the end of the last.
@@ -15,7 +15,7 @@ pub struct Family {
     texts: Vec<(String, String)>,
     next: usize,
     running: Option<Session>,
-    files: Arc<Files>,
+    files: Rc<Files>,
 }
 
 /// One text of a family, run to its end.
@@ -37,7 +37,7 @@ impl Family {
     /// The texts of the quantity that varies in a text; empty if none does.
     #[must_use]
     pub fn of(text: &str) -> Self {
-        Self { texts: variants(text), next: 0, running: None, files: Arc::default() }
+        Self { texts: variants(text), next: 0, running: None, files: Rc::default() }
     }
 
     /// The same text with so many seeds, from one on.
@@ -48,13 +48,13 @@ impl Family {
             texts: (1..=count).map(seeded).collect(),
             next: 0,
             running: None,
-            files: Arc::default(),
+            files: Rc::default(),
         }
     }
 
     /// The same of a text that reads keys from files.
     #[must_use]
-    pub fn reading(self, files: Arc<Files>) -> Self {
+    pub fn reading(self, files: Rc<Files>) -> Self {
         Self { files, ..self }
     }
 
@@ -141,7 +141,7 @@ vary     rate 50/s 200/s
         let text = "place ring, 4 nodes\nload file \"t.csv\" column \"id\"\nvary nodes 2 4\n";
         let mut files = Files::new();
         files.insert("t.csv".into(), b"id\na\nb\nc\n"[..].into());
-        let files = Arc::new(files);
+        let files = Rc::new(files);
         for family in [Family::of(text), Family::seeds(text, 2)] {
             let members = members(family.reading(files.clone()));
             assert_eq!(members.iter().map(|it| figure(it, "keys")).collect::<Vec<_>>(), [3, 3]);

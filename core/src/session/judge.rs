@@ -10,8 +10,8 @@ use crate::scenario::{self, Claim, Comparison, Expectation, Expected, Scenario};
 use crate::tenant::measures::ClusterMeasures;
 use crate::tenant::{Folds, Law, Party};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A law that an expectation is about, looked up once.
@@ -69,9 +69,9 @@ impl Asked {
 pub struct Judge {
     watches: Vec<Watch>,
     /// The law of each, if it is about one.
-    asked: Arc<[Option<Asked>]>,
+    asked: Rc<[Option<Asked>]>,
     /// What was measured when a number first was not as it must always be, by the place of the expectation.
-    broke: Vec<(usize, Arc<str>)>,
+    broke: Vec<(usize, Rc<str>)>,
     last: (Time, u32),
 }
 
@@ -80,7 +80,7 @@ impl Judge {
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
         let expectations = scenario.expectations.iter();
-        let asked: Arc<[_]> =
+        let asked: Rc<[_]> =
             expectations.clone().map(|one| Asked::new(scenario, &one.claim)).collect();
         let watches = expectations.zip(asked.iter());
         let watches = watches.map(|(one, asked)| Watch::new(mood(one, asked.as_ref())));

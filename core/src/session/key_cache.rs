@@ -10,7 +10,7 @@ use crate::placement::keys::KeySet;
 use crate::placement::placing::{Given, Placing, Start};
 use crate::scenario::{LoadSource, LoadSpec, Scenario};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// So much work is done at once; a text with more is filled in steps.
@@ -19,21 +19,21 @@ const AT_ONCE: u64 = 1_200_000;
 const GATHER: u64 = 8;
 
 /// The nodes of a survey at its start: their names and their weights in hundredths.
-pub type Nodes = Vec<(Arc<str>, u32)>;
+pub type Nodes = Vec<(Rc<str>, u32)>;
 
 /// Keys and first placings.
 #[derive(Clone, Debug, Default)]
 pub struct KeyCache {
-    files: Arc<Files>,
+    files: Rc<Files>,
     full: bool,
-    sets: Vec<(Vec<LoadSpec>, Arc<KeySet>)>,
-    starts: Vec<(Strategy, Nodes, Arc<KeySet>, Arc<Start>)>,
+    sets: Vec<(Vec<LoadSpec>, Rc<KeySet>)>,
+    starts: Vec<(Strategy, Nodes, Rc<KeySet>, Rc<Start>)>,
 }
 
 impl KeyCache {
     /// All that a scenario needs, taken over from another key_cache where that has it.
     #[must_use]
-    pub fn full(scenario: &Scenario, files: &Arc<Files>, other: &Self) -> Self {
+    pub fn full(scenario: &Scenario, files: &Rc<Files>, other: &Self) -> Self {
         let mut filling = Filling::new(scenario, files, other);
         while !filling.step(scenario, u64::MAX) {}
         filling.key_cache
@@ -45,14 +45,14 @@ impl KeyCache {
         self.full
     }
 
-    fn keys(&self, loads: &[&LoadSpec]) -> Option<Arc<KeySet>> {
+    fn keys(&self, loads: &[&LoadSpec]) -> Option<Rc<KeySet>> {
         let fits = |set: &&(Vec<LoadSpec>, _)| set.0.iter().eq(loads.iter().copied());
         self.sets.iter().find(fits).map(|(_, keys)| keys.clone())
     }
 
-    fn start(&self, strategy: &Strategy, nodes: &Nodes, keys: &Arc<KeySet>) -> Option<Arc<Start>> {
-        let fits = |one: &&(Strategy, Nodes, Arc<KeySet>, _)| {
-            one.0 == *strategy && one.1 == *nodes && Arc::ptr_eq(&one.2, keys)
+    fn start(&self, strategy: &Strategy, nodes: &Nodes, keys: &Rc<KeySet>) -> Option<Rc<Start>> {
+        let fits = |one: &&(Strategy, Nodes, Rc<KeySet>, _)| {
+            one.0 == *strategy && one.1 == *nodes && Rc::ptr_eq(&one.2, keys)
         };
         self.starts.iter().find(fits).map(|(.., start)| start.clone())
     }
@@ -64,7 +64,7 @@ impl KeyCache {
         let nodes = nodes(scenario, cluster);
         let keys = self.keys(&loads_of(scenario, &spec.name)).unwrap_or_default();
         let start = self.start(&spec.head.strategy, &nodes, &keys);
-        let make = || Arc::new(Start::of(&spec.head.strategy, &nodes, &keys));
+        let make = || Rc::new(Start::of(&spec.head.strategy, &nodes, &keys));
         let start = start.unwrap_or_else(make);
         Given { nodes, keys, start }
     }
@@ -121,10 +121,10 @@ pub struct Filling {
 impl Filling {
     /// An empty key_cache to be filled.
     #[must_use]
-    pub fn new(scenario: &Scenario, files: &Arc<Files>, other: &KeyCache) -> Self {
+    pub fn new(scenario: &Scenario, files: &Rc<Files>, other: &KeyCache) -> Self {
         // Keys of another file of the same name are other keys.
         let other =
-            if Arc::ptr_eq(files, &other.files) { other.clone() } else { KeyCache::default() };
+            if Rc::ptr_eq(files, &other.files) { other.clone() } else { KeyCache::default() };
         let mut filling = Self {
             key_cache: KeyCache { files: files.clone(), ..KeyCache::default() },
             other,
@@ -188,7 +188,7 @@ impl Filling {
             let known = self.other.keys(&loads);
             let count = usize::try_from(most / GATHER).unwrap_or(usize::MAX).max(1);
             let before = self.gathering.count();
-            let set = known.or_else(|| self.gathering.more(&loads, &files, count).map(Arc::new));
+            let set = known.or_else(|| self.gathering.more(&loads, &files, count).map(Rc::new));
             match set {
                 Some(set) => {
                     self.done += GATHER * (set.len() - before.min(set.len())) as u64;
@@ -215,7 +215,7 @@ impl Filling {
         let placed = placing.step(&mut left);
         self.done = self.done.saturating_add(most - left);
         if placed {
-            let start = Arc::new(Start::placed(placing));
+            let start = Rc::new(Start::placed(placing));
             self.begins(spec.head.strategy.clone(), nodes, keys, start);
         } else {
             self.placing = Some((placing, nodes));
@@ -224,7 +224,7 @@ impl Filling {
     }
 
     /// Keeps where the keys of a survey are placed at the start, and goes over to the next one.
-    fn begins(&mut self, strategy: Strategy, nodes: Nodes, keys: Arc<KeySet>, start: Arc<Start>) {
+    fn begins(&mut self, strategy: Strategy, nodes: Nodes, keys: Rc<KeySet>, start: Rc<Start>) {
         self.key_cache.starts.push((strategy, nodes, keys, start));
         self.survey += 1;
     }

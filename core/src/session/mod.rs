@@ -76,8 +76,8 @@ pub use whereis::WhereFact;
 
 use crate::scenario::{self, Scenario, When};
 use crate::tenant::{Part, Site, View};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use history::Judged;
 use key_cache::Filling;
@@ -101,7 +101,7 @@ pub struct Session {
     /// What charts show, as far as it has been read off the trace.
     study: Study,
     /// What the clients saw, judged when somebody asks after the run has ended.
-    judged: Option<Arc<Vec<Judged>>>,
+    judged: Option<Rc<Vec<Judged>>>,
     /// What is still being judged.
     judging: Option<history::Judging>,
     /// True once a screen has asked for it.
@@ -169,7 +169,7 @@ impl Session {
 
     /// The files that were given, by name.
     #[must_use]
-    pub fn files(&self) -> Arc<source::Files> {
+    pub fn files(&self) -> Rc<source::Files> {
         self.script.files.clone()
     }
 

@@ -9,8 +9,8 @@ use super::study::Study;
 use super::timeline::Timeline;
 use crate::base::{Patience, Time, Watch};
 use crate::scenario;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What is to be done before a run counts as events, by the time it takes: so much work is one.
@@ -28,12 +28,12 @@ impl Session {
     /// Opens a text. Whatever it is, there is a session; [`Self::diagnostics`] says what is wrong.
     #[must_use]
     pub fn open(text: &str) -> Self {
-        Self::open_with(text, Arc::default())
+        Self::open_with(text, Rc::default())
     }
 
     /// Opens a text that reads keys from files.
     #[must_use]
-    pub fn open_with(text: &str, files: Arc<Files>) -> Self {
+    pub fn open_with(text: &str, files: Rc<Files>) -> Self {
         Self::begin(text, files, &KeyCache::default(), (false, None))
     }
 
@@ -41,19 +41,19 @@ impl Session {
     /// surveys have no keys. [`Self::preparing`] tells how far it is.
     #[must_use]
     pub fn open_in_steps(text: &str) -> Self {
-        Self::open_in_steps_with(text, Arc::default())
+        Self::open_in_steps_with(text, Rc::default())
     }
 
     /// The same of a text that reads keys from files.
     #[must_use]
-    pub fn open_in_steps_with(text: &str, files: Arc<Files>) -> Self {
+    pub fn open_in_steps_with(text: &str, files: Rc<Files>) -> Self {
         Self::begin(text, files, &KeyCache::default(), (true, None))
     }
 
     /// Opens a text in steps for somebody who does not wait long for one event: see [`Self::halted`].
     #[must_use]
     pub fn open_for(text: &str, patience: &'static Patience) -> Self {
-        Self::begin(text, Arc::default(), &KeyCache::default(), (true, Some(patience)))
+        Self::begin(text, Rc::default(), &KeyCache::default(), (true, Some(patience)))
     }
 
     /// Another text with the same files and the same keys at hand.
@@ -65,7 +65,7 @@ impl Session {
 
     fn begin(
         text: &str,
-        files: Arc<Files>,
+        files: Rc<Files>,
         key_cache: &KeyCache,
         (stepwise, watch): (bool, Watch),
     ) -> Self {
@@ -147,9 +147,9 @@ impl Session {
     /// Gives a file that the text may read, and runs it anew.
     pub fn give_file(&mut self, name: &str, bytes: &[u8]) {
         let mut files = (*self.script.files).clone();
-        files.insert(String::from(name), Arc::from(bytes));
+        files.insert(String::from(name), Rc::from(bytes));
         let text = core::mem::take(&mut self.text);
-        self.go_on(text, Arc::new(files));
+        self.go_on(text, Rc::new(files));
         self.revision += 1;
     }
 
@@ -158,10 +158,10 @@ impl Session {
         self.go_on(text, self.script.files.clone());
     }
 
-    fn go_on(&mut self, text: String, files: Arc<Files>) {
+    fn go_on(&mut self, text: String, files: Rc<Files>) {
         let (scenario, problems) = scenario::parse(&text);
         let known = match self.filling.take() {
-            Some(filling) => Arc::new(filling.into_stock()),
+            Some(filling) => Rc::new(filling.into_stock()),
             None => self.script.key_cache.clone(),
         };
         let filling = Filling::new(&scenario, &files, &known);
@@ -239,7 +239,7 @@ impl Session {
     fn start(&mut self) {
         if let Some(filling) = self.filling.take() {
             let now = self.goal();
-            self.script.key_cache = Arc::new(filling.into_stock());
+            self.script.key_cache = Rc::new(filling.into_stock());
             self.timeline = timeline(&self.script, self.stepwise);
             self.begin_at(now);
         }

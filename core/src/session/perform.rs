@@ -19,8 +19,8 @@ use crate::scenario::{Command, LoadSource, OwnOrder, Scenario, TrafficSpec};
 use crate::store::{Key, Value};
 use crate::tenant::{Builder, Change, Newcomer, Operation, Order, Process, ScriptNote};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Carries out a command at the present moment. What few scenarios have stands in functions of its own, which the first
@@ -54,7 +54,7 @@ pub(super) fn perform(run: &mut Run, script: &Script, command: &Command, out: Ou
         | Command::Meddle { .. }
         | Command::Forge { .. } => network::change(run, &means, command, out),
         Command::Join(names, weight) => {
-            let join = |short: Arc<str>, name: &str| {
+            let join = |short: Rc<str>, name: &str| {
                 let (weight, name) = (*weight, name.into());
                 Change::Join(Newcomer { short, name, weight, votes: true })
             };
@@ -70,7 +70,7 @@ pub(super) fn perform(run: &mut Run, script: &Script, command: &Command, out: Ou
             change_named(run, script, names, |short, _| Change::Weight(short, *weight), out);
         }
         Command::Learn(names) => {
-            let learn = |short: Arc<str>, name: &str| {
+            let learn = |short: Rc<str>, name: &str| {
                 Change::Join(Newcomer { short, name: name.into(), weight: 100, votes: false })
             };
             change_named(run, script, names, learn, out);
@@ -244,7 +244,7 @@ fn change_named(
     run: &mut Run,
     script: &Script,
     names: &[String],
-    change: impl Fn(Arc<str>, &str) -> Change,
+    change: impl Fn(Rc<str>, &str) -> Change,
     out: Out<'_>,
 ) {
     let scenario = &script.scenario;
@@ -358,7 +358,7 @@ pub(super) fn traffic(run: &mut Run, script: &Script, spec: &TrafficSpec, out: O
                 closed: spec.closed.is_some(),
                 turn: (number, spec.clients),
             };
-            ask(run, node, &Order::Work(Some(Arc::new(work))), out);
+            ask(run, node, &Order::Work(Some(Rc::new(work))), out);
         }
     }
 }

@@ -18,8 +18,8 @@ use crate::tenant::measures::Measures;
 use crate::tenant::{Built, Laws, Note, Process, Request, ScriptNote};
 use alloc::collections::VecDeque;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Which time a statement was carried out. Like [`Pending`] it names no statement by its number: a run is
@@ -99,7 +99,7 @@ impl Truncation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClockWord {
     /// The names.
-    names: Arc<[String]>,
+    names: Rc<[String]>,
     /// By how much their wall clocks are ahead.
     skew: i64,
     /// How fast their clocks run, if that was said.
@@ -114,7 +114,7 @@ pub struct Run {
     /// Its nodes.
     pub nodes: NodeTable,
     /// Its clusters.
-    pub built: Arc<Vec<Built>>,
+    pub built: Rc<Vec<Built>>,
     /// Its numbers.
     pub measures: Measures,
     /// What its laws watch, party by party; nothing of a party without any node.
@@ -124,13 +124,13 @@ pub struct Run {
     /// What was said of clocks by name so far, for nodes that enter later.
     pub clocks: Vec<ClockWord>,
     /// The caption in force, and since when.
-    pub caption: Option<(Time, Arc<str>)>,
+    pub caption: Option<(Time, Rc<str>)>,
     /// Set once the run has ended.
     pub ended: Option<Time>,
     /// Set if it ended because a limit was reached: what was undecided by then stays undecided.
     pub truncated: Option<Truncation>,
     /// The keys that were last given to a store, for clients to share.
-    pub(super) loaded: Arc<[Key]>,
+    pub(super) loaded: Rc<[Key]>,
     /// Whom the word `leader` meant last, when something befell it.
     pub(super) led: Vec<NodeId>,
     /// And whom names such as `g1.leader` meant.
@@ -159,7 +159,7 @@ impl Run {
         let mut run = Self {
             world: World::new(scenario.seed, build::base_links(scenario)),
             nodes: NodeTable::new(scenario.parties(), &scenario.groups, places.collect()),
-            built: Arc::default(),
+            built: Rc::default(),
             measures: Measures::new(scenario.clusters.iter().map(|it| &it.kind), script.end),
             laws: Vec::new(),
             judge: Judge::new(scenario),
@@ -167,7 +167,7 @@ impl Run {
             caption: None,
             ended: None,
             truncated: None,
-            loaded: Arc::default(),
+            loaded: Rc::default(),
             led: Vec::new(),
             led_groups: Vec::new(),
             idle: Vec::new(),

@@ -4,7 +4,7 @@ use super::key_cache::KeyCache;
 use super::source::Files;
 use crate::base::{Time, Watch, order};
 use crate::scenario::{Command, Scenario, Statement, When};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A statement that is due.
@@ -41,9 +41,9 @@ pub struct Script {
     /// When the run ends.
     pub end: Time,
     /// Files that it reads keys from.
-    pub files: Arc<Files>,
+    pub files: Rc<Files>,
     /// What its surveys begin with.
-    pub key_cache: Arc<KeyCache>,
+    pub key_cache: Rc<KeyCache>,
     /// Who waits for its runs.
     pub watch: Watch,
 }
@@ -59,7 +59,7 @@ const END_LEAST: u64 = 10_000_000;
 impl Script {
     /// Makes a scenario ready.
     #[must_use]
-    pub fn new(scenario: Scenario, files: Arc<Files>, key_cache: KeyCache) -> Self {
+    pub fn new(scenario: Scenario, files: Rc<Files>, key_cache: KeyCache) -> Self {
         let last = scenario.statements.iter().filter_map(|statement| match &statement.when {
             When::At(at) => Some(at.0),
             When::Every { from, until, .. } => Some(until.unwrap_or(*from).0),
@@ -88,7 +88,7 @@ impl Script {
             }
         }
         order::sort(&mut schedule);
-        let key_cache = Arc::new(key_cache);
+        let key_cache = Rc::new(key_cache);
         Self { scenario, schedule, triggers, end, files, key_cache, watch: None }
     }
 
@@ -137,7 +137,7 @@ impl Script {
             && a.tables == b.tables
             && a.groups == b.groups
             && a.sites == b.sites
-            && Arc::ptr_eq(&self.files, &other.files)
+            && Rc::ptr_eq(&self.files, &other.files)
             && a.bugs == b.bugs
             && a.loads == b.loads
             && fixed(a) == fixed(b)

@@ -19,8 +19,8 @@ use crate::scenario::nemesis::written_out;
 use crate::scenario::{Command, When, parse};
 use crate::tenant::Spec;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use failure::{Away, Failure};
 
@@ -39,7 +39,7 @@ pub struct Shrink {
     failure: Option<Failure>,
     /// The last text that was run without its faults, and whether the expectation held in it.
     calm: Option<(String, bool)>,
-    files: Arc<Files>,
+    files: Rc<Files>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,13 +88,13 @@ impl Shrink {
             decided: None,
             failure: None,
             calm: None,
-            files: Arc::default(),
+            files: Rc::default(),
         }
     }
 
     /// The same of a text that reads keys from files.
     #[must_use]
-    pub fn reading(self, files: Arc<Files>) -> Self {
+    pub fn reading(self, files: Rc<Files>) -> Self {
         Self { files, ..self }
     }
 

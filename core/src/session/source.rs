@@ -9,12 +9,12 @@ use crate::store::Key;
 use crate::text::csv::{Column, column_of};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Files by name, as they were given.
-pub type Files = PagedMap<String, Arc<[u8]>>;
+pub type Files = PagedMap<String, Rc<[u8]>>;
 
 /// More keys of one file than this are not read.
 pub const FILE_KEYS_MAX: usize = 2_000_000;
@@ -136,7 +136,7 @@ enum Reader {
     These,
     /// The file, how far it is read, and what reads it.
     File {
-        bytes: Arc<[u8]>,
+        bytes: Rc<[u8]>,
         at: usize,
         column: Box<Column>,
     },

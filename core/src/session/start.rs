@@ -10,8 +10,8 @@ use crate::base::vec_map::VecMap;
 use crate::scenario::{ClusterSpec, LoadSource, Scenario};
 use crate::store::{Batch, Item, Value};
 use crate::tenant::{Config, Note, ScriptNote};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A cluster with machines holds at most so many keys of one load; a survey holds more.
@@ -31,7 +31,7 @@ const NODES_AT_ONCE: u32 = 150;
 pub struct Start {
     stage: Stage,
     /// What lies on each node, in the order in which it is told.
-    loaded: Vec<(NodeId, Arc<Batch>)>,
+    loaded: Vec<(NodeId, Rc<Batch>)>,
     done: u64,
 }
 
@@ -152,7 +152,7 @@ impl Start {
         let mut preloaded = Vec::new();
         for node in (0..run.world.len() as u32).map(NodeId) {
             if let Some(items) = run.world.config(node).and_then(Config::preloaded) {
-                preloaded.push((node, Arc::new(Batch::new(NodeId::WORLD, items))));
+                preloaded.push((node, Rc::new(Batch::new(NodeId::WORLD, items))));
             }
         }
         for node in 0..run.world.len() {
@@ -197,13 +197,13 @@ fn deal(
 }
 
 /// The items of each node, in parts of at most [`ITEMS_AT_ONCE`].
-fn batches(items: VecMap<NodeId, Vec<Item>>) -> Vec<(NodeId, Arc<Batch>)> {
+fn batches(items: VecMap<NodeId, Vec<Item>>) -> Vec<(NodeId, Rc<Batch>)> {
     let mut batches = Vec::new();
     for (node, mut items) in items {
         while !items.is_empty() {
             let rest = items.split_off(items.len().min(ITEMS_AT_ONCE));
             let part = core::mem::replace(&mut items, rest);
-            batches.push((node, Arc::new(Batch::new(NodeId::WORLD, part))));
+            batches.push((node, Rc::new(Batch::new(NodeId::WORLD, part))));
         }
     }
     batches

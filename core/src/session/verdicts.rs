@@ -5,7 +5,7 @@ use super::history::{Judged, Judging};
 use super::number::Source;
 use super::run::Run;
 use super::{HistoryFact, Session, Verdict, history};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// So many looks at operations are done at once where work is done in steps: less than a frame.
@@ -144,7 +144,7 @@ impl Session {
             let mut judging = self.judging.take().unwrap_or_else(|| Judging::new(scenario));
             let most = if self.stepwise { LOOKS_AT_ONCE } else { u64::MAX };
             match judging.advance(self.timeline.trace(), run, scenario, most) {
-                Some(judged) => self.judged = Some(Arc::new(judged)),
+                Some(judged) => self.judged = Some(Rc::new(judged)),
                 None => self.judging = Some(judging),
             }
         }

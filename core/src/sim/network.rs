@@ -3,8 +3,8 @@
 use crate::base::hash::mix;
 use crate::base::{NodeId, Rng, Span, Spread, Time};
 use alloc::collections::VecDeque;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// How a link behaves.
@@ -152,8 +152,8 @@ enum Numbered {
 #[derive(Clone, Debug)]
 struct Named {
     of: Numbered,
-    first: Arc<[String]>,
-    second: Arc<[String]>,
+    first: Rc<[String]>,
+    second: Rc<[String]>,
 }
 
 #[derive(Clone, Debug)]
@@ -198,10 +198,10 @@ pub struct Network {
     rules: Vec<Rule>,
     cuts: Vec<Cut>,
     /// Shared by all copies: most runs say it all at the start.
-    named: Arc<Vec<Named>>,
+    named: Rc<Vec<Named>>,
     names: Vec<u64>,
     /// The place of each link, from one. Copies share the rows: a thousand nodes have a million places.
-    table: Vec<Arc<[u32]>>,
+    table: Vec<Rc<[u32]>>,
     links: Vec<(NodeId, NodeId, Link)>,
     /// None as long as no card has a limit.
     cards: Vec<Card>,
@@ -219,7 +219,7 @@ impl Network {
             base,
             rules: Vec::new(),
             cuts: Vec::new(),
-            named: Arc::default(),
+            named: Rc::default(),
             names: Vec::new(),
             table: Vec::new(),
             links: Vec::new(),
@@ -230,7 +230,7 @@ impl Network {
     /// Makes room for one more node; `name` decides the chance on its links.
     pub fn add(&mut self, name: u64) {
         self.names.push(name);
-        self.table.push(Arc::default());
+        self.table.push(Rc::default());
     }
 
     /// Changes how some links behave from now on; gives the rule's number.
@@ -311,7 +311,7 @@ impl Network {
     fn name(&mut self, of: Numbered, first: &[String], second: &[String]) {
         if !first.is_empty() || !second.is_empty() {
             let (first, second) = (first.into(), second.into());
-            Arc::make_mut(&mut self.named).push(Named { of, first, second });
+            Rc::make_mut(&mut self.named).push(Named { of, first, second });
         }
     }
 
@@ -341,7 +341,7 @@ impl Network {
     pub fn heal(&mut self) {
         self.cuts.clear();
         if self.named.iter().any(|named| matches!(named.of, Numbered::Cut(_))) {
-            Arc::make_mut(&mut self.named).retain(|named| matches!(named.of, Numbered::Rule(_)));
+            Rc::make_mut(&mut self.named).retain(|named| matches!(named.of, Numbered::Rule(_)));
         }
         for (_, _, link) in &mut self.links {
             link.cut = false;
@@ -447,7 +447,7 @@ impl Network {
             longer.resize((to.index() + 1).next_multiple_of(16), 0);
             *row = longer.into();
         }
-        Arc::make_mut(row)[to.index()] = self.links.len() as u32 + 1;
+        Rc::make_mut(row)[to.index()] = self.links.len() as u32 + 1;
         let name = mix(self.names[from.index()]).wrapping_add(self.names[to.index()]);
         let link = Link {
             rng: Rng::derive(self.seed, mix(name)),

@@ -10,17 +10,17 @@ use super::step::{Code, Keys};
 use super::value::{Row, Type, Value};
 use crate::base::vec_map::VecMap;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What is known by name.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     /// Tables.
-    pub tables: VecMap<String, Arc<Table>>,
+    pub tables: VecMap<String, Rc<Table>>,
     /// Views.
-    pub views: VecMap<String, Arc<View>>,
+    pub views: VecMap<String, Rc<View>>,
     /// Queries that have names within the change that is being understood.
     pub with: Vec<Named>,
 }
@@ -92,7 +92,7 @@ pub struct Index {
     /// Whether it is local or global.
     pub scope: IndexScope,
     /// The table of its entries, if they lie apart from their rows.
-    pub entries: Option<Arc<Table>>,
+    pub entries: Option<Rc<Table>>,
     /// Its WHERE, if it has only some rows.
     pub partial: Option<Partial>,
 }
@@ -210,7 +210,7 @@ impl Table {
 impl Catalog {
     /// The table that has an index.
     #[must_use]
-    pub fn indexed(&self, index: &str) -> Option<&Arc<Table>> {
+    pub fn indexed(&self, index: &str) -> Option<&Rc<Table>> {
         self.tables.values().find(|it| it.indexes.iter().any(|it| it.name == index))
     }
 

@@ -3,7 +3,7 @@
 
 use super::value::{Row, Value};
 use crate::base::hash::Fold;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -12,7 +12,7 @@ const KEPT: usize = 64;
 
 /// What is known of the columns of a table.
 #[derive(Clone, Debug, Default)]
-pub struct Statistics(Arc<Vec<Vec<u32>>>);
+pub struct Statistics(Rc<Vec<Vec<u32>>>);
 
 fn digest(value: &Value) -> u32 {
     let mut fold = Fold::default();
@@ -23,7 +23,7 @@ fn digest(value: &Value) -> u32 {
 impl Statistics {
     /// These rows have come.
     pub fn see(&mut self, rows: &[Row]) {
-        let columns = Arc::make_mut(&mut self.0);
+        let columns = Rc::make_mut(&mut self.0);
         for row in rows {
             columns.resize(columns.len().max(row.len()), Vec::new());
             for (least, value) in columns.iter_mut().zip(row.iter()) {

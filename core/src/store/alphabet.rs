@@ -2,7 +2,7 @@
 
 use super::item::Key;
 use crate::base::order;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A page is cut in two at twice so many keys.
@@ -10,12 +10,12 @@ const PAGE: usize = 128;
 
 /// Sorted pages, none of them empty, which copies share. A key that was taken out of the map may stay here.
 #[derive(Clone, Debug)]
-pub(super) struct Alphabet(Vec<Arc<Vec<Key>>>);
+pub(super) struct Alphabet(Vec<Rc<Vec<Key>>>);
 
 impl Alphabet {
     pub(super) fn new(mut keys: Vec<Key>) -> Self {
         order::sort_by(&mut keys, |one, other| one.text() < other.text());
-        Self(keys.chunks(PAGE).map(|page| Arc::new(page.to_vec())).collect())
+        Self(keys.chunks(PAGE).map(|page| Rc::new(page.to_vec())).collect())
     }
 
     /// The page of a text, and how many of its keys lie before it.
@@ -27,16 +27,16 @@ impl Alphabet {
     pub(super) fn add(&mut self, key: &Key) {
         let (page, at) = self.find(key.text());
         if self.0.is_empty() {
-            self.0.push(Arc::default());
+            self.0.push(Rc::default());
         }
         if self.0[page].get(at) == Some(key) {
             return;
         }
-        let keys = Arc::make_mut(&mut self.0[page]);
+        let keys = Rc::make_mut(&mut self.0[page]);
         keys.insert(at, key.clone());
         if keys.len() == 2 * PAGE {
             let behind = keys.split_off(PAGE);
-            self.0.insert(page + 1, Arc::new(behind));
+            self.0.insert(page + 1, Rc::new(behind));
         }
     }
 

@@ -5,7 +5,7 @@ use super::engine::{Bounds, Engine};
 use super::item::Key;
 use crate::base::carry::{Bytes, Carry, pack_all};
 use crate::base::order;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
@@ -15,7 +15,7 @@ pub trait Keyed: Clone {
     fn key(&self) -> &Key;
 }
 
-impl<T: Keyed> Keyed for Arc<T> {
+impl<T: Keyed> Keyed for Rc<T> {
     fn key(&self) -> &Key {
         T::key(self)
     }
@@ -26,11 +26,11 @@ impl<T: Keyed> Keyed for Arc<T> {
 #[derive(Clone, Debug)]
 pub struct CowMap<T> {
     /// Each in one piece of memory: a look into one of many buckets waits for little else than memory.
-    buckets: Arc<[Arc<[T]>]>,
+    buckets: Rc<[Rc<[T]>]>,
     bits: u32,
     len: u64,
     /// Made by the first scan.
-    alphabet: Option<Arc<Alphabet>>,
+    alphabet: Option<Rc<Alphabet>>,
 }
 
 /// The top bits of a position choose the bucket, so buckets are in the order of positions. Small
@@ -54,7 +54,7 @@ impl<T: Keyed + Carry> Carry for CowMap<T> {
 
 impl<T> Default for CowMap<T> {
     fn default() -> Self {
-        Self { buckets: Arc::default(), bits: *BITS.start(), len: 0, alphabet: None }
+        Self { buckets: Rc::default(), bits: *BITS.start(), len: 0, alphabet: None }
     }
 }
 
@@ -92,30 +92,30 @@ impl<T: Keyed> CowMap<T> {
     /// The thing with that key, to be changed.
     pub fn get_mut(&mut self, key: &Key) -> Option<&mut T> {
         let place = self.bucket(key.position());
-        let bucket = Arc::make_mut(&mut self.buckets).get_mut(place)?;
+        let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
         let at = Self::find(bucket, key).ok()?;
-        Arc::make_mut(bucket).get_mut(at)
+        Rc::make_mut(bucket).get_mut(at)
     }
 
     /// The thing with that key, to be changed; made if it is not there.
     pub fn at(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
         self.make_room();
         let place = self.bucket(key.position());
-        let bucket = &mut Arc::make_mut(&mut self.buckets)[place];
+        let bucket = &mut Rc::make_mut(&mut self.buckets)[place];
         let at = Self::find(bucket, key).unwrap_or_else(|at| {
             if let Some(alphabet) = &mut self.alphabet {
-                Arc::make_mut(alphabet).add(key);
+                Rc::make_mut(alphabet).add(key);
             }
             *bucket = with(bucket, at, make());
             self.len += 1;
             at
         });
-        &mut Arc::make_mut(bucket)[at]
+        &mut Rc::make_mut(bucket)[at]
     }
 
     fn make_room(&mut self) {
         if self.buckets.is_empty() {
-            self.buckets = alloc::vec![Arc::default(); 1 << self.bits].into();
+            self.buckets = alloc::vec![Rc::default(); 1 << self.bits].into();
         } else if self.len > FILL << self.bits && self.bits < *BITS.end() {
             self.grow();
         }
@@ -125,12 +125,12 @@ impl<T: Keyed> CowMap<T> {
     pub fn put(&mut self, thing: T) -> Option<T> {
         self.make_room();
         let place = self.bucket(thing.key().position());
-        let bucket = &mut Arc::make_mut(&mut self.buckets)[place];
+        let bucket = &mut Rc::make_mut(&mut self.buckets)[place];
         match Self::find(bucket, thing.key()) {
-            Ok(at) => Some(core::mem::replace(&mut Arc::make_mut(bucket)[at], thing)),
+            Ok(at) => Some(core::mem::replace(&mut Rc::make_mut(bucket)[at], thing)),
             Err(at) => {
                 if let Some(alphabet) = &mut self.alphabet {
-                    Arc::make_mut(alphabet).add(thing.key());
+                    Rc::make_mut(alphabet).add(thing.key());
                 }
                 *bucket = with(bucket, at, thing);
                 self.len += 1;
@@ -153,7 +153,7 @@ impl<T: Keyed> CowMap<T> {
         let place = |thing: &T| place(thing.key().position(), bits);
         let mut all: Vec<T> = Vec::new();
         for part in things.chunk_by(|a, b| place(a) == place(b)) {
-            let bucket = &mut Arc::make_mut(&mut self.buckets)[place(&part[0])];
+            let bucket = &mut Rc::make_mut(&mut self.buckets)[place(&part[0])];
             all.clear();
             all.extend_from_slice(bucket);
             for thing in part {
@@ -171,7 +171,7 @@ impl<T: Keyed> CowMap<T> {
     /// Takes out the thing with that key.
     pub fn take(&mut self, key: &Key) -> Option<T> {
         let place = self.bucket(key.position());
-        let bucket = Arc::make_mut(&mut self.buckets).get_mut(place)?;
+        let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
         let at = Self::find(bucket, key).ok()?;
         let thing = bucket[at].clone();
         *bucket = bucket[..at].iter().chain(&bucket[at + 1..]).cloned().collect();
@@ -201,7 +201,7 @@ impl<T: Keyed> CowMap<T> {
         let Self { buckets, bits, alphabet, .. } = self;
         let (buckets, bits) = (&*buckets, *bits);
         let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|it| it.key().clone());
-        let alphabet = alphabet.get_or_insert_with(|| Arc::new(Alphabet::new(keys.collect())));
+        let alphabet = alphabet.get_or_insert_with(|| Rc::new(Alphabet::new(keys.collect())));
         alphabet.from(from).filter_map(move |key| {
             let bucket = buckets.get(place(key.position(), bits))?;
             bucket.get(Self::find(bucket, key).ok()?)
@@ -210,9 +210,9 @@ impl<T: Keyed> CowMap<T> {
 
     /// Changes everything, by position.
     pub fn change(&mut self, mut change: impl FnMut(&mut T)) {
-        for bucket in Arc::make_mut(&mut self.buckets) {
+        for bucket in Rc::make_mut(&mut self.buckets) {
             if !bucket.is_empty() {
-                for thing in Arc::make_mut(bucket) {
+                for thing in Rc::make_mut(bucket) {
                     change(thing);
                 }
             }
@@ -226,7 +226,7 @@ fn place(position: u64, bits: u32) -> usize {
 }
 
 /// A bucket with one thing more, at a place.
-fn with<T: Clone>(bucket: &[T], at: usize, thing: T) -> Arc<[T]> {
+fn with<T: Clone>(bucket: &[T], at: usize, thing: T) -> Rc<[T]> {
     let (before, behind) = bucket.split_at(at);
     before.iter().cloned().chain([thing]).chain(behind.iter().cloned()).collect()
 }

@@ -13,7 +13,7 @@
 //! says.
 
 use super::engine::{Bounds, Engine};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
@@ -27,7 +27,7 @@ const MIN: usize = MAX / 2;
 struct Child<K, V> {
     least: K,
     count: u64,
-    node: Arc<Node<K, V>>,
+    node: Rc<Node<K, V>>,
 }
 
 #[derive(Clone, Debug)]
@@ -39,12 +39,12 @@ enum Node<K, V> {
 /// The map.
 #[derive(Clone, Debug)]
 pub struct CowTree<K, V> {
-    root: Arc<Node<K, V>>,
+    root: Rc<Node<K, V>>,
 }
 
 impl<K, V> Default for CowTree<K, V> {
     fn default() -> Self {
-        Self { root: Arc::new(Node::Leaf(Vec::new())) }
+        Self { root: Rc::new(Node::Leaf(Vec::new())) }
     }
 }
 
@@ -78,7 +78,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     /// What its parent knows of it; nothing of an empty one.
     fn child(self) -> Option<Child<K, V>> {
         let least = self.least()?.clone();
-        Some(Child { least, count: self.count(), node: Arc::new(self) })
+        Some(Child { least, count: self.count(), node: Rc::new(self) })
     }
 
     /// Its upper half, if it has become too wide.
@@ -109,7 +109,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 if key < child.least {
                     child.least = key.clone();
                 }
-                let (old, more) = Arc::make_mut(&mut child.node).put(key, value);
+                let (old, more) = Rc::make_mut(&mut child.node).put(key, value);
                 child.count = child.node.count();
                 if let Some(more) = more {
                     children.insert(at + 1, more);
@@ -130,7 +130,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
             Self::Inner(children) => {
                 let at = child_of(children, key);
                 let child = &mut children[at];
-                let node = Arc::make_mut(&mut child.node);
+                let node = Rc::make_mut(&mut child.node);
                 let old = node.delete(key)?;
                 child.count = node.count();
                 if let Some(least) = node.least() {
@@ -149,8 +149,8 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         if at + 1 >= children.len() {
             return;
         }
-        let right = Arc::unwrap_or_clone(children.remove(at + 1).node);
-        let mut left = Arc::unwrap_or_clone(children.remove(at).node);
+        let right = Rc::unwrap_or_clone(children.remove(at + 1).node);
+        let mut left = Rc::unwrap_or_clone(children.remove(at).node);
         match (&mut left, right) {
             (Self::Leaf(these), Self::Leaf(more)) => these.extend(more),
             (Self::Inner(these), Self::Inner(more)) => these.extend(more),
@@ -234,11 +234,11 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
     }
 
     fn put(&mut self, (key, value): (K, V)) -> Option<(K, V)> {
-        let (old, more) = Arc::make_mut(&mut self.root).put(key.clone(), value);
+        let (old, more) = Rc::make_mut(&mut self.root).put(key.clone(), value);
         if let Some(more) = more {
             let least = self.root.least().unwrap_or(&more.least).clone();
             let under = Child { least, count: self.root.count(), node: self.root.clone() };
-            self.root = Arc::new(Node::Inner(alloc::vec![under, more]));
+            self.root = Rc::new(Node::Inner(alloc::vec![under, more]));
         }
         old.map(|value| (key, value))
     }
@@ -247,7 +247,7 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
         // Who has nothing to take out copies nothing.
         let (key, _) = self.get(key)?;
         let key = key.clone();
-        let old = Arc::make_mut(&mut self.root).delete(&key);
+        let old = Rc::make_mut(&mut self.root).delete(&key);
         while let Node::Inner(children) = &*self.root
             && let [only] = &children[..]
         {
@@ -424,7 +424,7 @@ mod tests {
             (Node::Inner(these), Node::Inner(those)) => these
                 .iter()
                 .zip(those)
-                .filter(|(one, other)| Arc::ptr_eq(&one.node, &other.node))
+                .filter(|(one, other)| Rc::ptr_eq(&one.node, &other.node))
                 .count(),
             _ => 0,
         };

@@ -1,6 +1,6 @@
 //! What somebody can change in a message on its way, though no network would.
 
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What to change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -8,5 +8,5 @@ pub enum Forgery {
     /// The term that a message carries.
     Term(u32),
     /// The value that is written or answered.
-    Value(Arc<str>),
+    Value(Rc<str>),
 }

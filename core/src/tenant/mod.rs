@@ -34,7 +34,7 @@ use crate::base::number::many;
 use crate::base::told::Lane;
 use crate::store::Batch;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// A cluster has at most so many nodes at its start: far above what a scenario needs, so that a page stays
 /// alive.
@@ -44,7 +44,7 @@ pub const NODES_MAX: u64 = 1_000;
 #[derive(Clone, Debug)]
 pub enum ScriptNote {
     /// The scenario put these on the node before the start.
-    Loaded(Arc<Batch>),
+    Loaded(Rc<Batch>),
     /// A question was looked at: how many partitions it reads, of how many, and why, as a tree.
     Explained {
         /// Partitions that are read.
@@ -52,10 +52,10 @@ pub enum ScriptNote {
         /// Partitions that there are.
         of: u32,
         /// The way through the levels.
-        tree: Arc<str>,
+        tree: Rc<str>,
     },
     /// A caption.
-    Said(Arc<str>),
+    Said(Rc<str>),
     /// The scenario stopped the run here.
     Stopped,
 }

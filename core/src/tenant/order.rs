@@ -3,7 +3,7 @@
 use super::Own;
 use crate::base::NodeId;
 use crate::client::workload::Workload;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What a machine is told to do.
 #[derive(Clone, Debug)]
@@ -13,7 +13,7 @@ pub enum Order {
     /// Have this weight, in hundredths.
     Weight(u32),
     /// Work like this from now on; nothing stops it.
-    Work(Option<Arc<Workload>>),
+    Work(Option<Rc<Workload>>),
 }
 
 /// What a text wants to have come about by an order: at the end one can look whether it has.
@@ -26,11 +26,11 @@ pub enum Wish {
     /// A node has this weight, in hundredths.
     Weight(NodeId, u32),
     /// A range is cut at a key.
-    Split(Arc<str>),
+    Split(Rc<str>),
     /// The range that begins at a key has joined the one before it.
-    Merge(Arc<str>),
+    Merge(Rc<str>),
     /// What a key belongs to lies on a node.
-    Move(Arc<str>, NodeId),
+    Move(Rc<str>, NodeId),
     /// What nodes were told that only they understand has been done.
     Own(Own),
 }

@@ -17,8 +17,8 @@ use crate::sim::{Fault, World};
 use crate::store::{Batch, Item, Key, Value};
 use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 
@@ -95,15 +95,15 @@ pub enum Change {
     /// A node comes.
     Join(Newcomer),
     /// A node goes. Machines are asked by themselves.
-    Leave(Arc<str>),
+    Leave(Rc<str>),
     /// A node has this weight, in hundredths. Machines are asked by themselves.
-    Weight(Arc<str>, u32),
+    Weight(Rc<str>, u32),
     /// A range is cut at a key.
-    Split(Arc<str>),
+    Split(Rc<str>),
     /// The range that begins at a key joins the one before it.
-    Merge(Arc<str>),
+    Merge(Rc<str>),
     /// What a key belongs to is laid on a node.
-    Move(Arc<str>, Arc<str>),
+    Move(Rc<str>, Rc<str>),
 }
 
 /// What a text does that can make the wall clocks of nodes matter.
@@ -119,9 +119,9 @@ pub struct Deeds {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Newcomer {
     /// Its name in its cluster.
-    pub short: Arc<str>,
+    pub short: Rc<str>,
     /// Its name as the text has it.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// Its weight in hundredths.
     pub weight: u32,
     /// False if it only learns.
@@ -136,7 +136,7 @@ pub enum Operation {
     /// Write a key, or delete it.
     Put(Key, Value),
     /// All of it or nothing, and in this way; not every store can.
-    Call(Arc<[Op]>, Option<Way>),
+    Call(Rc<[Op]>, Option<Way>),
 }
 
 /// No way at all: there is no value of it, as nobody can make one.
@@ -494,7 +494,7 @@ pub trait Setup: Sized {
     }
 
     /// Lays items on a disk before the start.
-    fn lay(_: &mut Durable, _: &Arc<Batch>) {}
+    fn lay(_: &mut Durable, _: &Rc<Batch>) {}
 
     /// Carries out a change; nothing changes where nodes neither come nor go and there is no table.
     fn change(&self, _: &Self::Built, _: &Change, _: &mut impl Builder) {}

@@ -13,8 +13,8 @@ use crate::text::Entry;
 use crate::text::reader::{Read, Reader};
 use crate::text::token::TokenKind;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Limits that keep a page alive, each far above what a scenario needs.
@@ -81,9 +81,9 @@ pub fn named(word: &str) -> Option<Strategy> {
         "anchor" => Strategy::Anchor { capacity: 0 },
         "slots" => Strategy::Slots { count: 16_384, slotting: Slotting::Redis },
         "logical" => Strategy::Slots { count: 1_000, slotting: Slotting::Even },
-        "range" => Strategy::Range { splits: Arc::from([]), each: 1, most: None },
-        "list" => Strategy::List { values: Arc::from([]) },
-        "layered" => Strategy::Layered { levels: Arc::from([]) },
+        "range" => Strategy::Range { splits: Rc::from([]), each: 1, most: None },
+        "list" => Strategy::List { values: Rc::from([]) },
+        "layered" => Strategy::Layered { levels: Rc::from([]) },
         "directory" => Strategy::Directory,
         "ketama" => Strategy::Ring { vnodes: 160, circle: Circle::Ketama },
         "cassandra" => Strategy::Ring { vnodes: 1, circle: Circle::Cassandra },
@@ -97,11 +97,11 @@ pub fn named(word: &str) -> Option<Strategy> {
 fn special(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<bool> {
     let laid = reader.peek_second().is_some_and(|token| token.raw == "at");
     if laid && matches!(spec.strategy, Strategy::Ring { circle: Circle::Wide(_), .. }) {
-        spec.strategy = Strategy::Laid { points: Arc::from([]) };
+        spec.strategy = Strategy::Laid { points: Rc::from([]) };
     }
     match (&mut spec.strategy, reader.ahead()) {
         (Strategy::Laid { points }, _) if laid => {
-            let name = Arc::<str>::from(reader.word("the name of a node")?);
+            let name = Rc::<str>::from(reader.word("the name of a node")?);
             reader.accept("at");
             let share = reader.share("a place on the circle")?;
             let mut all = points.to_vec();
@@ -136,7 +136,7 @@ fn special(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<bool> {
         (Strategy::Range { splits, .. }, "split") => {
             reader.take();
             reader.accept("at");
-            let mut found: Vec<Arc<str>> = Vec::new();
+            let mut found: Vec<Rc<str>> = Vec::new();
             while reader.peek().is_some_and(|token| token.raw != ",") {
                 found.push(reader.text("a key, such as \"m\"")?.into());
                 if found.len() > VALUES_MAX {
@@ -152,11 +152,11 @@ fn special(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<bool> {
             reader.accept("keys");
         }
         (Strategy::List { values }, _) if !starts_with_digit(reader) => {
-            let value = Arc::<str>::from(reader.text("a value, such as eu")?);
+            let value = Rc::<str>::from(reader.text("a value, such as eu")?);
             if !reader.accept("on") {
                 return reader.refuse(String::from("A value is laid on a node so: eu on n1"));
             }
-            let node = Arc::<str>::from(reader.word("the name of a node")?);
+            let node = Rc::<str>::from(reader.word("the name of a node")?);
             let mut all = values.to_vec();
             all.push((value, node));
             if all.len() > VALUES_MAX {
@@ -186,10 +186,10 @@ fn starts_with_digit(reader: &Reader<'_, '_>) -> bool {
 
 /// `region by eu us ap`, `month from 2026-01 2026-02`, `user hash 4`
 fn level(reader: &mut Reader<'_, '_>, part: u32) -> Read<Level> {
-    let column = Arc::<str>::from(reader.word("the name of a column")?);
+    let column = Rc::<str>::from(reader.word("the name of a column")?);
     let how = reader.word("by, from or hash")?;
-    let values = |reader: &mut Reader<'_, '_>| -> Read<Arc<[Arc<str>]>> {
-        let mut found: Vec<Arc<str>> = Vec::new();
+    let values = |reader: &mut Reader<'_, '_>| -> Read<Rc<[Rc<str>]>> {
+        let mut found: Vec<Rc<str>> = Vec::new();
         while reader.peek().is_some_and(|token| token.raw != ",") {
             found.push(reader.text("a value")?.into());
         }

@@ -4,7 +4,7 @@
 //! the tree, split them in the middle and leave them seven tenths full.
 
 use crate::base::paged::PagedMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What became of a key.
@@ -35,7 +35,7 @@ pub struct Leaves {
 /// Copies share a leaf until one of them changes it.
 #[derive(Clone, Debug, Default)]
 struct Leaf {
-    keys: Arc<Vec<u128>>,
+    keys: Rc<Vec<u128>>,
     /// The stretch of inserts in which it was touched last.
     touched: u64,
 }
@@ -74,7 +74,7 @@ impl Leaves {
         let Err(place) = leaf.keys.binary_search(&key) else { return Insert::Known };
         self.len += 1;
         self.in_last += u64::from(low == last);
-        let keys = Arc::make_mut(&mut leaf.keys);
+        let keys = Rc::make_mut(&mut leaf.keys);
         if keys.len() < self.page {
             keys.insert(place, key);
             return Insert::Fits;
@@ -90,7 +90,7 @@ impl Leaves {
         let first = upper[0];
         self.splits += 1;
         self.touches += 1;
-        self.leaves.insert(first, Leaf { keys: Arc::new(upper), touched: stretch });
+        self.leaves.insert(first, Leaf { keys: Rc::new(upper), touched: stretch });
         Insert::Split
     }
 

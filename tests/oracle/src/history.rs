@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use shardlab::check::reader::{Format, Wrong};
 use shardlab::check::{Budget, History, Input, Judgement, Verdict};
-use std::sync::Arc;
+use std::rc::Rc;
 
 /// The words for what a history can be written in.
 pub fn kinds() -> impl Iterator<Item = &'static str> {
@@ -19,7 +19,7 @@ pub(crate) fn judge(kind: &str, bytes: &[u8], budget: u64, clock: &dyn Fn() -> u
         return json!({ "problem": format!("there is no kind of history called {kind}") });
     };
     let history = match format.read(bytes) {
-        Ok(history) => Arc::new(history),
+        Ok(history) => Rc::new(history),
         Err(Wrong { line, message }) => return json!({ "problem": message, "line": line }),
     };
     let budget = Budget { work: budget, ..Budget::default() };

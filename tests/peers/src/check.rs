@@ -7,7 +7,7 @@
 //! measured of it once, on a machine like this one. Both must give the same verdict.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::rc::Rc;
 
 use rustix::time::{ClockId, clock_gettime};
 use shardlab::check::reader::Format;
@@ -37,7 +37,7 @@ struct Case {
     name: String,
     object: Object,
     /// Each with the verdict that it must have, if that is known beforehand.
-    histories: Vec<(Arc<History>, Option<Verdict>)>,
+    histories: Vec<(Rc<History>, Option<Verdict>)>,
     /// What Porcupine took of them where it was measured, and whether of all or of one.
     published: Option<(f64, Of)>,
 }
@@ -170,7 +170,7 @@ fn others() -> Vec<Case> {
     };
     let read = |format: Format, file: &PathBuf| {
         let bytes = std::fs::read(file).expect("a file that is there");
-        (Arc::new(format.read(&bytes).expect("a history")), None)
+        (Rc::new(format.read(&bytes).expect("a history")), None)
     };
     let mut cases = Vec::new();
     for file in files("kv") {
@@ -192,7 +192,7 @@ fn others() -> Vec<Case> {
 }
 
 /// The processor time of a verdict, the best of several rounds, and the verdict.
-fn time(history: &Arc<History>, object: Object) -> (f64, Verdict) {
+fn time(history: &Rc<History>, object: Object) -> (f64, Verdict) {
     let mut best = f64::INFINITY;
     let mut verdict = Verdict::Unknown;
     for _ in 0..ROUNDS {

@@ -1,6 +1,6 @@
 //! Histories of clients that work on a store in one place: right ones, and ones with one planted lie.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::Rng;
 use shardlab::check::{History, Input, Output, Record};
@@ -48,12 +48,12 @@ pub(crate) const SHAPES: [(&str, Shape); 8] = [
 ];
 
 /// A history that is linearizable, and the same with one read that found what had long been overwritten.
-pub(crate) fn generated(shape: Shape, seed: u64) -> (Arc<History>, Arc<History>) {
+pub(crate) fn generated(shape: Shape, seed: u64) -> (Rc<History>, Rc<History>) {
     // A read whose answer is a stale one: near the end, so that all before it is in order.
     for planted in (0..OPERATIONS * 9 / 10).rev() {
         let (history, lied) = run(shape, seed, Some(planted));
         if lied {
-            return (Arc::new(run(shape, seed, None).0), Arc::new(history));
+            return (Rc::new(run(shape, seed, None).0), Rc::new(history));
         }
     }
     unreachable!("some read has something stale to find")

@@ -6,7 +6,7 @@
 //! turn as there are, for two simulated seconds; hosts collect for half a millisecond. The processor time
 //! of the process is taken, the best of three rounds; messages and writes are counted.
 
-use std::sync::Arc;
+use std::rc::Rc;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
@@ -63,14 +63,14 @@ fn now() -> Duration {
 
 fn site(groups: u32, quiet_after: u32, linger: Span) -> Site {
     let mut world = World::new(1, LinkProfile::default());
-    let members = Arc::new(Membership::of((0..HOSTS).map(NodeId)));
+    let members = Rc::new(Membership::of((0..HOSTS).map(NodeId)));
     let groups: Vec<_> = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
     let mut out = Vec::new();
     for host in 0..HOSTS {
         let chance = Rng::derive(1, u64::from(host)).bits();
         let config =
             Config { groups: groups.clone(), chance, quiet_after, linger, ..Config::default() };
-        world.add(u64::from(host), Arc::new(config), DiskProfile::default());
+        world.add(u64::from(host), Rc::new(config), DiskProfile::default());
     }
     for host in 0..HOSTS {
         world.start(NodeId(host), &mut out);

@@ -10,7 +10,7 @@
 //! lines, and `batch_append` where entries come by the handful, as its own documents advise.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::rc::Rc;
 use std::time::Duration;
 
 use raft::prelude::*;
@@ -264,7 +264,7 @@ fn nanos(costs: &mut [Cost]) -> (f64, f64) {
 fn cluster(proposals: u64) -> u64 {
     let mut world: World<Node> = World::new(7, LinkProfile::default());
     let members = ours::Membership::of((0..5).map(NodeId)).into();
-    let config: Arc<_> = ours::Config { members, ..ours::Config::default() }.into();
+    let config: Rc<_> = ours::Config { members, ..ours::Config::default() }.into();
     let mut out = Vec::new();
     for node in 0..5 {
         world.add(node, config.clone(), DiskProfile::default());

@@ -1,6 +1,6 @@
 //! What node processes run together: one replicated store, or a sharded one of several groups.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::carry::Carry;
 use shardlab::base::{NodeId, Span};
@@ -71,26 +71,26 @@ impl Service for Replicated {
     fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, replicated::Config)> {
         let voters = (0..count).map(NodeId);
         let set_up = raft::Config {
-            members: Arc::new(Membership::of(voters.clone())),
+            members: Rc::new(Membership::of(voters.clone())),
             lease: (self.reading == ReadMode::Lease).then_some(Span::millis(100)),
             ..raft::Config::default()
         };
         let config = ReplicaConfig {
-            raft: Arc::new(set_up),
+            raft: Rc::new(set_up),
             founders: voters.collect(),
             joins: None,
             log_bytes: self.snapshot,
-            preloaded: Arc::new([]),
+            preloaded: Rc::new([]),
             rules: Rules::default(),
             reads_at_once: false,
         };
-        vec![(NodeId(place), replicated::Config::Replica(Arc::new(config)))]
+        vec![(NodeId(place), replicated::Config::Replica(Rc::new(config)))]
     }
 
     fn client(&self, count: u32) -> replicated::Config {
         use replicated::reach::{ClientConfig, Start};
         let start = Start { replicas: (0..count).map(NodeId).collect(), reading: self.reading };
-        replicated::Config::Client(Arc::new(ClientConfig::new(PATIENCE, start)))
+        replicated::Config::Client(Rc::new(ClientConfig::new(PATIENCE, start)))
     }
 
     fn request(all: Vec<Op>) -> Option<replicated::Request> {
@@ -128,7 +128,7 @@ impl Service for Sharded {
         let (spec, built) = self.built(count);
         let own =
             built.machines.iter().chain(&*built.controllers).filter(|it| it.0 % PLACES == place);
-        let config = |node| Arc::new(spec.server(&built, node, &[], Bugs::default()));
+        let config = |node| Rc::new(spec.server(&built, node, &[], Bugs::default()));
         own.map(|node| (*node, shards::Config::Server(config(*node)))).collect()
     }
 
@@ -136,7 +136,7 @@ impl Service for Sharded {
         use shards::reach::{ClientConfig, Start};
         let Built { first, controllers, .. } = self.built(count).1;
         let start = Start { controllers, first, breaker: None, reads: None, pairs: 0 };
-        shards::Config::Client(Arc::new(ClientConfig::new(PATIENCE, start)))
+        shards::Config::Client(Rc::new(ClientConfig::new(PATIENCE, start)))
     }
 
     /// A shard is one log: what is about several keys would need several.
@@ -147,7 +147,7 @@ impl Service for Sharded {
     fn moves(&self, number: u64, shard: u64, group: u64) -> Option<shards::Request> {
         let shard = ShardId((shard % u64::from(self.0.shards)) as u16);
         let group = GroupId((group % u64::from(self.0.groups)) as u32 + 1);
-        Some(shards::Request::Order(number, Arc::new(Order::Move(shard, group))))
+        Some(shards::Request::Order(number, Rc::new(Order::Move(shard, group))))
     }
 
     fn moved(note: &shards::Note) -> Option<(u16, u32)> {

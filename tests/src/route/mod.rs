@@ -262,7 +262,7 @@ fn nobody(wire: &mut Wire, flight: &Flight) {
 
 fn judge(clients: Clients, wire: &Wire) -> Result<bool, String> {
     let counts = clients.counts();
-    let history = std::sync::Arc::new(clients.history());
+    let history = std::rc::Rc::new(clients.history());
     let count = history.operations.len();
     let mut judgement = Judgement::new(history, Object::Store, Budget::default())
         .map_err(|_| "an operation is unknown to the judge".to_owned())?;

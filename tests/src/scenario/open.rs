@@ -1,7 +1,7 @@
 //! Opens a scenario with the files that it reads keys from, which lie beside it.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::session::Session;
 use shardlab::session::source::Files;
@@ -21,7 +21,7 @@ pub fn open(file: &str, text: &str) -> Result<Session, String> {
             .map_err(|error| format!("{file}: it reads keys from {}: {error}\n", path.display()))?;
         files.insert(name, bytes.into());
     }
-    let session = Session::open_with(text, Arc::new(files));
+    let session = Session::open_with(text, Rc::new(files));
     match session.missing_columns().first() {
         Some((name, column)) => Err(format!("{file}: {name} has no keys in the column {column}\n")),
         None => Ok(session),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::Read;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::rc::Rc;
 use std::time::Instant;
 
 use serde_json::{Value, json};
@@ -70,7 +70,7 @@ pub fn place(wish: &Place) -> Result<bool, String> {
     if wish.column == "0" {
         return Err(String::from("columns are numbered from one"));
     }
-    let files = Arc::new(files);
+    let files = Rc::new(files);
     let mut asked: Vec<String> = Vec::new();
     for strategy in &wish.strategies {
         match strategy.as_str() {
@@ -130,7 +130,7 @@ fn text(wish: &Place, strategy: &str) -> String {
     text
 }
 
-fn found(wish: &Place, strategy: &str, files: &Arc<Files>) -> Result<Found, String> {
+fn found(wish: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, String> {
     let text = text(wish, strategy);
     let mut session = Session::open_with(&text, files.clone());
     let problems: String = session

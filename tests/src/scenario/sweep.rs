@@ -9,7 +9,7 @@ use std::sync::mpsc;
 use serde_json::{Value, json};
 use shardlab::base::hash::position;
 use shardlab::session::shrink::Shrink;
-use shardlab::session::{Session, Verdict};
+use shardlab::session::{Session, Verdict, with_seed};
 
 use super::array;
 use super::report::{FAILS, outcome, report, understood};
@@ -60,7 +60,7 @@ pub fn sweep(wish: &Sweep) -> Result<bool, String> {
     let mut lines = Vec::new();
     every(
         &seeds,
-        |seed| line(&name, &text, &session.text_with_seed(seed), &digest, wish.seeds),
+        |seed| line(&name, &text, &with_seed(&text, seed), &digest, wish.seeds),
         |line| {
             bar.inc(1);
             let line = line?.to_string();

@@ -1,6 +1,6 @@
 //! One day of a store: what its clients ask, and what befalls it on any day.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::{NodeId, Rng, Span};
 use shardlab::client::Noted;
@@ -85,11 +85,11 @@ impl Day {
             ..LinkProfile::default()
         };
         let site = |node: u32| Site { region: node % regions, rack: 0 };
-        let row: Vec<(NodeId, Arc<str>, Site)> =
+        let row: Vec<(NodeId, Rc<str>, Site)> =
             (0..nodes).map(|node| (NodeId(node), format!("n{node}").into(), site(node))).collect();
-        let layout = Arc::new(Layout::new(&row, spec.replicas as usize));
+        let layout = Rc::new(Layout::new(&row, spec.replicas as usize));
         let mut world = World::new(seed, links);
-        let config = Arc::new(spec.build(layout.clone(), bugs));
+        let config = Rc::new(spec.build(layout.clone(), bugs));
         for node in 0..nodes {
             world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
@@ -102,7 +102,7 @@ impl Day {
                 reads: spec.reads(),
                 writes: spec.writes(),
             };
-            let config = Arc::new(ClientConfig::new((Span::millis(150), Span::millis(800)), start));
+            let config = Rc::new(ClientConfig::new((Span::millis(150), Span::millis(800)), start));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
         let (laws, seen) = (Watch::default(), Seen::default());

@@ -3,7 +3,7 @@
 mod weather;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::{NodeId, Rng, Span, Spread, Time};
 use shardlab::check::raft::{Laws, Sometimes};
@@ -79,7 +79,7 @@ impl Day {
         let check_quorum = rng.chance(700_000);
         let lease = check_quorum && rng.chance(500_000);
         let mut config = Config {
-            members: Arc::new(Membership::of((0..voters).map(NodeId))),
+            members: Rc::new(Membership::of((0..voters).map(NodeId))),
             pre_vote: rng.chance(700_000),
             check_quorum,
             lease: lease.then_some(Span::millis(120)),
@@ -95,8 +95,8 @@ impl Day {
             config.uncommitted_bytes = 100;
         }
         assert_eq!(config.check(), Ok(()));
-        let first = Arc::new(config);
-        let spare = Arc::new(Config { members: Arc::default(), ..(*first).clone() });
+        let first = Rc::new(config);
+        let spare = Rc::new(Config { members: Rc::default(), ..(*first).clone() });
         let mut world = World::new(seed, LinkProfile::default());
         let mut out = Vec::new();
         for node in 0..voters + spares {

@@ -1,7 +1,7 @@
 //! A Raft node with the smallest state behind it: how many commands there were, and one number for
 //! all of them in their order.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::base::Rng;
 use shardlab::base::hash::mix;
@@ -62,7 +62,7 @@ impl Replica {
 }
 
 impl Machine for Replica {
-    type Config = Arc<Config>;
+    type Config = Rc<Config>;
     type Durable = Durable<Numbers>;
     type Write = Write<Numbers>;
     type Message = Message<Numbers>;
@@ -71,7 +71,7 @@ impl Machine for Replica {
     type Reply = Reply;
     type Note = Note<Numbers>;
 
-    fn boot(config: &Arc<Config>, durable: &Self::Durable, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Rc<Config>, durable: &Self::Durable, turn: &mut Turn<'_, Self>) -> Self {
         let node = turn.within(|inner| Node::start(config, durable, inner));
         let mut replica = Self { node, sum: Sum::default() };
         replica.apply();

@@ -9,7 +9,7 @@ use js_sys::{RangeError, TypeError};
 use serde::Serialize;
 use shardlab::session::source::Files;
 use shardlab::session::{Session, with_seed};
-use std::sync::Arc;
+use std::rc::Rc;
 use wasm_bindgen::prelude::*;
 
 use report::{Parsed, Report, SeedReport};
@@ -67,7 +67,7 @@ pub fn parse(text: &JsValue) -> Result<JsValue, JsValue> {
 /// When it is no text or no range of seeds, or the reports cannot be given to JavaScript.
 #[wasm_bindgen]
 pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
-    sweep_with(text, from, to, &Arc::default())
+    sweep_with(text, from, to, &Rc::default())
 }
 
 /// The same of a text that reads keys from files.
@@ -78,7 +78,7 @@ pub fn sweep_with(
     text: &JsValue,
     from: f64,
     to: f64,
-    files: &Arc<Files>,
+    files: &Rc<Files>,
 ) -> Result<JsValue, JsValue> {
     let text = words(text)?;
     let is_seed =

@@ -3,11 +3,11 @@
 use js_sys::{Array, Uint8Array};
 use shardlab::session::source::Files;
 use std::cell::RefCell;
-use std::sync::Arc;
+use std::rc::Rc;
 use wasm_bindgen::prelude::*;
 
 thread_local! {
-    static GIVEN: RefCell<Arc<Files>> = RefCell::default();
+    static GIVEN: RefCell<Rc<Files>> = RefCell::default();
 }
 
 /// Takes pairs of a name and its bytes.
@@ -19,12 +19,12 @@ pub fn give_files(pairs: &Array) {
         let name = pair.get(0).as_string().unwrap_or_default();
         files.insert(name, Uint8Array::new(&pair.get(1)).to_vec().into());
     }
-    GIVEN.set(Arc::new(files));
+    GIVEN.set(Rc::new(files));
 }
 
 /// The files that were given.
-pub(super) fn given() -> Arc<Files> {
-    GIVEN.with_borrow(Arc::clone)
+pub(super) fn given() -> Rc<Files> {
+    GIVEN.with_borrow(Rc::clone)
 }
 
 /// Runs a text with many seeds, and with these files.

@@ -4,7 +4,7 @@
 use crate::layout::curve;
 use crate::views::verdicts;
 use shardlab_view::prelude::*;
-use std::sync::Arc;
+use std::rc::Rc;
 use web_sys::WheelEvent;
 
 use super::metrics::{Course, courses};
@@ -388,7 +388,7 @@ fn decided(verdicts: &[(MarkFact, Outcome)], scale: Scale) -> Vec<Decided> {
 
 /// Verdicts where they were decided.
 #[component]
-fn VerdictMarks(player: Player, scale: Signal<Scale>, lanes: Signal<Arc<Lanes>>) -> View {
+fn VerdictMarks(player: Player, scale: Signal<Scale>, lanes: Signal<Rc<Lanes>>) -> View {
     let (quiet, untold) = (Signal::memo(move || player.keeps_quiet()), player.untold());
     let one = move |it: Decided| {
         let (class, sign, _) = verdicts::state(it.outcome);

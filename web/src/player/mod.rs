@@ -11,7 +11,7 @@ pub mod stage_mode;
 use shardlab::session::Session;
 use shardlab_view::prelude::*;
 use std::any::Any;
-use std::sync::Arc;
+use std::rc::Rc;
 
 pub use chosen::Chosen;
 pub use shardlab::session as fact;
@@ -54,9 +54,9 @@ pub struct Player {
     /// Whether frames are asked for at all; a run that nobody sees stands still.
     pub seen: RwSignal<bool>,
     /// The facts of the present moment, shared by all views.
-    pub scene: Signal<Arc<Snapshot>>,
+    pub scene: Signal<Rc<Snapshot>>,
     /// The marks of the timeline as far as the run is known, shared by all views.
-    pub lanes: Signal<Arc<Lanes>>,
+    pub lanes: Signal<Rc<Lanes>>,
     /// How far it is with the keys that are placed before the run goes.
     pub preparing: RwSignal<Option<Progress>>,
     /// The moment before which the run waits, as what is due then would hold the page.
@@ -100,12 +100,12 @@ impl Player {
         let beat = RwSignal::new(0);
         let scene = Signal::memo(move || {
             revision.track();
-            Arc::new(session.with_value(Session::snapshot))
+            Rc::new(session.with_value(Session::snapshot))
         });
         let slow = RwSignal::new(0_u64);
         let lanes = Signal::memo(move || {
             slow.track();
-            Arc::new(session.with_value(Session::lanes))
+            Rc::new(session.with_value(Session::lanes))
         });
         let text = RwSignal::new(text);
         Self {
@@ -176,7 +176,7 @@ impl Player {
     }
 
     /// A fact that follows the session and wakes its readers only when it differs.
-    pub fn watch<T: PartialEq + Send + Sync + 'static>(
+    pub fn watch<T: PartialEq + 'static>(
         self,
         fact: impl Fn(&Session) -> T + Send + Sync + 'static,
     ) -> Signal<T> {
@@ -188,7 +188,7 @@ impl Player {
     }
 
     /// A fact about the whole run as far as it is known, that may lag a fifth of a second.
-    pub fn watch_slowly<T: PartialEq + Send + Sync + 'static>(
+    pub fn watch_slowly<T: PartialEq + 'static>(
         self,
         fact: impl Fn(&Session) -> T + Send + Sync + 'static,
     ) -> Signal<T> {
@@ -200,7 +200,7 @@ impl Player {
     }
 
     /// A fact taken from the shared snapshot.
-    pub fn see<T: PartialEq + Send + Sync + 'static>(
+    pub fn see<T: PartialEq + 'static>(
         self,
         fact: impl Fn(&Snapshot) -> T + Send + Sync + 'static,
     ) -> Signal<T> {
@@ -351,7 +351,7 @@ impl Player {
     }
 
     /// A fact that depends on the text alone.
-    pub fn watch_text<T: PartialEq + Send + Sync + 'static>(
+    pub fn watch_text<T: PartialEq + 'static>(
         self,
         fact: impl Fn(&Session) -> T + Send + Sync + 'static,
     ) -> Signal<T> {

@@ -2,7 +2,7 @@
 
 use super::mix;
 use crate::base::wide::product;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use core::ops::Deref;
@@ -130,7 +130,7 @@ impl<S: Sink> Hasher for Words<S> {
 /// A large value that is sent to many: each message that holds it counts with all of it, so what it is to a hasher is
 /// worked out once.
 #[derive(Debug)]
-pub struct Published<T>(Arc<(T, Vec<u8>)>);
+pub struct Published<T>(Rc<(T, Vec<u8>)>);
 
 /// A value of more bytes than these counts by its digest: a map of a thousand nodes goes to a thousand nodes in one turn.
 const SPELLED_MAX: usize = 1 << 16;
@@ -144,7 +144,7 @@ impl<T: Hash> Published<T> {
         if words.0.len() > SPELLED_MAX {
             words.0 = words.finish().to_le_bytes().into();
         }
-        Self(Arc::new((value, words.0)))
+        Self(Rc::new((value, words.0)))
     }
 }
 

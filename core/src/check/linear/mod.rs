@@ -54,7 +54,7 @@ use super::history::{History, Input, OPEN, Operation, Output};
 use super::model::{CasRegister, Entry, Model, Register, VersionedEntry};
 use super::symbol::ABSENT;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::fmt;
 use explain::Explanation;
@@ -145,7 +145,7 @@ pub struct Unjudged(pub u32);
 /// A judgement that can be interrupted, and is never more than its budget.
 #[derive(Clone, Debug)]
 pub struct Judgement {
-    history: Arc<History>,
+    history: Rc<History>,
     budget: Budget,
     parts: Vec<Part>,
     /// What is still to be searched; what was too hard at first comes behind.
@@ -164,7 +164,7 @@ const FIRST_TRY: u64 = 2_000_000;
 
 impl Judgement {
     /// Begins to judge a history of an object.
-    pub fn new(history: Arc<History>, object: Object, budget: Budget) -> Result<Self, Unjudged> {
+    pub fn new(history: Rc<History>, object: Object, budget: Budget) -> Result<Self, Unjudged> {
         let unknown = |operation: &Operation| !object.knows(&history, operation);
         if let Some(at) = history.operations.iter().position(unknown) {
             return Err(Unjudged(at as u32));
@@ -173,7 +173,7 @@ impl Judgement {
         Ok(Self::about(history, budget, parts))
     }
 
-    fn about(history: Arc<History>, budget: Budget, parts: Vec<Part>) -> Self {
+    fn about(history: Rc<History>, budget: Budget, parts: Vec<Part>) -> Self {
         let tasks = part::tasks(&history, &parts);
         Self {
             history,
@@ -191,7 +191,7 @@ impl Judgement {
 
     /// A history that is shown and not judged: its verdict is that nobody knows.
     #[must_use]
-    pub fn withheld(history: Arc<History>) -> Self {
+    pub fn withheld(history: Rc<History>) -> Self {
         let operations = (0..history.operations.len() as u32).collect();
         let key = history.operations.first().map_or(ABSENT, |operation| operation.key);
         let verdict = Some(Verdict::Unknown);
@@ -250,7 +250,7 @@ impl Judgement {
 
     /// The history.
     #[must_use]
-    pub fn history(&self) -> &Arc<History> {
+    pub fn history(&self) -> &Rc<History> {
         &self.history
     }
 

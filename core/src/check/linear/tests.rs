@@ -179,7 +179,7 @@ fn compare_with<M: Model>(
         let (values, lies, loses) = (values(&mut rng), rng.below(50), rng.below(40));
         let (operations, clients) = (2 + rng.below(7) as usize, 2 + rng.below(4));
         let mut chance = Chance { rng, object, values, lies, loses };
-        let history = Arc::new(chance.history(operations, clients));
+        let history = Rc::new(chance.history(operations, clients));
         let expected = brute(model, &history, OPEN);
         let mut judgement = judged(&history, object);
         match judgement.verdict() {
@@ -200,7 +200,7 @@ fn compare_with<M: Model>(
     (yes, no)
 }
 
-fn judged(history: &Arc<History>, object: Object) -> Judgement {
+fn judged(history: &Rc<History>, object: Object) -> Judgement {
     let judgement = Judgement::new(history.clone(), object, Budget::default());
     let mut judgement = judgement.expect("operations of that object");
     while !judgement.advance(7) {}
@@ -308,7 +308,7 @@ fn keys_are_judged_apart() {
         let key = keys[1];
         history.operations.push(Operation { client, key, input, output, call, back, ..*operation });
     }
-    let history = Arc::new(history);
+    let history = Rc::new(history);
     let judgement = judged(&history, Object::Store);
     assert_eq!(judgement.verdict(), Some(Verdict::Linearizable));
     assert_eq!(judgement.parts().len(), 2);
@@ -324,7 +324,7 @@ fn a_spent_budget_is_unknown_and_never_a_yes() {
         lies: 0,
         loses: 30,
     };
-    let history = Arc::new(chance.history(400, 6));
+    let history = Rc::new(chance.history(400, 6));
     for (work, memory) in [(0, 1 << 20), (100, 1 << 20), (u64::MAX, 100)] {
         let budget = Budget { work, memory };
         let judgement = Judgement::new(history.clone(), Object::CasRegister, budget);
@@ -339,7 +339,7 @@ fn a_spent_budget_is_unknown_and_never_a_yes() {
 fn what_the_object_does_not_know_is_not_judged() {
     let mut chance =
         Chance { rng: Rng::derive(1, 1), object: Object::Store, values: 3, lies: 0, loses: 0 };
-    let history = Arc::new(chance.history(50, 3));
+    let history = Rc::new(chance.history(50, 3));
     assert!(Judgement::new(history, Object::Register, Budget::default()).is_err());
 }
 
@@ -377,7 +377,7 @@ fn an_append_of_nothing_makes_an_empty_text() {
         (alloc::vec![append(ABSENT), get(ABSENT)], Verdict::Not),
         (alloc::vec![append(a), append(empty), get(empty)], Verdict::Not),
     ] {
-        let history = Arc::new(alone(&asked, words.clone()));
+        let history = Rc::new(alone(&asked, words.clone()));
         assert_eq!(brute(&Entry, &history, OPEN), expected == Verdict::Linearizable);
         assert_eq!(judged(&history, Object::Store).verdict(), Some(expected), "{asked:?}");
     }

@@ -3,7 +3,7 @@
 
 use crate::raft::{EntryId, Index, Term};
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// One entry.
@@ -25,7 +25,7 @@ fn key(mark: EntryId) -> (Index, Term) {
 /// Entries by place. Copies share the pages that neither has changed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entries {
-    pages: VecDeque<Arc<Vec<Known>>>,
+    pages: VecDeque<Rc<Vec<Known>>>,
     /// The number of the first page.
     first: u64,
 }
@@ -65,13 +65,13 @@ impl Entries {
             // Far beyond all that is known: begin anew there.
             self.pages.clear();
             self.first = number;
-            self.pages.push_back(Arc::new(alloc::vec![known]));
+            self.pages.push_back(Rc::new(alloc::vec![known]));
             return true;
         }
         while self.pages.len() as u64 <= page {
-            self.pages.push_back(Arc::default());
+            self.pages.push_back(Rc::default());
         }
-        let page = Arc::make_mut(&mut self.pages[page as usize]);
+        let page = Rc::make_mut(&mut self.pages[page as usize]);
         if page.len() < PAGE_ENTRIES_MAX {
             let at = page.partition_point(|other| key(other.mark) < key(known.mark));
             page.insert(at, known);

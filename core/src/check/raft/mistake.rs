@@ -6,7 +6,7 @@ use crate::base::{NodeId, Span, Time};
 use crate::raft::bug::Bugs;
 use crate::raft::tests::net::{Net, ids, mark};
 use crate::raft::{Body, Bug, Config, Durable, Index, Role, Term, Timer};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Which laws a run has broken, each once, in order.
@@ -40,7 +40,7 @@ fn led(count: u32, bugs: Bugs) -> Net {
 }
 
 fn newcomer(net: &mut Net, bugs: Bugs) -> u32 {
-    let config = Config { members: Arc::default(), bugs, ..Config::default() };
+    let config = Config { members: Rc::default(), bugs, ..Config::default() };
     let name = net.places.len() as u64;
     let node = net.add(name, config, Durable::default());
     net.start(node);

@@ -17,8 +17,8 @@ use crate::raft::{
     Durable, Entry, EntryId, Index, Membership, Note, Payload, ReplicaId, Role, Term, quorum,
 };
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use entries::{Entries, Known, PLACES_MAX};
 pub use law::{Law, Sometimes, Violation};
@@ -64,7 +64,7 @@ pub struct Laws {
     /// From which place on entries were committed by a leader of which term, and the event.
     led: Vec<(Index, Term, u32)>,
     sometimes: Sometimes,
-    violations: Arc<Vec<Violation>>,
+    violations: Rc<Vec<Violation>>,
     count: u32,
     /// The state after a place, as the first replica that came there showed it.
     states: States,
@@ -224,7 +224,7 @@ impl Laws {
         if kept < VIOLATIONS_MAX {
             let Here { at, seq, node } = here;
             let violation = Violation { law, at, seq, before, node, words };
-            Arc::make_mut(&mut self.violations).push(violation);
+            Rc::make_mut(&mut self.violations).push(violation);
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::base::NodeId;
 use crate::raft::Index;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A state, which replica showed it, and in which event.
@@ -13,7 +13,7 @@ type Shown = (u64, NodeId, u32);
 #[derive(Clone, Debug, Default)]
 pub(super) struct States {
     /// Pages of places in order, oldest first.
-    pages: VecDeque<Arc<Vec<(Index, Shown)>>>,
+    pages: VecDeque<Rc<Vec<(Index, Shown)>>>,
 }
 
 /// Places on one page, and pages that are kept: a replica that is further behind is not compared.
@@ -26,13 +26,13 @@ impl States {
         let last = self.pages.back().and_then(|page| page.last()).map(|(last, _)| *last);
         if last.is_none_or(|last| last < index) {
             if self.pages.back().is_none_or(|page| page.len() >= PAGE) {
-                self.pages.push_back(Arc::new(Vec::with_capacity(PAGE)));
+                self.pages.push_back(Rc::new(Vec::with_capacity(PAGE)));
             }
             if self.pages.len() > PAGES_MAX {
                 self.pages.pop_front();
             }
             if let Some(page) = self.pages.back_mut() {
-                Arc::make_mut(page).push((index, shown));
+                Rc::make_mut(page).push((index, shown));
             }
             return None;
         }

@@ -224,7 +224,7 @@ fn a_snapshot_stands_for_the_log_before_it() {
 #[test]
 fn everything_that_makes_it_interesting_is_counted() {
     let mut told = Told::new(2);
-    let members = Arc::new(Membership::of([NodeId(0)]).enter(&[], true).expect("it has a voter"));
+    let members = Rc::new(Membership::of([NodeId(0)]).enter(&[], true).expect("it has a voter"));
     let mark = EntryId::new(Index(1), Term(1));
     told.became(0, Role::PreCandidate, 0, (0, 0)).became(0, Role::Candidate, 1, (0, 0));
     told.votes(0, 0, 1).votes(1, 0, 1).leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7)]).commits(0, 1);

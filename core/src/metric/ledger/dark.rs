@@ -2,13 +2,13 @@
 
 use crate::base::Time;
 use crate::base::paged::{PagedMap, PagedSet};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Since when each key is unavailable, by its place.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Dark {
-    pub(super) since: Arc<PagedMap<u64, Time>>,
+    pub(super) since: Rc<PagedMap<u64, Time>>,
     /// How many have been so since each moment.
     moments: PagedMap<Time, u32>,
     /// The longest that one was until it came back.
@@ -17,13 +17,13 @@ pub(super) struct Dark {
 
 impl Dark {
     pub(super) fn begin(&mut self, position: u64, now: Time) {
-        if Arc::make_mut(&mut self.since).insert(position, now).is_none() {
+        if Rc::make_mut(&mut self.since).insert(position, now).is_none() {
             *self.moments.of(now) += 1;
         }
     }
 
     pub(super) fn end(&mut self, position: u64, now: Time) {
-        let Some(since) = Arc::make_mut(&mut self.since).remove(&position) else { return };
+        let Some(since) = Rc::make_mut(&mut self.since).remove(&position) else { return };
         self.longest = self.longest.max(now.since(since).0);
         if let Some(count) = self.moments.get_mut(&since) {
             *count -= 1;

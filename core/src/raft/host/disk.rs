@@ -5,7 +5,7 @@ use crate::base::Rng;
 use crate::base::vec_map::VecMap;
 use crate::raft::entry::Payload;
 use crate::raft::{Durable as RaftDurable, Membership, ReplicaId, Write as RaftWrite};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What is left of a replica that was destroyed.
@@ -19,7 +19,7 @@ pub struct Tombstone {
 #[derive(Clone, Debug)]
 pub struct Kept<P: Payload> {
     /// The members that it was created with, if it was not there from the beginning.
-    pub members: Option<Arc<Membership>>,
+    pub members: Option<Rc<Membership>>,
     /// What its node keeps.
     pub disk: RaftDurable<P>,
 }
@@ -82,7 +82,7 @@ pub enum Change<P: Payload> {
     /// Its node's own write.
     Raft(RaftWrite<P>),
     /// It gets a replica, with these members at first.
-    Create(Arc<Membership>, ReplicaId),
+    Create(Rc<Membership>, ReplicaId),
     /// Its replica is destroyed.
     Destroy(Tombstone),
     /// The disk has another name. It is about no group.

@@ -8,19 +8,19 @@ use crate::base::{NodeId, Rng};
 use crate::machine::{Input, Machine, RequestId, Turn};
 use crate::raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::raft::{Body, Message, ReplicaId};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 impl<A: App> Machine for Host<A> {
-    type Config = Arc<Config>;
+    type Config = Rc<Config>;
     type Durable = Durable<A>;
     type Write = Write<A>;
-    type Message = Arc<Envelope<A>>;
+    type Message = Rc<Envelope<A>>;
     type Timer = Timer;
     type Request = Request<A>;
     type Reply = Reply;
     type Note = Note<A>;
 
-    fn boot(config: &Arc<Config>, durable: &Durable<A>, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Rc<Config>, durable: &Durable<A>, turn: &mut Turn<'_, Self>) -> Self {
         Self::start(config, durable, turn)
     }
 
@@ -59,11 +59,11 @@ impl<A: App> Machine for Host<A> {
         durable.bytes()
     }
 
-    fn message_bytes(message: &Arc<Envelope<A>>) -> u64 {
+    fn message_bytes(message: &Rc<Envelope<A>>) -> u64 {
         message.bytes()
     }
 
-    fn message_entries(message: &Arc<Envelope<A>>) -> u64 {
+    fn message_entries(message: &Rc<Envelope<A>>) -> u64 {
         message.entries()
     }
 

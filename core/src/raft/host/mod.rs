@@ -69,7 +69,7 @@ use crate::machine::{Effect, RequestId, Turn};
 use alarm::Alarms;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use outbox::Outbox;
 use quiet::Peers;
@@ -84,7 +84,7 @@ carried!(struct GroupId { 0 });
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The groups that it is a member of from the beginning.
-    pub groups: Vec<(GroupId, Arc<Membership>)>,
+    pub groups: Vec<(GroupId, Rc<Membership>)>,
     /// How the groups are set up, but for their members.
     pub raft: RaftConfig,
     /// Where the chance of its groups comes from: it belongs to the run and the machine.
@@ -150,7 +150,7 @@ impl<A: App> Member<A> {
 /// The machine.
 #[derive(Clone, Debug)]
 pub struct Host<A: App> {
-    config: Arc<Config>,
+    config: Rc<Config>,
     /// Tells this start of the host from any other.
     life: u64,
     members: ByGroup<Box<Member<A>>>,
@@ -165,7 +165,7 @@ pub struct Host<A: App> {
     /// What the groups have applied in this turn, in order.
     applied: VecDeque<(GroupId, EntryId, A::Output)>,
     /// The set-ups of its replicas. Groups on the same machines share one, which then stays in the processor's cache.
-    setups: Vec<Arc<RaftConfig>>,
+    setups: Vec<Rc<RaftConfig>>,
 }
 
 /// So many set-ups are kept for sharing.
@@ -175,7 +175,7 @@ type HostTurn<'a, A> = Turn<'a, Host<A>>;
 
 impl<A: App> Host<A> {
     /// Starts all groups from what survived.
-    fn start(config: &Arc<Config>, durable: &Durable<A>, turn: &mut HostTurn<'_, A>) -> Self {
+    fn start(config: &Rc<Config>, durable: &Durable<A>, turn: &mut HostTurn<'_, A>) -> Self {
         let life = Rng::derive(config.chance, turn.now.0).bits();
         let mut host = Self {
             config: config.clone(),
@@ -212,7 +212,7 @@ impl<A: App> Host<A> {
     fn begin(
         &mut self,
         group: GroupId,
-        members: Arc<Membership>,
+        members: Rc<Membership>,
         disk: &RaftDurable<A>,
         turn: &mut HostTurn<'_, A>,
     ) {
@@ -237,11 +237,11 @@ impl<A: App> Host<A> {
     }
 
     /// The set-up of a replica whose group begins with these members.
-    fn setup(&mut self, members: Arc<Membership>) -> Arc<RaftConfig> {
+    fn setup(&mut self, members: Rc<Membership>) -> Rc<RaftConfig> {
         if let Some(known) = self.setups.iter().find(|it| it.members == members) {
             return known.clone();
         }
-        let setup = Arc::new(RaftConfig { members, ..self.config.raft.clone() });
+        let setup = Rc::new(RaftConfig { members, ..self.config.raft.clone() });
         if self.setups.len() < SETUPS_MAX {
             self.setups.push(setup.clone());
         }
@@ -315,7 +315,7 @@ impl<A: App> Host<A> {
         if self.members.contains_key(&group) {
             return Reply::Exists;
         }
-        let members = Arc::new(Membership::of(voters));
+        let members = Rc::new(Membership::of(voters));
         let mut rng = Rng::derive(mix(self.life ^ u64::from(group.0)), turn.now.0);
         // Who was here before has made promises that the new replica does not know of.
         let replica = match self.tombstones.remove(&group) {

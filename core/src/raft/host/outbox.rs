@@ -4,7 +4,7 @@ use super::{App, Change, Envelope, GroupId, HostTurn, Item, Note, Pulse, Reply, 
 use crate::base::{NodeId, Span};
 use crate::machine::RequestId;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
@@ -50,7 +50,7 @@ impl<A: App> Letters<A> {
                 // The letter keeps its room.
                 _ => SmallVec::from_vec(items.split_off(0)),
             };
-            turn.send(*to, Arc::new(Envelope { life, pulse: pulse.take(), items }));
+            turn.send(*to, Rc::new(Envelope { life, pulse: pulse.take(), items }));
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::raft::{self, Entry, EntryId, Index, Membership, Note as RaftNote, Rol
 use crate::sim::{
     Change as LinkChange, Cut, DiskProfile, Event, Kind, LinkProfile, Rule, Side, World,
 };
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl App for Numbers {
@@ -38,14 +38,14 @@ impl Site {
         let latency = Spread::Constant(Span::millis(1));
         let mut world =
             World::new(seed, LinkProfile { latency, bandwidth: 0, ..LinkProfile::default() });
-        let members = Arc::new(Membership::of((0..hosts).map(NodeId)));
+        let members = Rc::new(Membership::of((0..hosts).map(NodeId)));
         for host in 0..hosts {
             let groups = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
             let chance = Rng::derive(seed, u64::from(host)).bits();
             let mut config = Config { groups, chance, ..Config::default() };
             change(&mut config);
             assert_eq!(config.raft.check(), Ok(()));
-            world.add(u64::from(host), Arc::new(config), DiskProfile::default());
+            world.add(u64::from(host), Rc::new(config), DiskProfile::default());
         }
         let mut out = Vec::new();
         for host in 0..hosts {
@@ -350,7 +350,7 @@ fn proposals_of_many_groups_share_writes_and_envelopes_while_the_host_lingers() 
 fn a_group_moves_to_another_machine_and_comes_back_as_another_replica() {
     let mut site = Site::new(8, 4, 1, |config| {
         // The last machine knows nothing of the group at first.
-        config.groups[0].1 = Arc::new(Membership::of((0..3).map(NodeId)));
+        config.groups[0].1 = Rc::new(Membership::of((0..3).map(NodeId)));
     });
     site.world.request(NodeId(3), Request::Destroy(GroupId(0)), &mut site.out);
     site.run(Span::seconds(1));
@@ -427,7 +427,7 @@ fn a_machine_that_forgot_its_vote_in_a_group_that_joined_does_not_vote_again() {
 fn of_a_torn_write_the_first_parts_are_whole_and_at_most_one_is_cut_short() {
     let entry = |number| Entry::<Numbers>::new(Term(1), What::Command(number));
     let part = |group| {
-        let entries: Arc<[Entry<Numbers>]> = (0..4).map(entry).collect();
+        let entries: Rc<[Entry<Numbers>]> = (0..4).map(entry).collect();
         let append = raft::Write::Append { hard: None, prev: EntryId::default(), entries };
         (GroupId(group), Change::Raft(append))
     };
@@ -457,7 +457,7 @@ fn what_is_left_of_an_unfinished_replica_is_no_replica() {
     let mut effects = Vec::new();
     let mut rng = Rng::derive(1, 1);
     let mut turn = Turn::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);
-    let host = Host::boot(&Arc::new(Config::default()), &durable, &mut turn);
+    let host = Host::boot(&Rc::new(Config::default()), &durable, &mut turn);
     assert_eq!(host.members().count(), 0);
     // Nor does it lie on a tombstone.
     let mut durable = Durable::default();

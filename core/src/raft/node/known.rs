@@ -9,7 +9,7 @@ use crate::raft::entry_id::{Index, Term};
 use crate::raft::log::Log;
 use crate::raft::membership::{Membership, ReplicaId};
 use crate::raft::progress::Progress;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 impl<P: Payload> Node<P> {
     /// Its set-up.
@@ -81,7 +81,7 @@ impl<P: Payload> Node<P> {
 
     /// The members in force.
     #[must_use]
-    pub fn members(&self) -> &Arc<Membership> {
+    pub fn members(&self) -> &Rc<Membership> {
         // There is always a first one.
         &self.memberships[self.memberships.len() - 1].1
     }
@@ -94,7 +94,7 @@ impl<P: Payload> Node<P> {
 
     /// The members at a place.
     #[must_use]
-    pub fn members_at(&self, index: Index) -> Arc<Membership> {
+    pub fn members_at(&self, index: Index) -> Rc<Membership> {
         let at = self.memberships.partition_point(|(from, _)| *from <= index).saturating_sub(1);
         self.memberships[at].1.clone()
     }

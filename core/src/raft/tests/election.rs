@@ -4,7 +4,7 @@ use super::Numbers;
 use super::net::{Net, ids, mark};
 use crate::base::{NodeId, Span};
 use crate::raft::{Body, Config, Index, Note, Role, Term, Timer};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 #[test]
@@ -36,12 +36,8 @@ fn everybody_follows_a_higher_term() {
             Role::Leader => net.elect(0),
         }
         assert_eq!(net.role(0), role);
-        let body = Body::Append {
-            prev: mark(0, 0),
-            entries: Arc::new([]),
-            commit: Index(0),
-            acked: false,
-        };
+        let body =
+            Body::Append { prev: mark(0, 0), entries: Rc::new([]), commit: Index(0), acked: false };
         net.tell(1, 0, 7, body);
         assert_eq!((net.role(0), net.term(0)), (Role::Follower, 7));
         assert_eq!(net.node(0).leader(), Some(NodeId(1)));
@@ -58,7 +54,7 @@ fn what_comes_from_an_old_term_changes_nothing() {
     net.elect(1);
     let (term, last, commit) = (net.term(2), net.last(2), net.node(2).commit());
     let append =
-        Body::Append { prev: mark(0, 0), entries: Arc::new([]), commit: Index(9), acked: false };
+        Body::Append { prev: mark(0, 0), entries: Rc::new([]), commit: Index(9), acked: false };
     for body in [
         append,
         Body::Heartbeat { commit: mark(9, 1), round: 3, stamp: net.now },
@@ -174,7 +170,7 @@ fn a_candidate_concedes_to_the_leader_of_its_term() {
             true => Body::Heartbeat { commit: mark(0, 0), round: 1, stamp: net.now },
             false => Body::Append {
                 prev: mark(0, 0),
-                entries: Arc::new([]),
+                entries: Rc::new([]),
                 commit: Index(0),
                 acked: false,
             },
@@ -260,7 +256,7 @@ fn an_own_entry_that_lands_in_another_term_does_not_count() {
     let entry = crate::raft::Entry::new(Term(2), crate::raft::What::Command(9));
     let prev = net.node(0).log().last();
     let prev = mark(prev.index.0 - 1, 1);
-    let body = Body::Append { prev, entries: Arc::new([entry]), commit: Index(0), acked: false };
+    let body = Body::Append { prev, entries: Rc::new([entry]), commit: Index(0), acked: false };
     net.tell(1, 0, 2, body);
     assert_eq!(net.last(0), mark(2, 2), "another leader has overwritten it");
     net.pass(Span::seconds(1));
@@ -296,7 +292,7 @@ fn learners_strangers_and_the_removed_do_not_stand() {
     net.ring(3, Timer::Election);
     net.settle();
     assert_eq!((net.leaders(), net.term(0), net.term(3)), ([0].to_vec(), 1, 1));
-    let stranger = Config { members: Arc::default(), ..Config::default() };
+    let stranger = Config { members: Rc::default(), ..Config::default() };
     let stranger = net.add(9, stranger, crate::raft::Durable::default());
     net.start(stranger);
     net.wait_out(stranger);

@@ -5,7 +5,7 @@ use super::net::{Net, mark};
 use crate::base::Time;
 use crate::raft::progress::{Progress, Stage};
 use crate::raft::{Body, Index, Snapshot};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 type Known = Progress<Numbers>;
@@ -132,8 +132,8 @@ fn a_refusal_of_what_was_acknowledged_is_old() {
 #[test]
 fn nothing_goes_to_a_node_while_a_snapshot_does() {
     let mut progress = replicating();
-    let snapshot = Snapshot::new(mark(9, 1), Arc::default(), Vec::new());
-    let snapshot: Arc<Snapshot<Numbers>> = Arc::new(snapshot);
+    let snapshot = Snapshot::new(mark(9, 1), Rc::default(), Vec::new());
+    let snapshot: Rc<Snapshot<Numbers>> = Rc::new(snapshot);
     progress.stage = Stage::Snapshot { snapshot, offset: 0, since: Time(0) };
     assert!(progress.is_full(9, 999));
     progress.sent(Index(4), 10);

@@ -4,10 +4,10 @@ use super::Numbers;
 use super::net::{Net, mark};
 use crate::base::{NodeId, Rng, Span};
 use crate::raft::{Body, Entry, Index, Log, Node, Note, Refusal, Role, Term, Timer, What, Write};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-fn entries(terms: &[u32]) -> Arc<[Entry<Numbers>]> {
+fn entries(terms: &[u32]) -> Rc<[Entry<Numbers>]> {
     terms.iter().map(|term| Entry::new(Term(*term), What::Command(*term))).collect()
 }
 
@@ -176,7 +176,7 @@ fn commit_never_goes_beyond_what_a_follower_shares_nor_back() {
     let mut net = Net::of_logs(&[&[1, 1, 1], &[1, 1, 1], &[1]], |_| {});
     // The rest of node 0's log may not be the leader's.
     let body =
-        Body::Append { prev: mark(1, 1), entries: Arc::new([]), commit: Index(3), acked: false };
+        Body::Append { prev: mark(1, 1), entries: Rc::new([]), commit: Index(3), acked: false };
     net.tell(1, 0, 1, body);
     assert_eq!(net.commit(0), 1);
     let body =

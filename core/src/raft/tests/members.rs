@@ -4,7 +4,7 @@ use super::net::{Net, ids};
 use crate::base::{NodeId, Span};
 use crate::raft::membership::{Change, Invalid};
 use crate::raft::{Body, Config, Durable, Index, Node, Note, Refusal, Role, Timer};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 fn change(net: &mut Net, node: u32, voters: &[u32], learners: &[u32]) -> Result<Index, Refusal> {
@@ -13,7 +13,7 @@ fn change(net: &mut Net, node: u32, voters: &[u32], learners: &[u32]) -> Result<
 }
 
 fn newcomer(net: &mut Net) -> u32 {
-    let config = Config { members: Arc::default(), ..Config::default() };
+    let config = Config { members: Rc::default(), ..Config::default() };
     let name = net.places.len() as u64;
     let node = net.add(name, config, Durable::default());
     net.start(node);

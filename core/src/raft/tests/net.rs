@@ -8,7 +8,7 @@ use crate::raft::{
     ReplicaId, Role, Term, Timer, What, Write,
 };
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 pub(crate) type Said = Message<Numbers>;
@@ -24,7 +24,7 @@ pub(crate) struct Place {
     pub(crate) applied: Vec<u32>,
     /// Reads that were decided.
     pub(crate) reads: Vec<(u64, Result<Index, Refusal>)>,
-    config: Arc<Config>,
+    config: Rc<Config>,
     rng: Rng,
     /// Writes wait until the test lets them land.
     slow: bool,
@@ -66,7 +66,7 @@ impl Net {
 
     /// So many voters, set up differently.
     pub(crate) fn with(count: u32, change: impl Fn(&mut Config)) -> Self {
-        let members = Arc::new(Membership::of((0..count).map(NodeId)));
+        let members = Rc::new(Membership::of((0..count).map(NodeId)));
         Self::of_logs(&alloc::vec![&[][..]; count as usize], |config| {
             config.members = members.clone();
             change(config);
@@ -85,7 +85,7 @@ impl Net {
             cut: Vec::new(),
         };
         for (number, terms) in logs.iter().enumerate() {
-            let members = Arc::new(Membership::of((0..logs.len() as u32).map(NodeId)));
+            let members = Rc::new(Membership::of((0..logs.len() as u32).map(NodeId)));
             let mut config = Config { members, ..Config::default() };
             change(&mut config);
             let mut durable = Durable::default();
@@ -110,7 +110,7 @@ impl Net {
             durable,
             applied: Vec::new(),
             reads: Vec::new(),
-            config: Arc::new(config),
+            config: Rc::new(config),
             rng: Rng::derive(5, name),
             slow: false,
             held: VecDeque::new(),

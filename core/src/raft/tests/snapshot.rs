@@ -5,7 +5,7 @@ use super::net::{Net, ids, mark};
 use crate::base::Span;
 use crate::raft::progress::Stage;
 use crate::raft::{Body, Index, Membership, Note, Role, Snapshot, Timer};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Node 2 was away, and the others have put all in a snapshot that goes over in pieces of 16 bytes.
@@ -194,7 +194,7 @@ fn a_snapshot_of_what_is_committed_changes_nothing() {
         net.propose(0, number).expect("it leads");
         net.settle();
     }
-    let state = Arc::new(Snapshot::new(mark(3, 1), Arc::default(), alloc::vec![9]));
+    let state = Rc::new(Snapshot::new(mark(3, 1), Rc::default(), alloc::vec![9]));
     let body =
         |mark, whole| Body::InstallSnapshot { mark, offset: 0, bytes: 99, whole: Some(whole) };
     net.tell(0, 1, 1, body(mark(3, 1), state));
@@ -207,7 +207,7 @@ fn a_snapshot_of_what_is_committed_changes_nothing() {
 #[test]
 fn a_snapshot_of_what_the_log_holds_moves_the_commit_and_keeps_the_rest() {
     let mut net = Net::of_logs(&[&[1, 1, 1], &[1, 1, 1], &[]], |_| {});
-    let state = Arc::new(Snapshot::new(mark(2, 1), net.node(0).members().clone(), Vec::new()));
+    let state = Rc::new(Snapshot::new(mark(2, 1), net.node(0).members().clone(), Vec::new()));
     let body = Body::InstallSnapshot { mark: mark(2, 1), offset: 0, bytes: 99, whole: Some(state) };
     net.tell(1, 0, 1, body);
     assert_eq!((net.commit(0), net.last(0)), (2, mark(3, 1)));
@@ -216,7 +216,7 @@ fn a_snapshot_of_what_the_log_holds_moves_the_commit_and_keeps_the_rest() {
 #[test]
 fn a_snapshot_puts_an_end_to_a_log_that_differs() {
     let mut net = Net::of_logs(&[&[1, 1, 1], &[1, 2, 2, 2, 2, 2], &[]], |_| {});
-    let members = Arc::new(Membership {
+    let members = Rc::new(Membership {
         voters: ids(&[0, 2]),
         outgoing: ids(&[0, 1, 2]),
         learners: ids(&[4]),
@@ -225,7 +225,7 @@ fn a_snapshot_puts_an_end_to_a_log_that_differs() {
         returned: Vec::new(),
         wanted: None,
     });
-    let state = Arc::new(Snapshot::new(mark(4, 3), members.clone(), alloc::vec![7, 8]));
+    let state = Rc::new(Snapshot::new(mark(4, 3), members.clone(), alloc::vec![7, 8]));
     let body = Body::InstallSnapshot { mark: mark(4, 3), offset: 0, bytes: 99, whole: Some(state) };
     net.tell(0, 1, 3, body);
     assert_eq!((net.last(1), net.commit(1)), (mark(4, 3), 4));
@@ -239,7 +239,7 @@ fn a_snapshot_puts_an_end_to_a_log_that_differs() {
 #[test]
 fn a_snapshot_of_an_old_leader_is_refused() {
     let mut net = Net::of_logs(&[&[1, 3], &[1, 3], &[]], |_| {});
-    let state = Arc::new(Snapshot::new(mark(9, 2), Arc::default(), Vec::new()));
+    let state = Rc::new(Snapshot::new(mark(9, 2), Rc::default(), Vec::new()));
     let body = Body::InstallSnapshot { mark: mark(9, 2), offset: 0, bytes: 99, whole: Some(state) };
     net.tell(1, 0, 2, body);
     assert_eq!(net.last(0), mark(2, 3));

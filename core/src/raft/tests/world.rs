@@ -5,15 +5,15 @@ use crate::base::{NodeId, Span, Spread, Time};
 use crate::raft::machine::Request;
 use crate::raft::{Body, Config, Membership, Node, Note, Role};
 use crate::sim::{Cut, DiskProfile, Event, Kind, LinkProfile, Side, World};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 type Cluster = World<Node<Numbers>>;
 
 fn cluster(seed: u64, nodes: u32) -> (Cluster, Vec<Event<Node<Numbers>>>) {
     let mut world = World::new(seed, LinkProfile::default());
-    let members = Arc::new(Membership::of((0..nodes).map(NodeId)));
-    let config = Arc::new(Config { members, ..Config::default() });
+    let members = Rc::new(Membership::of((0..nodes).map(NodeId)));
+    let config = Rc::new(Config { members, ..Config::default() });
     assert_eq!(config.check(), Ok(()));
     let mut out = Vec::new();
     for node in 0..nodes {
@@ -148,7 +148,7 @@ fn a_leader_that_nobody_hears_steps_down() {
 #[test]
 fn members_come_and_go() {
     let (mut world, mut out) = cluster(5, 3);
-    let config = Arc::new(Config::default());
+    let config = Rc::new(Config::default());
     for node in 3..6 {
         world.add(node, config.clone(), DiskProfile::default());
         world.start(NodeId(node as u32), &mut out);
@@ -229,9 +229,9 @@ fn an_election_and_an_idle_second_cost_few_messages() {
         out.iter().filter(|event| matches!(event.kind, Kind::Sent { .. })).count()
     };
     let mut world = World::new(3, LinkProfile::default());
-    let members = Arc::new(Membership::of((0..3).map(NodeId)));
+    let members = Rc::new(Membership::of((0..3).map(NodeId)));
     let (heartbeat, election) = (Span::millis(100), (Span::millis(300), Span::millis(600)));
-    let config = Arc::new(Config { members, heartbeat, election, ..Config::default() });
+    let config = Rc::new(Config { members, heartbeat, election, ..Config::default() });
     let mut out = Vec::new();
     for node in 0..3 {
         world.add(node, config.clone(), DiskProfile::default());

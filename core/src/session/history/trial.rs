@@ -6,8 +6,8 @@ use crate::check::isolation::{self, Isolation};
 use crate::check::reader::{self, Format, Wrong};
 use crate::check::{Budget, Judgement};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 /// A file's history before the judge.
 #[derive(Clone, Debug)]
@@ -65,7 +65,7 @@ impl Trial {
             return Err((1, message));
         };
         let history = format.read(bytes).map_err(|Wrong { line, message }| (line, message))?;
-        let history = Arc::new(history);
+        let history = Rc::new(history);
         let is_transaction =
             |operation: &Operation| matches!(operation.input, Input::Transaction(_));
         let withheld = history.operations.iter().any(is_transaction);

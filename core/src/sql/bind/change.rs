@@ -11,8 +11,8 @@ use crate::sql::plan::{ColumnId, Expr as Planned, Known, Operation, Plan, PlanEx
 use crate::sql::problem::{Outcome, Span};
 use crate::sql::value::Row;
 use alloc::borrow::Cow;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -64,7 +64,7 @@ impl Binder<'_> {
     /// and what names mean there.
     pub fn target(
         &mut self,
-        table: &Arc<Table>,
+        table: &Rc<Table>,
         alias: Option<&Name>,
         others: &[From],
     ) -> Outcome<(Plan, Scope<'static>)> {
@@ -85,21 +85,21 @@ impl Binder<'_> {
         scope: &Scope<'_>,
         given: &[ColumnId],
         items: &[Item],
-    ) -> Outcome<Option<Arc<Over>>> {
+    ) -> Outcome<Option<Rc<Over>>> {
         if items.is_empty() {
             return Ok(None);
         }
         let mut calls = Calls::none("in RETURNING");
         let (outputs, names) = self.items(items, scope, None, &mut calls, Span::default())?;
         let exprs = outputs.into_iter().map(|(expr, _)| expr).collect();
-        Ok(Some(Arc::new(Over::new(self.columns.clone(), given.to_vec(), exprs, names))))
+        Ok(Some(Rc::new(Over::new(self.columns.clone(), given.to_vec(), exprs, names))))
     }
 
     /// What ON CONFLICT DO UPDATE makes of a row that is there, with its number, and behind it the one that was to come:
     /// the new values, and behind them whether the change is wanted, if there is a condition.
     pub fn merging(
         mut self,
-        table: &Arc<Table>,
+        table: &Rc<Table>,
         alias: Option<&Name>,
         set: &[Cow<'_, Expr>],
         filter: Option<&Expr>,

@@ -28,8 +28,8 @@ use super::step::constant;
 use super::value::{Type, Value};
 use crate::text::nearest;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use expression::Calls;
 use recursive::Own;
@@ -117,17 +117,17 @@ impl<'c> Binder<'c> {
     }
 
     /// The rows of a table, each with its number as the last column.
-    pub fn scan(&mut self, table: &Arc<Table>) -> Outcome<Plan> {
+    pub fn scan(&mut self, table: &Rc<Table>) -> Outcome<Plan> {
         self.count()?;
         let first = self.columns.len() as ColumnId;
         let mut columns = Vec::with_capacity(table.columns.len() + 1);
         let kinds = table.columns.iter().map(|it| (it.name.as_str(), it.kind));
         for (at, (name, kind)) in kinds.chain([("rowid", Type::BigInt)]).enumerate() {
-            let source = Some((Arc::clone(table), at, first));
+            let source = Some((Rc::clone(table), at, first));
             let name = format!("{}.{name}", table.name);
             columns.push(self.column(Known { name, kind: Some(kind), source }));
         }
-        Ok(Plan { operation: Operation::Scan(Arc::clone(table)), columns })
+        Ok(Plan { operation: Operation::Scan(Rc::clone(table)), columns })
     }
 
     /// An expression over rows that a statement changes or checks.

@@ -10,8 +10,8 @@ use crate::sql::plan::{Expr, Function, Ids, Known, Lateral, Operation, Outer, Pl
 use crate::sql::problem::{Outcome, Problem, Span};
 use crate::sql::value::{Type, Value};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -184,7 +184,7 @@ impl Binder<'_> {
                     let Some(table) = self.catalog.tables.get(&name.text) else {
                         return Err(self.no_table(name));
                     };
-                    let table = Arc::clone(table);
+                    let table = Rc::clone(table);
                     let is_it =
                         |it: &Known| it.source.as_ref().is_some_and(|it| it.0.name == table.name);
                     let is_again = self.columns.iter().any(is_it);
@@ -294,7 +294,7 @@ impl Binder<'_> {
             rename(&mut bound, &found.columns)?;
             return Ok(Some(bound));
         }
-        let Some(view) = catalog.views.get(&name.text).map(Arc::clone) else {
+        let Some(view) = catalog.views.get(&name.text).map(Rc::clone) else {
             return Ok(None);
         };
         // A view sees nothing of the statement that names it.

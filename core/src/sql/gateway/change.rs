@@ -24,8 +24,8 @@ use crate::sql::step::{Meter, Run};
 use crate::sql::value::{Row, Type, Value, cast, prefer_number};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -43,16 +43,16 @@ pub(super) enum Then {
     /// They are locked first.
     Hold(Box<Hold>),
     /// They come into a table, each value at its place.
-    Insert(Arc<Table>, Vec<usize>, Wish),
+    Insert(Rc<Table>, Vec<usize>, Wish),
     /// Each is an old row with new values for some places, and what RETURNING may name besides.
-    Update(Arc<Table>, Vec<usize>, Wish),
+    Update(Rc<Table>, Vec<usize>, Wish),
     /// They go: those that are wanted as they were are whole, others have what decides on the shard, and their number.
-    Delete(Arc<Table>, Wish),
+    Delete(Rc<Table>, Wish),
     /// A change goes on with them.
     Write(Box<Write>),
     /// If there are any, two rows are equal that must not be; if not, the table gets its new index. For a global or partial
     /// index they are all rows.
-    Index(Arc<Table>, String),
+    Index(Rc<Table>, String),
 }
 
 impl Gateway {
@@ -101,9 +101,9 @@ impl Gateway {
     }
 
     /// The table of a name; a view cannot be changed.
-    pub(super) fn table(&self, name: &Name) -> Outcome<Arc<Table>> {
+    pub(super) fn table(&self, name: &Name) -> Outcome<Rc<Table>> {
         if let Some(table) = self.catalog.tables.get(&name.text) {
-            return Ok(Arc::clone(table));
+            return Ok(Rc::clone(table));
         }
         if self.catalog.views.contains_key(&name.text) {
             let message = format!("{} is a view, so its rows cannot be changed", name.text);

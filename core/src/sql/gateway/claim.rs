@@ -13,7 +13,7 @@ use crate::sql::parse::statement::Conflict;
 use crate::sql::problem::Outcome;
 use crate::sql::shard::Answer;
 use crate::sql::value::Value;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -36,7 +36,7 @@ impl Write {
         if self.mark == 0 {
             self.mark = locks.mark();
         }
-        let name: Arc<str> = self.table.name.as_str().into();
+        let name: Rc<str> = self.table.name.as_str().into();
         for (new, row) in self.change.come.iter().enumerate() {
             for (at, index) in self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {
                 let key = index.key(row);
@@ -44,7 +44,7 @@ impl Write {
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
-                let on = On::Key(Arc::clone(&name), at, key);
+                let on = On::Key(Rc::clone(&name), at, key);
                 if let Err(whom) = locks.take(own, on, Strength::Update, true) {
                     self.claimed.push((new, at, whom));
                 }
@@ -77,7 +77,7 @@ impl Write {
             return Ok(true);
         }
         locks.release(own, self.mark);
-        let name: Arc<str> = self.table.name.as_str().into();
+        let name: Rc<str> = self.table.name.as_str().into();
         // A row comes into one index after the other, unless it is known before that it may stay out.
         let stays = self.wish.merge.is_some() || self.wish.conflict != Conflict::Fail;
         for (new, row) in self.change.come.iter().enumerate().take(place.0 + 1) {
@@ -86,12 +86,8 @@ impl Write {
             for (at, index) in unique.take_while(|(at, _)| *at < most) {
                 let key = index.key(row);
                 if !key.iter().any(Value::is_null) {
-                    let _ = locks.take(
-                        own,
-                        On::Key(Arc::clone(&name), at, key),
-                        Strength::Update,
-                        true,
-                    );
+                    let _ =
+                        locks.take(own, On::Key(Rc::clone(&name), at, key), Strength::Update, true);
                 }
             }
         }
@@ -167,10 +163,10 @@ impl Write {
         number: i64,
         stays: bool,
     ) -> Outcome<Vec<u64>> {
-        let name: Arc<str> = self.table.name.as_str().into();
+        let name: Rc<str> = self.table.name.as_str().into();
         let changes = self.wish.merge.as_ref().is_some_and(|merge| merge.changes())
             || self.wish.conflict == Conflict::Replace;
-        let on = On::Row(Arc::clone(&name), number);
+        let on = On::Row(Rc::clone(&name), number);
         let locks = &mut gateway.transactions.locks;
         if let Some(whom) = locks.writer(own, &on) {
             // Nobody who comes later changes the row before this one has seen what became of it.

@@ -20,8 +20,8 @@ use crate::sql::shard::{Request, Rule, Sharding};
 use crate::sql::value::{Row, Type, Value};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -71,7 +71,7 @@ impl Gateway {
             return Err(Problem::at(extra.span, "there are more names than columns"));
         }
         let view = View { columns: create.columns.clone(), query: create.query.clone() };
-        self.catalog.views.insert(create.name.text.clone(), Arc::new(view));
+        self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
         Ok(done("CREATE VIEW"))
     }
 
@@ -127,12 +127,12 @@ impl Gateway {
         let table = self.with_checks(table, create)?;
         self.sizes.insert(table.name.clone(), vec![0; self.settings.shards]);
         self.numbers.insert(table.name.clone(), 1);
-        self.catalog.tables.insert(table.name.clone(), Arc::clone(&table));
+        self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
         let then = match source {
             None => done("CREATE TABLE"),
             Some(read) => {
                 let places = (0..table.columns.len()).collect();
-                State::Read(read.into(), Then::Insert(Arc::clone(&table), places, Wish::default()))
+                State::Read(read.into(), Then::Insert(Rc::clone(&table), places, Wish::default()))
             }
         };
         Ok(State::Tell(self.to_all(&Request::Define(table)), Box::new(then)))
@@ -209,12 +209,8 @@ impl Gateway {
     }
 
     /// The table with its checks, which name its columns.
-    pub(super) fn with_checks(
-        &self,
-        mut table: Table,
-        create: &CreateTable,
-    ) -> Outcome<Arc<Table>> {
-        let plain_table = Arc::new(table.clone());
+    pub(super) fn with_checks(&self, mut table: Table, create: &CreateTable) -> Outcome<Rc<Table>> {
+        let plain_table = Rc::new(table.clone());
         for check in &create.checks {
             let mut binder = Binder::new(&self.catalog, self.settings.dialect);
             let (plan, scope) = binder.target(&plain_table, None, &[])?;
@@ -224,13 +220,13 @@ impl Gateway {
             let code = code.map_err(|it| it.placed(check.span))?;
             table.checks.push((shown(&condition, &binder.columns), code));
         }
-        Ok(Arc::new(table))
+        Ok(Rc::new(table))
     }
 
     /// The WHERE of an index, or the one by which ON CONFLICT finds it.
     pub(super) fn partial(
         &self,
-        table: &Arc<Table>,
+        table: &Rc<Table>,
         alias: Option<&Name>,
         filter: Option<&Expr>,
     ) -> Outcome<Option<Partial>> {
@@ -282,13 +278,10 @@ impl Gateway {
         let needs_rows = index.entries.is_some() || index.partial.is_some();
         new.indexes.push(index);
         if needs_rows {
-            return Ok(State::Read(
-                self.read_all(&table)?.into(),
-                Then::Index(Arc::new(new), name),
-            ));
+            return Ok(State::Read(self.read_all(&table)?.into(), Then::Index(Rc::new(new), name)));
         }
         if !create.unique {
-            return self.index_checked(Arc::new(new), &name, &[]);
+            return self.index_checked(Rc::new(new), &name, &[]);
         }
         // Rows of different shards may be equal, so it is a question to all.
         let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
@@ -307,18 +300,18 @@ impl Gateway {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let plan = binder.bind(query)?.plan;
         let read = self.read(plan, &binder.columns, false)?;
-        Ok(State::Read(read.into(), Then::Index(Arc::new(new), name)))
+        Ok(State::Read(read.into(), Then::Index(Rc::new(new), name)))
     }
 
     /// Gives a table its new index, unless there are rows that are equal in it and must not be.
     pub(super) fn index_checked(
         &mut self,
-        table: Arc<Table>,
+        table: Rc<Table>,
         name: &str,
         rows: &[Row],
     ) -> Outcome<State> {
         let index = table.indexes.iter().find(|it| it.name == name);
-        let mut rounds = vec![self.to_all(&Request::Define(Arc::clone(&table)))];
+        let mut rounds = vec![self.to_all(&Request::Define(Rc::clone(&table)))];
         if let Some(index) = index.filter(|it| it.entries.is_some() || it.partial.is_some()) {
             if let Some(partial) = &index.partial {
                 for row in rows {
@@ -379,8 +372,8 @@ impl Gateway {
                     let dropped = new.indexes.iter().filter(|it| it.name == *name);
                     let mut rounds: Vec<_> = dropped.filter_map(|it| self.forget(it)).collect();
                     new.indexes.retain(|it| it.name != *name);
-                    let new = Arc::new(new);
-                    self.catalog.tables.insert(new.name.clone(), Arc::clone(&new));
+                    let new = Rc::new(new);
+                    self.catalog.tables.insert(new.name.clone(), Rc::clone(&new));
                     rounds.push(self.to_all(&Request::Define(new)));
                     return Ok(tell(rounds, "DROP INDEX"));
                 }

@@ -16,7 +16,7 @@ use crate::sql::problem::{Outcome, Problem, Span};
 use crate::sql::step::Keys;
 use crate::sql::value::{Row, Value};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -30,7 +30,7 @@ pub(super) struct Follow {
 
 impl Catalog {
     /// The tables whose rows name those of a table.
-    fn naming<'c>(&'c self, table: &'c str) -> impl Iterator<Item = (&'c Arc<Table>, &'c Foreign)> {
+    fn naming<'c>(&'c self, table: &'c str) -> impl Iterator<Item = (&'c Rc<Table>, &'c Foreign)> {
         let all = self.tables.values().flat_map(|it| it.foreign.iter().map(move |key| (it, key)));
         all.filter(move |(_, key)| key.table == table)
     }
@@ -228,7 +228,7 @@ impl Gateway {
         let mut all = Vec::with_capacity(create.foreign.len());
         for spec in &create.foreign {
             let own = spec.table.text == table.name;
-            let other = if own { Arc::new(table.clone()) } else { self.table(&spec.table)? };
+            let other = if own { Rc::new(table.clone()) } else { self.table(&spec.table)? };
             let columns = spec.columns.iter().map(|it| super::change::place(table, it));
             let columns = columns.collect::<Outcome<Vec<usize>>>()?;
             let targets = if spec.targets.is_empty() {

@@ -17,8 +17,8 @@ use crate::sql::problem::{Outcome, Problem};
 use crate::sql::shard::{Newest, Request, Rule, Sharding};
 use crate::sql::value::{Row, Value};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -69,7 +69,7 @@ pub(super) fn tell(rounds: Vec<Round>, what: &str) -> State {
 
 impl Gateway {
     /// The table of an index's entries. Where one shard has all rows, its own index is enough.
-    pub(super) fn entries(&self, table: &Table, index: &Index) -> Option<Arc<Table>> {
+    pub(super) fn entries(&self, table: &Table, index: &Index) -> Option<Rc<Table>> {
         let is_whole = self.settings.shards == 1 || table.sharding.rule == Rule::Reference;
         if is_whole || index.scope == IndexScope::Local {
             return None;
@@ -77,7 +77,7 @@ impl Gateway {
         let local =
             Index { unique: false, scope: IndexScope::Local, entries: None, ..index.clone() };
         let sharding = Sharding::by(*index.columns.first()?, Rule::Hash);
-        Some(Arc::new(Table {
+        Some(Rc::new(Table {
             name: index.name.clone(),
             indexes: vec![local],
             sharding,
@@ -91,7 +91,7 @@ impl Gateway {
         let shard = |entry: &Row| self.shard(entries, entry);
         for (number, (old, new)) in delta.iter().filter(|(_, (old, new))| old != new) {
             old.iter().for_each(|it| each[shard(it)].0.push(*number));
-            new.iter().for_each(|it| each[shard(it)].1.push(Arc::clone(it)));
+            new.iter().for_each(|it| each[shard(it)].1.push(Rc::clone(it)));
         }
         round(entries, each)
     }
@@ -100,7 +100,7 @@ impl Gateway {
     pub(super) fn backfill(&self, table: &Table, index: &Index, rows: &[Row]) -> Vec<Round> {
         let Some(entries) = &index.entries else { return Vec::new() };
         let delta = delta(table, index, &Change { come: rows.to_vec(), ..Change::default() });
-        vec![self.to_all(&Request::Define(Arc::clone(entries))), self.apply(entries, &delta)]
+        vec![self.to_all(&Request::Define(Rc::clone(entries))), self.apply(entries, &delta)]
     }
 
     /// The round that drops the entries of an index, if it has any.

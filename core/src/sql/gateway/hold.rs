@@ -16,14 +16,14 @@ use crate::sql::shard::Newest;
 use crate::sql::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
 /// A table whose rows are locked.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
-    pub(super) table: Arc<str>,
+    pub(super) table: Rc<str>,
     /// The place of the number of its row among the values that were read.
     pub(super) at: usize,
     pub(super) strength: Strength,
@@ -39,7 +39,7 @@ pub(super) struct Hold {
     targets: Vec<Target>,
     busy: Busy,
     /// They are changed, too: for an UPDATE the table, and the places that get new values.
-    writes: Option<Option<(Arc<Table>, Vec<usize>)>>,
+    writes: Option<Option<(Rc<Table>, Vec<usize>)>>,
     /// So many are wanted.
     most: Option<u64>,
     /// They are locked in the order of their numbers: nobody asked for another one, and so it does not matter where they lie.
@@ -81,7 +81,7 @@ impl Hold {
         let (targets, busy, writes, most, sorts) = match &then {
             Then::Update(table, places, _) => {
                 let target = target(table, table.columns.len(), Strength::NoKeyUpdate);
-                let writes = Some(Some((Arc::clone(table), places.clone())));
+                let writes = Some(Some((Rc::clone(table), places.clone())));
                 (vec![target], Busy::Wait, writes, None, true)
             }
             Then::Delete(table, wish) => {
@@ -131,7 +131,7 @@ impl Hold {
     fn newest(&self) -> Newest {
         let rows = |(at, target): (usize, &Target)| {
             let numbers = self.changed.iter().map(|(_, numbers)| numbers[at]).collect();
-            (Arc::clone(&target.table), numbers)
+            (Rc::clone(&target.table), numbers)
         };
         Some(self.targets.iter().enumerate().map(rows).collect())
     }
@@ -150,7 +150,7 @@ impl Hold {
                 let is_renewed = self.writes.as_ref().and_then(Option::as_ref);
                 let is_renewed = is_renewed.is_some_and(|(table, at)| renews(table, at, row));
                 let strength = if is_renewed { Strength::Update } else { target.strength };
-                let on = On::Row(Arc::clone(&target.table), number);
+                let on = On::Row(Rc::clone(&target.table), number);
                 // Who is to see one state need not wait for a row that is another one already.
                 if let Some(is_gone) = gateway.transactions.changed(own, &target.table, number) {
                     gateway.transactions.refuse_changed(own, is_gone)?;
@@ -185,7 +185,7 @@ impl Hold {
                 continue;
             }
             if !changed {
-                self.held.push(vec![Arc::clone(row)]);
+                self.held.push(vec![Rc::clone(row)]);
                 continue;
             }
             let numbers = self.numbers(row);

@@ -15,8 +15,8 @@ use crate::sql::shard::{Access, Rule};
 use crate::sql::spread::{Schedule, Work};
 use crate::sql::step::{Code, Slot, Step};
 use crate::sql::value::Value;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -28,7 +28,7 @@ const MOST: usize = 16;
 pub(super) struct Known {
     form: String,
     /// The table as it was then: it is another one when it has changed.
-    table: Arc<Table>,
+    table: Rc<Table>,
     schedule: Schedule,
     names: Vec<String>,
 }
@@ -121,7 +121,7 @@ impl Known {
             Step::Project(input, codes) => matches!(**input, Step::Given(0)) && are_columns(codes),
             _ => false,
         };
-        let mut step = Arc::make_mut(step);
+        let mut step = Rc::make_mut(step);
         if let Step::Project(input, codes) = step {
             if !are_columns(codes) {
                 return None;
@@ -173,7 +173,7 @@ impl Gateway {
         let table = self.catalog.tables.get(&lookup.table.text)?;
         let form = lookup.form();
         let known = self.known.iter_mut().find(|it| it.form == form)?;
-        let is_same = Arc::ptr_eq(table, &known.table);
+        let is_same = Rc::ptr_eq(table, &known.table);
         // A table that has become small is read row by row.
         let rows: u64 = self.sizes.get(&lookup.table.text)?.iter().sum();
         if !is_same || rows <= crate::sql::spread::SMALL {
@@ -193,7 +193,7 @@ impl Gateway {
         let Some(table) = self.catalog.tables.get(&lookup.table.text) else { return };
         let mut known = Known {
             form: lookup.form(),
-            table: Arc::clone(table),
+            table: Rc::clone(table),
             schedule: read.schedule().clone(),
             names: names.to_vec(),
         };

@@ -6,16 +6,16 @@ use crate::base::paged::PagedMap;
 use crate::base::vec_map::VecMap;
 use crate::sql::parse::ast::Strength;
 use crate::sql::value::Value;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What is locked.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum On {
     /// A row of a table, by its number.
-    Row(Arc<str>, i64),
+    Row(Rc<str>, i64),
     /// Values that a row is to have in an index in which no two may be equal.
-    Key(Arc<str>, usize, Vec<Value>),
+    Key(Rc<str>, usize, Vec<Value>),
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -14,8 +14,8 @@ use crate::sql::shard::Answer;
 use crate::sql::step::Keys;
 use crate::sql::value::{Row, Value};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -39,14 +39,14 @@ impl Gateway {
     /// What ON CONFLICT means for a table.
     pub(super) fn merge(
         &self,
-        table: &Arc<Table>,
+        table: &Rc<Table>,
         alias: Option<&Name>,
         merge: &statement::Merge,
-    ) -> Outcome<Arc<Merge>> {
+    ) -> Outcome<Rc<Merge>> {
         let among = self.partial(table, alias, merge.among.as_ref())?;
         let arbiters = arbiters(table, merge, among.as_ref())?;
         let Some((set, filter)) = &merge.change else {
-            return Ok(Arc::new(Merge { arbiters, change: None }));
+            return Ok(Rc::new(Merge { arbiters, change: None }));
         };
         let mut places = Vec::with_capacity(set.len());
         let mut values = Vec::with_capacity(set.len());
@@ -60,7 +60,7 @@ impl Gateway {
         }
         let binder = Binder::new(&self.catalog, self.settings.dialect);
         let over = binder.merging(table, alias, &values, filter.as_ref())?;
-        Ok(Arc::new(Merge { arbiters, change: Some((places, over)) }))
+        Ok(Rc::new(Merge { arbiters, change: Some((places, over)) }))
     }
 
     /// Works expressions out for rows at hand.
@@ -116,7 +116,7 @@ impl Write {
         answers: Vec<Answer>,
     ) -> Outcome<Option<Wrote>> {
         let Some(merge) = self.wish.merge.clone() else { return Ok(None) };
-        let table = Arc::clone(&self.table);
+        let table = Rc::clone(&self.table);
         let mut known: Vec<Keys> = table.indexes.iter().map(|_| Keys::default()).collect();
         let mut there: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
         for ((shard, at), answer) in asked.iter().zip(answers) {
@@ -141,7 +141,7 @@ impl Write {
                 known[*at].find(&key).filter(|_| is_known).map(|number| &there[*at][number])
             });
             if let Some((shard, old)) = found {
-                met.push((new, *shard, Arc::clone(old)));
+                met.push((new, *shard, Rc::clone(old)));
             }
         }
         let Some((_, over)) = &merge.change else {
@@ -165,7 +165,7 @@ impl Write {
         made: &[Row],
     ) -> Outcome<()> {
         let Some(merge) = self.wish.merge.take() else { return Ok(()) };
-        let table = Arc::clone(&self.table);
+        let table = Rc::clone(&self.table);
         let keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
             let keys = merge.arbiters.iter().map(|at| (*at, table.indexes[*at].key(row)));
             keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
@@ -205,7 +205,7 @@ impl Write {
                         next[*place] = value.clone();
                     }
                     changed.enter(&number_of(old));
-                    self.change.old.push(Arc::clone(old));
+                    self.change.old.push(Rc::clone(old));
                     self.change.gone.push((*shard, old.last().map_or(0, number)));
                     gateway.checked(&table, next)?
                 }

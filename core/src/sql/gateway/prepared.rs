@@ -9,8 +9,8 @@ use crate::sql::parse::statement::Statement;
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::shard::Rule;
 use crate::sql::value::{Row, Value};
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A statement in which `$1` stands for a whole number.
@@ -24,7 +24,7 @@ pub struct Prepared {
 #[derive(Clone, Debug)]
 struct Path {
     /// The table as it was then: it is another one when it has changed.
-    table: Arc<Table>,
+    table: Rc<Table>,
     index: usize,
     /// Whether the number is the shard key.
     is_routed: bool,
@@ -62,7 +62,7 @@ impl Cluster {
             let is_routed = table.sharding.columns == [column];
             let is_plain = table.columns[column].kind.is_whole()
                 && lookup.select.from[0].first.columns.is_empty();
-            is_plain.then(|| Path { table: Arc::clone(table), index, is_routed, places })
+            is_plain.then(|| Path { table: Rc::clone(table), index, is_routed, places })
         });
         Ok(Prepared { text: text.into(), path })
     }
@@ -72,7 +72,7 @@ impl Cluster {
         let (gateway, value) = (&self.gateway, Value::Integer(number));
         let path = prepared.path.as_ref().filter(|path| {
             let table = gateway.catalog.tables.get(&path.table.name);
-            table.is_some_and(|it| Arc::ptr_eq(it, &path.table))
+            table.is_some_and(|it| Rc::ptr_eq(it, &path.table))
                 && gateway.transactions.is_idle()
                 && gateway.options.is_empty()
         });

@@ -9,7 +9,7 @@ use crate::sql::shard::{Answer, Request};
 use crate::sql::spread::{Note, Schedule, Ship, Stage, Work};
 use crate::sql::step::{Given, Meter, Run, Step};
 use crate::sql::value::Row;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
@@ -19,7 +19,7 @@ use smallvec::SmallVec;
 pub(super) struct Read {
     schedule: Schedule,
     /// What the stages gave.
-    given: Vec<Option<Arc<Given>>>,
+    given: Vec<Option<Rc<Given>>>,
     /// The stages that are being answered: from, to.
     asked: (usize, usize),
     /// The stage and the shard of each request that was made for them.
@@ -84,7 +84,7 @@ impl Read {
             match &stage.work {
                 Work::Compute(step) => {
                     let rows = self.run(step)?;
-                    self.given[at] = Some(Arc::new(Given::new(rows, stage.is_set)));
+                    self.given[at] = Some(Rc::new(Given::new(rows, stage.is_set)));
                     at += 1;
                 }
                 Work::Repeat { .. } => at = self.repeat(at)?,
@@ -143,13 +143,13 @@ impl Read {
         if new.is_empty() || is_enough(rounds) {
             let rows = core::mem::take(&mut rounds.all);
             self.open.pop();
-            self.given[at] = Some(Arc::new(Given::new(rows, false)));
+            self.given[at] = Some(Rc::new(Given::new(rows, false)));
             return Ok(at + 1);
         }
         for stage in (from + 1..at).filter(|it| !fixed.contains(it)) {
             self.given[stage] = None;
         }
-        self.given[from] = Some(Arc::new(Given::new(new, false)));
+        self.given[from] = Some(Rc::new(Given::new(new, false)));
         Ok(from + 1)
     }
 
@@ -177,7 +177,7 @@ impl Read {
                     }
                 }
             }
-            self.given[at] = Some(Arc::new(Given::new(rows, stage.is_set).with(blocks)));
+            self.given[at] = Some(Rc::new(Given::new(rows, stage.is_set).with(blocks)));
         }
         Ok(())
     }
@@ -190,7 +190,7 @@ impl Read {
             let pieces: Vec<_> = ships.iter().map(|ship| self.pieces(ship)).collect();
             for shard in shards {
                 let given = ships.iter().zip(&pieces);
-                let is_empty = |pieces: &[Arc<Given>]| {
+                let is_empty = |pieces: &[Rc<Given>]| {
                     pieces.get(*shard).is_some_and(|it| it.rows().is_empty())
                 };
                 if given.clone().any(|(ship, pieces)| is_empty(pieces) && ship.routes(step)) {
@@ -198,25 +198,25 @@ impl Read {
                 }
                 self.sent.push((at, *shard));
                 let given = given.map(|(ship, pieces)| {
-                    (ship.stage, Arc::clone(&pieces[if pieces.len() == 1 { 0 } else { *shard }]))
+                    (ship.stage, Rc::clone(&pieces[if pieces.len() == 1 { 0 } else { *shard }]))
                 });
-                requests.push((*shard, Request::Run(Arc::clone(step), given.collect())));
+                requests.push((*shard, Request::Run(Rc::clone(step), given.collect())));
             }
         }
         requests
     }
 
     /// What each shard gets of an earlier stage; a single piece is for all.
-    fn pieces(&self, ship: &Ship) -> Vec<Arc<Given>> {
+    fn pieces(&self, ship: &Ship) -> Vec<Rc<Given>> {
         let Some(given) = &self.given[ship.stage] else {
-            return vec![Arc::new(Given::new(Vec::new(), false))];
+            return vec![Rc::new(Given::new(Vec::new(), false))];
         };
-        let Some((sharding, shards)) = &ship.split else { return vec![Arc::clone(given)] };
+        let Some((sharding, shards)) = &ship.split else { return vec![Rc::clone(given)] };
         let mut pieces: Vec<Vec<Row>> = vec![Vec::new(); *shards];
         for row in given.rows() {
-            pieces[sharding.shard(row, *shards)].push(Arc::clone(row));
+            pieces[sharding.shard(row, *shards)].push(Rc::clone(row));
         }
-        pieces.into_iter().map(|rows| Arc::new(Given::new(rows, false))).collect()
+        pieces.into_iter().map(|rows| Rc::new(Given::new(rows, false))).collect()
     }
 
     fn run(&self, step: &Step) -> Outcome<Vec<Row>> {

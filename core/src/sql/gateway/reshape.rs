@@ -17,7 +17,7 @@ use crate::sql::shard::{Request, Rule};
 use crate::sql::step::{Code, Inner, Slot};
 use crate::sql::value::{Row, Value};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -25,8 +25,8 @@ use core::ops::Range;
 /// A table that is about to change.
 #[derive(Clone, Debug)]
 pub(super) struct Reshape {
-    old: Arc<Table>,
-    new: Arc<Table>,
+    old: Rc<Table>,
+    new: Rc<Table>,
     /// The catalog afterwards.
     catalog: Catalog,
 }
@@ -83,7 +83,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Name) -> Outcome
     table.foreign.retain_mut(|it| without.shift(&mut it.columns));
     table.checks.retain_mut(|(_, code)| code.turn(&mut without).map(|new| *code = new).is_ok());
     let others = catalog.tables.values_mut().filter(|it| it.name != table.name);
-    for key in others.flat_map(|it| &mut Arc::make_mut(it).foreign).chain(&mut table.foreign) {
+    for key in others.flat_map(|it| &mut Rc::make_mut(it).foreign).chain(&mut table.foreign) {
         if key.table == table.name && !without.shift(&mut key.targets) {
             return Err(refuse(&format!("is named by the foreign key {}", key.name)));
         }
@@ -93,7 +93,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Name) -> Outcome
 
 impl Gateway {
     /// Reads all rows of a table, with their numbers.
-    pub(super) fn read_all(&self, table: &Arc<Table>) -> Outcome<Read> {
+    pub(super) fn read_all(&self, table: &Rc<Table>) -> Outcome<Read> {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (plan, _) = binder.target(table, None, &[])?;
         self.read(plan, &binder.columns, false)
@@ -121,14 +121,14 @@ impl Gateway {
                 }
                 let foreign = self.foreign(&new, part)?;
                 new.foreign.extend(foreign);
-                new = Arc::unwrap_or_clone(self.with_checks(new, part)?);
+                new = Rc::unwrap_or_clone(self.with_checks(new, part)?);
             }
         }
         for at in 0..new.indexes.len() {
             new.indexes[at].entries = self.entries(&new, &new.indexes[at]);
         }
-        let new = Arc::new(new);
-        catalog.tables.insert(new.name.clone(), Arc::clone(&new));
+        let new = Rc::new(new);
+        catalog.tables.insert(new.name.clone(), Rc::clone(&new));
         // Views are bound anew whenever they are used, so they must keep their columns.
         for (called, view) in catalog.views.iter() {
             let names = |catalog| {
@@ -180,7 +180,7 @@ impl Gateway {
             for shard in after {
                 sizes[shard] += 1;
                 if !before.contains(&shard) {
-                    each[shard].1.push(Arc::clone(row));
+                    each[shard].1.push(Rc::clone(row));
                 }
             }
         }
@@ -190,7 +190,7 @@ impl Gateway {
         }
         let mut rounds: Vec<_> = old.indexes.iter().filter_map(|it| self.forget(it)).collect();
         rounds.extend(rewrites.then(|| self.to_all(&Request::Forget(old.name.clone()))));
-        rounds.extend([self.to_all(&Request::Define(Arc::clone(&new))), round(&new, each)]);
+        rounds.extend([self.to_all(&Request::Define(Rc::clone(&new))), round(&new, each)]);
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
         if new.numbered.is_none() {
             // An UPDATE of a dropped SERIAL key may have given a row a number that is yet to come.

@@ -14,7 +14,7 @@ use crate::sql::rule::plain;
 use crate::sql::shard::Snapshot;
 use crate::sql::step::{Code, Meter, Run};
 use crate::sql::value::Row;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a transaction is told that could not have come before or behind all others.
@@ -24,12 +24,12 @@ const REFUSED: &str =
 /// Rows of a table that somebody looked for: those for which all conditions hold.
 #[derive(Clone, Debug)]
 pub(super) struct Look {
-    table: Arc<str>,
+    table: Rc<str>,
     conditions: Vec<Code>,
 }
 
 /// A row as it was or as it became; none if that is not known.
-type Changed = (Arc<str>, Option<Row>);
+type Changed = (Rc<str>, Option<Row>);
 
 /// What is remembered of a transaction.
 #[derive(Clone, Debug, Default)]
@@ -287,10 +287,10 @@ impl Gateway {
     /// Rows of a table change: as they were, and as they become. `unknown` says that some are not at hand.
     pub(super) fn watch(&mut self, table: &str, rows: &[&[Row]], unknown: bool) -> Outcome<()> {
         let Some(own) = self.current.filter(|_| self.is_watched()) else { return Ok(()) };
-        let table: Arc<str> = table.into();
-        let rows = rows.iter().copied().flatten().map(|row| Some(Arc::clone(row)));
+        let table: Rc<str> = table.into();
+        let rows = rows.iter().copied().flatten().map(|row| Some(Rc::clone(row)));
         let rows = rows.chain(unknown.then_some(None));
-        let changed = rows.map(|row| (Arc::clone(&table), row)).collect();
+        let changed = rows.map(|row| (Rc::clone(&table), row)).collect();
         self.transactions.serial.change(own, changed)
     }
 }

@@ -10,8 +10,8 @@ use crate::sql::problem::{Outcome, Problem};
 use crate::sql::shard::{Newest, Request, Scene, Snapshot, Tide};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -32,7 +32,7 @@ pub(super) struct Transaction {
     /// The number of the next change.
     next: u32,
     /// Rows that it changed: by which change, and whether they are gone.
-    touched: Vec<(u32, Arc<str>, i64, bool)>,
+    touched: Vec<(u32, Rc<str>, i64, bool)>,
     /// How many rows shards have more.
     sizes: Vec<(u32, String, Vec<i64>, Queued)>,
     pub(super) points: Vec<Point>,
@@ -71,7 +71,7 @@ pub struct Transactions {
     pub(super) locks: Locks,
     pub(super) serial: Serial,
     /// Rows that were changed since the oldest snapshot: by which commit, and whether they are gone.
-    recent: PagedMap<(Arc<str>, i64), (u64, bool)>,
+    recent: PagedMap<(Rc<str>, i64), (u64, bool)>,
 }
 
 impl Transaction {
@@ -93,9 +93,9 @@ impl Transaction {
 
     /// Remembers rows that the next change changes.
     pub(super) fn touch(&mut self, table: &str, rows: impl Iterator<Item = (i64, bool)>) {
-        let name: Arc<str> = table.into();
+        let name: Rc<str> = table.into();
         let next = self.next;
-        self.touched.extend(rows.map(|(number, gone)| (next, Arc::clone(&name), number, gone)));
+        self.touched.extend(rows.map(|(number, gone)| (next, Rc::clone(&name), number, gone)));
     }
 
     /// Remembers how many rows the last change brought to each shard.
@@ -231,7 +231,7 @@ impl Transactions {
                 newest: newest.clone(),
                 tide,
             };
-            (shard, Request::Within(Arc::new(scene), Box::new(request)))
+            (shard, Request::Within(Rc::new(scene), Box::new(request)))
         };
         let requests = requests.into_iter().map(&mut within).collect();
         if !changed.is_empty() {
@@ -242,8 +242,8 @@ impl Transactions {
     }
 
     /// Whether somebody has changed a row since a transaction looked, and if so, whether it is gone.
-    pub(super) fn changed(&self, number: u64, table: &Arc<str>, row: i64) -> Option<bool> {
-        let (commit, gone) = self.recent.get(&(Arc::clone(table), row))?;
+    pub(super) fn changed(&self, number: u64, table: &Rc<str>, row: i64) -> Option<bool> {
+        let (commit, gone) = self.recent.get(&(Rc::clone(table), row))?;
         let own = self.open.get(&number)?;
         // What a foreign key finds must be what the whole transaction sees, if that is to be one state.
         let first = own.seen.as_ref().filter(|_| own.level() != Level::ReadCommitted);
@@ -252,7 +252,7 @@ impl Transactions {
     }
 
     /// Who is committing a row, if somebody is.
-    pub(super) fn bringing(&self, table: &Arc<str>, row: i64) -> Option<u64> {
+    pub(super) fn bringing(&self, table: &Rc<str>, row: i64) -> Option<u64> {
         let has = |own: &Transaction| own.touched.iter().any(|it| it.2 == row && it.1 == *table);
         let mut deciding = self.deciding.iter().map(|(number, ..)| *number);
         deciding.find(|number| self.open.get(number).is_some_and(has))

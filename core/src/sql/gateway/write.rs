@@ -15,7 +15,7 @@ use crate::sql::step::Keys;
 use crate::sql::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -44,9 +44,9 @@ pub(super) struct Wish {
     /// What happens to a row that is there already.
     pub(super) conflict: Conflict,
     /// ON CONFLICT, if it says more than that.
-    pub(super) merge: Option<Arc<Merge>>,
+    pub(super) merge: Option<Rc<Merge>>,
     /// RETURNING.
-    pub(super) returning: Option<Arc<Over>>,
+    pub(super) returning: Option<Rc<Over>>,
     /// Of a DELETE: whether the rows were read as a whole.
     pub(super) whole: bool,
 }
@@ -66,7 +66,7 @@ pub(super) enum Wrote {
 /// A change on its way.
 #[derive(Clone, Debug)]
 pub(super) struct Write {
-    pub(super) table: Arc<Table>,
+    pub(super) table: Rc<Table>,
     pub(super) change: Change,
     pub(super) wish: Wish,
     verb: &'static str,
@@ -98,7 +98,7 @@ pub(super) enum Phase {
 }
 
 impl Write {
-    pub(super) fn new(table: Arc<Table>, change: Change, wish: Wish, verb: &'static str) -> Self {
+    pub(super) fn new(table: Rc<Table>, change: Change, wish: Wish, verb: &'static str) -> Self {
         let count = change.come.len().max(change.gone.len());
         Self {
             table,
@@ -287,7 +287,7 @@ impl Write {
                 } else if self.is_local(gateway, index) {
                     wanted[self.shard(gateway, row)].push(key);
                 } else {
-                    wanted.iter_mut().for_each(|it| it.push(Arc::clone(&key)));
+                    wanted.iter_mut().for_each(|it| it.push(Rc::clone(&key)));
                 }
             }
             for (shard, keys) in wanted.into_iter().enumerate().filter(|(_, it)| !it.is_empty()) {
@@ -301,7 +301,7 @@ impl Write {
 
     /// Decides what becomes of rows whose key is there already.
     fn settle(&mut self, asked: &[(usize, usize)], answers: Vec<Answer>) -> Outcome<()> {
-        let table = Arc::clone(&self.table);
+        let table = Rc::clone(&self.table);
         let last = table.columns.len();
         // For each index, the keys that stay taken.
         let mut taken: Vec<Keys> = table.indexes.iter().map(|_| Keys::default()).collect();

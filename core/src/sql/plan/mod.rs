@@ -18,8 +18,8 @@ use super::catalog::Table;
 use super::parse::ast::{Edge, FrameUnit, SetOperator, Without};
 use super::value::{Type, Value};
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// The number of a column in a statement.
@@ -43,7 +43,7 @@ pub enum Operation {
     /// Rows that were written out.
     Values(Vec<Vec<PlanExpr>>),
     /// The rows of a table; the number of each row is the last column.
-    Scan(Arc<Table>),
+    Scan(Rc<Table>),
     /// Rows for which all conditions hold.
     Filter(Box<Plan>, Vec<PlanExpr>),
     /// A value for each column, of each row.
@@ -222,7 +222,7 @@ pub struct Known {
     /// What it holds, if that can be known before the rows.
     pub kind: Option<Type>,
     /// The table from which it comes as it is, the place there, and the number of the table's first column.
-    pub source: Option<(Arc<Table>, usize, ColumnId)>,
+    pub source: Option<(Rc<Table>, usize, ColumnId)>,
 }
 
 impl Plan {

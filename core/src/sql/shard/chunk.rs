@@ -6,7 +6,7 @@
 use crate::base::paged::PagedMap;
 use crate::sql::step::Lane;
 use crate::sql::value::{Row, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A chunk has at most so many rows.
@@ -19,15 +19,15 @@ const FROM: usize = 512;
 #[derive(Clone, Debug)]
 pub struct Chunk {
     /// The rows; none in a chunk that a query has made of columns alone.
-    pub rows: Arc<[Row]>,
+    pub rows: Rc<[Row]>,
     /// The columns that somebody has wanted.
-    columns: Vec<Option<Arc<Lane<'static>>>>,
+    columns: Vec<Option<Rc<Lane<'static>>>>,
 }
 
 /// The chunks of a table, in the order of their rows.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Chunks {
-    chunks: Vec<Arc<Chunk>>,
+    chunks: Vec<Rc<Chunk>>,
     /// Whether they have all rows.
     whole: bool,
 }
@@ -48,7 +48,7 @@ impl Chunk {
     /// Gives it a column.
     pub fn put(&mut self, at: usize, lane: Lane<'static>) {
         self.columns.resize(self.columns.len().max(at + 1), None);
-        self.columns[at] = Some(Arc::new(lane));
+        self.columns[at] = Some(Rc::new(lane));
     }
 
     fn has(&self, wanted: &[usize]) -> bool {
@@ -73,7 +73,7 @@ impl Chunk {
 
 impl Chunks {
     /// All of them, if they have all rows.
-    pub(super) fn all(&self) -> Option<&[Arc<Chunk>]> {
+    pub(super) fn all(&self) -> Option<&[Rc<Chunk>]> {
         self.whole.then_some(&self.chunks)
     }
 
@@ -95,7 +95,7 @@ impl Chunks {
             self.fill(rows);
         }
         for chunk in self.chunks.iter_mut().filter(|chunk| !chunk.has(wanted)) {
-            Arc::make_mut(chunk).want(wanted);
+            Rc::make_mut(chunk).want(wanted);
         }
     }
 
@@ -113,11 +113,11 @@ impl Chunks {
                 numbers.is_none_or(|(first, _)| super::store::number(row) < first)
             });
             loop {
-                let rows: Arc<[Row]> = between.by_ref().take(SIZE).cloned().collect();
+                let rows: Rc<[Row]> = between.by_ref().take(SIZE).cloned().collect();
                 if rows.is_empty() {
                     break;
                 }
-                new.push(Arc::new(Chunk { rows, columns: Vec::new() }));
+                new.push(Rc::new(Chunk { rows, columns: Vec::new() }));
             }
             next = numbers.and_then(|(_, last)| last.checked_add(1));
             new.extend(chunk);

@@ -11,7 +11,7 @@ use super::{Answer, Request, Scene, Snapshot, Store, Tide};
 use crate::base::vec_map::VecMap;
 use crate::sql::problem::{Outcome, Problem};
 use crate::sql::value::{Row, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a shard says that was restarted under a transaction.
@@ -22,7 +22,7 @@ pub const LOST: &str = "a shard was restarted and has lost what the transaction 
 struct Wrote {
     /// The number of the change within the transaction.
     change: u32,
-    table: Arc<str>,
+    table: Rc<str>,
     number: i64,
     row: Option<Row>,
 }
@@ -40,7 +40,7 @@ pub struct Open {
 #[derive(Clone, Debug)]
 struct Old {
     commit: u64,
-    table: Arc<str>,
+    table: Rc<str>,
     number: i64,
     row: Option<Row>,
 }
@@ -157,11 +157,11 @@ impl Store {
 
     /// What lies over the tables for a transaction: rows as they were, if not the newest are wanted, and its own.
     fn covers(&self, scene: &Scene, newest: bool) -> Outcome<Covers> {
-        let mut others: VecMap<Arc<str>, Others> = VecMap::new();
+        let mut others: VecMap<Rc<str>, Others> = VecMap::new();
         if !newest {
             let unseen = |old: &&Old| !scene.snapshot.sees(old.commit);
             for old in self.transactions.old.iter().rev().filter(unseen) {
-                let of = others.at(Arc::clone(&old.table), Others::new);
+                let of = others.at(Rc::clone(&old.table), Others::new);
                 of.insert(old.number, old.row.clone());
             }
             for (table, numbers) in scene.newest.iter().flat_map(|newest| newest.iter()) {
@@ -173,13 +173,13 @@ impl Store {
             }
         }
         for wrote in self.transactions.wrote(scene.transaction, &scene.changes)? {
-            let of = others.at(Arc::clone(&wrote.table), Others::new);
+            let of = others.at(Rc::clone(&wrote.table), Others::new);
             of.insert(wrote.number, wrote.row.clone());
         }
         self.laid(&others)
     }
 
-    fn laid(&self, others: &VecMap<Arc<str>, Others>) -> Outcome<Covers> {
+    fn laid(&self, others: &VecMap<Rc<str>, Others>) -> Outcome<Covers> {
         let mut covers = Covers::default();
         for (table, others) in others.iter().filter(|(_, others)| !others.is_empty()) {
             covers.lay(self.known(table)?.table(), others);
@@ -195,15 +195,15 @@ impl Store {
             // It was asked again, as the answer had not come; or it was taken back meanwhile, and comes late.
             return Ok(());
         }
-        let name: Arc<str> = table.into();
+        let name: Rc<str> = table.into();
         let wrote = |number: i64, row: Option<Row>| {
-            let table = Arc::clone(&name);
+            let table = Rc::clone(&name);
             Wrote { change, table, number, row }
         };
         let mut new: Vec<Wrote> = gone.iter().map(|number| wrote(*number, None)).collect();
         for (at, row) in come.iter().enumerate() {
             super::store::writes(self.watch, at)?;
-            new.push(wrote(super::store::number(row), Some(Arc::clone(row))));
+            new.push(wrote(super::store::number(row), Some(Rc::clone(row))));
         }
         self.refuse_twins(scene, table, &new, come)?;
         let transactions = &mut self.transactions;
@@ -222,7 +222,7 @@ impl Store {
 
     /// Refuses new rows that are equal to others in what must be unique.
     fn refuse_twins(&self, scene: &Scene, name: &str, new: &[Wrote], come: &[Row]) -> Outcome<()> {
-        let table = Arc::clone(self.known(name)?.table());
+        let table = Rc::clone(self.known(name)?.table());
         if come.is_empty() || !table.indexes.iter().any(|index| index.unique) {
             return Ok(());
         }
@@ -270,7 +270,7 @@ impl Store {
         let at = self.transactions.open.iter().position(|it| it.number == number);
         if let Some(at) = at.filter(|at| self.transactions.open[*at].prepared) {
             let open = self.transactions.open.remove(at);
-            let mut last: VecMap<Arc<str>, Others> = VecMap::new();
+            let mut last: VecMap<Rc<str>, Others> = VecMap::new();
             for wrote in open.wrote {
                 last.at(wrote.table, Others::new).insert(wrote.number, wrote.row);
             }
@@ -278,7 +278,7 @@ impl Store {
                 let part = self.known_mut(table)?;
                 let olds = part.replace(rows);
                 let olds = olds.into_iter().map(|(number, row)| {
-                    let table = Arc::clone(table);
+                    let table = Rc::clone(table);
                     Old { commit, table, number, row }
                 });
                 self.transactions.old.extend(olds);

@@ -4,7 +4,7 @@ use super::Product;
 use crate::base::hash::{Fold, mix};
 use crate::base::order;
 use crate::sql::value::{Type, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use core::ops::Range;
@@ -26,13 +26,13 @@ pub enum Rule {
     /// As a product hashes keys of this type.
     Product(Product, Type),
     /// By consistent hashing: the points of a ring in order, each with its shard.
-    Ring(Arc<[(u64, u64)]>),
+    Ring(Rc<[(u64, u64)]>),
     /// By how many of these bounds are not above it. NULL lies below all. A bound may leave out the last columns.
     Range(Vec<Vec<Value>>),
     /// By the list that it is in; what is in none goes to the shard behind the lists.
     List(Vec<Vec<Value>>),
     /// In two steps: a partition, then a shard of that partition.
-    Sub(Arc<Sub>),
+    Sub(Rc<Sub>),
     /// Every shard has all rows.
     Reference,
 }

@@ -8,8 +8,8 @@ use crate::sql::catalog::Table;
 use crate::sql::problem::Outcome;
 use crate::sql::step::Go;
 use crate::sql::value::{Row, Value};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 /// Rows of one table that somebody sees otherwise than they are, by their numbers; none if there is no such row for him.
 pub(super) type Others = PagedMap<i64, Option<Row>>;
@@ -29,8 +29,8 @@ pub(super) struct Covers(VecMap<String, Cover>);
 
 impl Covers {
     /// Lays rows over a table.
-    pub(super) fn lay(&mut self, table: &Arc<Table>, others: &Others) {
-        let mut cover = Cover { hidden: PagedSet::new(), part: Part::of(Arc::clone(table)) };
+    pub(super) fn lay(&mut self, table: &Rc<Table>, others: &Others) {
+        let mut cover = Cover { hidden: PagedSet::new(), part: Part::of(Rc::clone(table)) };
         for (number, row) in others.iter() {
             cover.hidden.insert(*number);
             if let Some(row) = row {
@@ -97,7 +97,7 @@ fn merged<'r, K: Ord + 'r>(
 impl<'s> Rows<'s> {
     /// The chunks that have all rows, if there are such chunks.
     #[must_use]
-    pub fn chunks(&self) -> Option<&'s [Arc<Chunk>]> {
+    pub fn chunks(&self) -> Option<&'s [Rc<Chunk>]> {
         self.part.chunks().filter(|_| self.cover.is_none())
     }
 

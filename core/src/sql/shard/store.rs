@@ -13,8 +13,8 @@ use crate::sql::problem::{Outcome, Problem};
 use crate::sql::step::{Given, Go, Meter, Phase, Run, Step, scanned, tell};
 use crate::sql::value::{Row, Value};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
@@ -40,7 +40,7 @@ pub struct Store {
 /// A shard's part of a table.
 #[derive(Clone, Debug)]
 pub struct Part {
-    table: Arc<Table>,
+    table: Rc<Table>,
     /// Rows by their numbers; the number is the last value too.
     rows: PagedMap<i64, Row>,
     /// For each index, rows by the values of its columns and their number.
@@ -74,8 +74,8 @@ impl Store {
         let (mut work, watch) = (request.rows(), self.watch);
         let done = match request {
             Request::Define(table) => {
-                let part = self.parts.at(table.name.clone(), || Part::new(Arc::clone(table)));
-                part.define(Arc::clone(table));
+                let part = self.parts.at(table.name.clone(), || Part::new(Rc::clone(table)));
+                part.define(Rc::clone(table));
                 Ok(Answer::Done)
             }
             Request::Forget(table) => {
@@ -127,13 +127,13 @@ impl Store {
     pub(super) fn run(
         &self,
         step: &Step,
-        given: &[(usize, Arc<Given>)],
+        given: &[(usize, Rc<Given>)],
         covers: Option<&Covers>,
     ) -> (Outcome<Answer>, u64) {
         let last = given.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0);
         let mut stages = vec![None; last];
         for (stage, rows) in given {
-            stages[*stage] = Some(Arc::clone(rows));
+            stages[*stage] = Some(Rc::clone(rows));
         }
         let meter = Meter::new(self.work).watched(self.watch);
         let run = Run {
@@ -165,7 +165,7 @@ impl Store {
         let mut found = Vec::new();
         for key in keys {
             part.reach(index, key, None, None, &mut |row| {
-                found.push(Arc::clone(row));
+                found.push(Rc::clone(row));
                 Ok(Go::On)
             })?;
         }
@@ -223,7 +223,7 @@ pub(super) fn number(row: &Row) -> i64 {
 }
 
 impl Part {
-    fn new(table: Arc<Table>) -> Self {
+    fn new(table: Rc<Table>) -> Self {
         Self {
             table,
             rows: PagedMap::new(),
@@ -234,18 +234,18 @@ impl Part {
     }
 
     /// A part without rows that has the indexes of its table.
-    pub(super) fn of(table: Arc<Table>) -> Self {
+    pub(super) fn of(table: Rc<Table>) -> Self {
         let indexes = table.indexes.iter().map(|_| PagedMap::new()).collect();
         Self { table, rows: PagedMap::new(), indexes, chunks: Chunks::default(), bytes: 0 }
     }
 
     /// The chunks that have all rows, if there are such chunks.
-    pub(super) fn chunks(&self) -> Option<&[Arc<Chunk>]> {
+    pub(super) fn chunks(&self) -> Option<&[Rc<Chunk>]> {
         self.chunks.all()
     }
 
     /// The table.
-    pub(super) fn table(&self) -> &Arc<Table> {
+    pub(super) fn table(&self) -> &Rc<Table> {
         &self.table
     }
 
@@ -272,7 +272,7 @@ impl Part {
     }
 
     /// Makes the indexes that the table has now.
-    fn define(&mut self, table: Arc<Table>) {
+    fn define(&mut self, table: Rc<Table>) {
         let indexes = table.indexes.iter().map(|index| {
             let old = self.table.indexes.iter().position(|it| it == index);
             if let Some(old) = old.and_then(|at| self.indexes.get_mut(at)) {
@@ -280,7 +280,7 @@ impl Part {
             }
             let mut rows = PagedMap::new();
             for row in self.rows.values().filter(|row| index.has(row)) {
-                rows.insert(key(index, row), Arc::clone(row));
+                rows.insert(key(index, row), Rc::clone(row));
             }
             rows
         });
@@ -343,10 +343,10 @@ impl Part {
     pub(super) fn put(&mut self, row: &Row) {
         self.chunks.touch(number(row));
         self.bytes += bytes(row);
-        self.bytes -= self.rows.insert(number(row), Arc::clone(row)).as_ref().map_or(0, bytes);
+        self.bytes -= self.rows.insert(number(row), Rc::clone(row)).as_ref().map_or(0, bytes);
         for (index, rows) in self.table.indexes.iter().zip(&mut self.indexes) {
             if index.has(row) {
-                rows.insert(key(index, row), Arc::clone(row));
+                rows.insert(key(index, row), Rc::clone(row));
             }
         }
     }

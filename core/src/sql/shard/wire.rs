@@ -5,25 +5,25 @@ use crate::sql::problem::Problem;
 use crate::sql::step::{Block, Given, Step};
 use crate::sql::value::{Row, Value};
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What a gateway asks of a shard.
 #[derive(Clone, Debug)]
 pub enum Request {
     /// There is a table, or it has other indexes now.
-    Define(Arc<Table>),
+    Define(Rc<Table>),
     /// There is a table no more.
     Forget(String),
     /// Do this, and send the rows. What earlier stages gave comes with it, by their numbers.
-    Run(Arc<Step>, Vec<(usize, Arc<Given>)>),
+    Run(Rc<Step>, Vec<(usize, Rc<Given>)>),
     /// Which rows have these values in the columns of an index?
     Find(String, usize, Vec<Row>),
     /// Rows go, by their numbers, and rows come; all or nothing. They are refused if one would not be unique here.
     Change(String, Vec<i64>, Vec<Row>),
     /// The same within a transaction, as it sees things.
-    Within(Arc<Scene>, Box<Self>),
+    Within(Rc<Scene>, Box<Self>),
     /// Is all here that these changes of a transaction did? Then it is kept, whatever happens, until it is decided.
     Prepare(u64, Vec<u32>),
     /// A transaction that was prepared is committed, under this number.
@@ -36,7 +36,7 @@ pub struct Snapshot {
     /// Those up to this number.
     pub upto: u64,
     /// But for these, which some shard had not confirmed yet.
-    pub without: Arc<[u64]>,
+    pub without: Rc<[u64]>,
 }
 
 /// What is over, so that nobody will ask for it.
@@ -49,7 +49,7 @@ pub struct Tide {
 }
 
 /// Rows of tables, by their numbers.
-pub type Newest = Option<Arc<[(Arc<str>, Vec<i64>)]>>;
+pub type Newest = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
 
 /// How a transaction sees a shard.
 #[derive(Clone, Debug, Default)]

@@ -32,8 +32,8 @@ use super::statistics::Statistics;
 use super::step::{Code, Probe, Slot, Step};
 use crate::base::vec_map::VecMap;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 use by::By;
@@ -64,7 +64,7 @@ pub enum Work {
     /// Shards do a step and send the rows.
     Ask {
         /// What each does.
-        step: Arc<Step>,
+        step: Rc<Step>,
         /// Who is asked.
         shards: Vec<usize>,
         /// What earlier stages gave and goes with it.
@@ -387,7 +387,7 @@ impl<'p> Planner<'p> {
         let mut note = self.note(text, vec![placed.note]);
         note.stage = Some(self.stages.len());
         note.estimate = placed.rows;
-        let work = Work::Ask { step: Arc::new(placed.step), shards, ships: placed.ships };
+        let work = Work::Ask { step: Rc::new(placed.step), shards, ships: placed.ships };
         self.stages.push(Stage { work, is_set: false });
         Placed {
             step: Step::Given(self.stages.len() - 1),

@@ -10,7 +10,7 @@ use crate::sql::rule::plain;
 use crate::sql::shard::{Access, Reach, Rule};
 use crate::sql::step::{Code, Step};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -49,7 +49,7 @@ impl Planner<'_> {
     /// Reads a table. The conditions are not applied, but say where to look.
     pub(super) fn scan(
         &mut self,
-        table: &Arc<Table>,
+        table: &Rc<Table>,
         columns: &[ColumnId],
         conditions: &[PlanExpr],
         needed: &Ids,

@@ -10,8 +10,8 @@ use crate::sql::plan::Expr;
 use crate::sql::problem::Outcome;
 use crate::sql::shard::{Access, Chunk};
 use crate::sql::value::Value;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -258,7 +258,7 @@ impl Run<'_> {
     }
 
     /// The chunks of a step that reads all of a table.
-    pub(super) fn chunks(&self, step: &Step) -> Option<&[Arc<Chunk>]> {
+    pub(super) fn chunks(&self, step: &Step) -> Option<&[Rc<Chunk>]> {
         let Step::Scan(table, Access::All) = step else { return None };
         self.store.and_then(|store| store.part(table))?.chunks()
     }

@@ -11,7 +11,7 @@ use crate::sql::plan::{Aggregate, Expr};
 use crate::sql::problem::Outcome;
 use crate::sql::shard::Chunk;
 use crate::sql::value::Decimal;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -168,14 +168,14 @@ impl Run<'_> {
     }
 
     /// The chunks of a table of which a query wants some rows. A query within another is often content with the first.
-    pub(super) fn sifted(&self, input: &Step, conditions: &[Code]) -> Option<&[Arc<Chunk>]> {
+    pub(super) fn sifted(&self, input: &Step, conditions: &[Code]) -> Option<&[Rc<Chunk>]> {
         self.chunks(input).filter(|_| self.outer.is_none() && !conditions.iter().any(runs))
     }
 
     /// Shows the rows for which conditions hold.
     pub(super) fn sift(
         &self,
-        chunks: &[Arc<Chunk>],
+        chunks: &[Rc<Chunk>],
         conditions: &[Code],
         see: &mut See<'_>,
     ) -> Outcome<Go> {

@@ -47,8 +47,8 @@ use super::value::{Row, Value};
 use crate::base::Watch;
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cell::{Cell, RefCell};
 
@@ -83,7 +83,7 @@ pub enum Step {
     /// Gives the rows of an earlier stage.
     Given(usize),
     /// Gives the rows that match the outer row of a correlated subquery.
-    Probe(Arc<Probe>),
+    Probe(Rc<Probe>),
     /// Leaves rows out.
     Filter(Box<Self>, Vec<Code>),
     /// Makes a value for each column.
@@ -143,7 +143,7 @@ impl<'r> Seen<'r> {
     /// The row, to be kept.
     #[must_use]
     pub fn keep(&self) -> Row {
-        self.whole.map_or_else(|| self.values.into(), Arc::clone)
+        self.whole.map_or_else(|| self.values.into(), Rc::clone)
     }
 }
 
@@ -158,7 +158,7 @@ pub struct Run<'r> {
     /// The tables of this node; a gateway has none.
     pub store: Option<Sight<'r>>,
     /// What earlier stages gave, by their numbers.
-    pub given: &'r [Option<Arc<Given>>],
+    pub given: &'r [Option<Rc<Given>>],
     /// The row for which a query is run.
     pub outer: Option<&'r Outer<'r>>,
     /// What it has cost so far.

@@ -7,7 +7,7 @@ use crate::sql::operator::Comparison;
 use crate::sql::plan::Expr;
 use crate::sql::problem::Outcome;
 use crate::sql::shard::Access;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -21,13 +21,13 @@ pub struct Probe {
 }
 
 /// The hash tables that a node has built for a statement.
-pub(super) type Built = Vec<(Arc<Probe>, Found)>;
+pub(super) type Built = Vec<(Rc<Probe>, Found)>;
 
 /// The rows of a probe's source by their keys.
 #[derive(Clone, Debug)]
 pub(super) enum Found {
     /// Each row is held.
-    Rows(Arc<Kept>),
+    Rows(Rc<Kept>),
     /// They stay in their chunks; and how many lie before each of these.
     Chunks(Index, Vec<usize>),
 }
@@ -53,7 +53,7 @@ impl Probe {
 }
 
 impl Run<'_> {
-    pub(super) fn probe(&self, probe: &Arc<Probe>, see: &mut See<'_>) -> Outcome<Go> {
+    pub(super) fn probe(&self, probe: &Rc<Probe>, see: &mut See<'_>) -> Outcome<Go> {
         let (own, built) = (self.built(probe)?, &self.meter.built);
         let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
         let key = key.collect::<Outcome<Vec<_>>>()?;
@@ -71,7 +71,7 @@ impl Run<'_> {
             let (number, held) = (at as usize, built.borrow());
             let is_stopped = match &held[own].1 {
                 Found::Rows(kept) => {
-                    let row = Arc::clone(&kept.rows[number]);
+                    let row = Rc::clone(&kept.rows[number]);
                     at = kept.next[number];
                     drop(held);
                     see(Seen::kept(&row))?
@@ -92,9 +92,9 @@ impl Run<'_> {
     }
 
     /// The place of a probe's table among those that are built.
-    fn built(&self, probe: &Arc<Probe>) -> Outcome<usize> {
+    fn built(&self, probe: &Rc<Probe>) -> Outcome<usize> {
         let built = &self.meter.built;
-        if let Some(at) = built.borrow().iter().position(|it| Arc::ptr_eq(&it.0, probe)) {
+        if let Some(at) = built.borrow().iter().position(|it| Rc::ptr_eq(&it.0, probe)) {
             return Ok(at);
         }
         let mut found = None;
@@ -112,7 +112,7 @@ impl Run<'_> {
             None => Found::Rows(self.hashed(&probe.input, &probe.keys)?.into()),
         };
         let mut built = built.borrow_mut();
-        built.push((Arc::clone(probe), found));
+        built.push((Rc::clone(probe), found));
         Ok(built.len() - 1)
     }
 }

@@ -5,7 +5,7 @@ use super::{Go, Run, See, Seen, Step};
 use crate::base::order;
 use crate::sql::problem::Outcome;
 use crate::sql::value::{Row, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
@@ -119,7 +119,7 @@ impl<'k> First<'k> {
         if self.rows.len() >= room {
             put_in_order(&mut self.rows, self.keys);
             self.rows.truncate(self.limit.unwrap_or(usize::MAX));
-            self.last = self.rows.last().map(|(_, row)| Arc::clone(row));
+            self.last = self.rows.last().map(|(_, row)| Rc::clone(row));
         }
         if self.limit.is_none() {
             run.holds(row.values.len())?;

@@ -21,8 +21,8 @@ pub use time::{cut, part_of, time_kind};
 
 use super::dialect::Dialect;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use core::cmp::Ordering;
 use core::hash::{Hash, Hasher};
 
@@ -40,9 +40,9 @@ pub enum Value {
     /// An exact number: PostgreSQL's NUMERIC.
     Numeric(Decimal),
     /// A text.
-    Text(Arc<str>),
+    Text(Rc<str>),
     /// Bytes that are no text.
-    Bytes(Arc<[u8]>),
+    Bytes(Rc<[u8]>),
     /// A date: days since 2000.
     Date(i32),
     /// A moment without a zone: microseconds since 2000.
@@ -54,7 +54,7 @@ pub enum Value {
 }
 
 /// A row: shared between those who hold it.
-pub type Row = Arc<[Value]>;
+pub type Row = Rc<[Value]>;
 
 impl Value {
     /// A text as a value.

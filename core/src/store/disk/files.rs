@@ -4,7 +4,7 @@ use super::btree::page::{Page, TreeRoot};
 use super::entry::{self, Entry};
 use super::lsm::table::{Manifest, Table};
 use crate::base::paged::PagedMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Where a block lies.
@@ -28,15 +28,15 @@ pub const FIRST: u32 = 2;
 #[derive(Clone, Debug)]
 pub enum Block {
     /// Writes in a log, in their order.
-    Record(Arc<[Entry]>),
+    Record(Rc<[Entry]>),
     /// A part of a table: entries in the order of their keys.
-    Data(Arc<[Entry]>),
+    Data(Rc<[Entry]>),
     /// What a table says about itself.
-    Table(Arc<Table>),
+    Table(Rc<Table>),
     /// Which tables count.
-    Manifest(Arc<Manifest>),
+    Manifest(Rc<Manifest>),
     /// A page of a B-tree.
-    Page(Arc<Page>),
+    Page(Rc<Page>),
     /// Where a B-tree begins.
     Root(TreeRoot),
     /// Nobody can read it: the power went while it was written.

@@ -4,7 +4,7 @@ use super::engine::{Cost, Op};
 use super::entry::{Entry, Key};
 use super::files::{Place, Read};
 use crate::base::paged::PagedMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// An operation that is not done yet.
@@ -21,7 +21,7 @@ pub struct Task {
     /// Where a scan goes on.
     pub next: Key,
     /// Blocks that it has read; they never change.
-    pub held: Vec<(Place, Arc<[Entry]>)>,
+    pub held: Vec<(Place, Rc<[Entry]>)>,
 }
 
 impl Task {

@@ -10,7 +10,7 @@ use super::message::{Message, Note, Purpose, Timer, Txn, What};
 use super::node::Out;
 use super::snapshot::{LATEST, Query, Subtotal};
 use crate::base::{NodeId, Span, Time};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Between two audits an auditor pauses for this long, in microseconds.
@@ -101,7 +101,7 @@ impl Clients {
         let mut asked = Vec::new();
         for (shard, at) in self.config.setting.shards.iter().zip(at.iter().cycle()) {
             let query = Query { audit, at: *at, limit };
-            self.routes.send(*shard, Message::Read(Arc::new(query)), turn);
+            self.routes.send(*shard, Message::Read(Rc::new(query)), turn);
             asked.push((query, None));
         }
         if let Some(auditor) = self.open_audit(audit) {
@@ -122,7 +122,7 @@ impl Clients {
         match parts.iter().map(|part| part.uncertain).max() {
             None => {}
             Some(0) => {
-                let audit = Arc::new(Audit { parts, took: turn.now.since(began) });
+                let audit = Rc::new(Audit { parts, took: turn.now.since(began) });
                 self.end_audit(query.audit, What::Audited(audit), turn);
             }
             Some(newest) => {

@@ -7,7 +7,7 @@ use crate::base::paged::PagedMap;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Time};
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -31,7 +31,7 @@ pub struct Account {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Promise {
     /// Its part.
-    pub work: Arc<Work>,
+    pub work: Rc<Work>,
     /// Since when, by the shard's clock.
     pub since: Time,
     /// Under parallel commits with clocks: the least timestamp by which it may commit. Else 0.
@@ -53,7 +53,7 @@ pub struct Saga {
     /// Who wants it.
     pub from: NodeId,
     /// What is wanted.
-    pub transfer: Arc<Transfer>,
+    pub transfer: Rc<Transfer>,
     /// If it goes back: from which step, and why.
     pub back: Option<(usize, End)>,
 }
@@ -76,7 +76,7 @@ pub struct Books {
     /// Steps of sagas, by each of their accounts.
     pub marks: PagedMap<Step, Mark>,
     /// As a coordinator: commits that not all shards have confirmed, with their timestamps.
-    pub commits: VecMap<Txn, (Arc<[NodeId]>, u64)>,
+    pub commits: VecMap<Txn, (Rc<[NodeId]>, u64)>,
     /// As a coordinator: sagas that have not ended.
     pub sagas: VecMap<Txn, Saga>,
     /// As a coordinator: the last try of each client with which it has begun.
@@ -90,11 +90,11 @@ pub struct Books {
     /// The highest timestamp of those that are not kept any more.
     pub horizon: u64,
     /// As a sequencer: transfers that not all shards have confirmed.
-    pub ordered: VecMap<Txn, Arc<Ordered>>,
+    pub ordered: VecMap<Txn, Rc<Ordered>>,
     /// As a sequencer: the place of the last transfer of each shard.
     pub last: VecMap<NodeId, u64>,
     /// Ordered transfers that have not ended at this shard, in their order.
-    pub queue: Vec<Arc<Ordered>>,
+    pub queue: Vec<Rc<Ordered>>,
     /// What it has paid out of the stock.
     pub sold: i64,
     /// What it knows of the other shards that have shares.
@@ -124,13 +124,13 @@ pub enum Kept {
     /// It has given up what it had promised, or will never promise it.
     Dropped(Txn, bool),
     /// A step of a saga is done.
-    Stepped(Arc<Work>),
+    Stepped(Rc<Work>),
     /// A step of a saga is undone, or will never be done.
-    Undone(Arc<Work>),
+    Undone(Rc<Work>),
     /// The coordinator has decided to commit; these are to confirm it, and this is its timestamp.
-    Commit(Txn, Arc<(Arc<[NodeId]>, u64)>),
+    Commit(Txn, Rc<(Rc<[NodeId]>, u64)>),
     /// The coordinator begins a saga.
-    Saga(NodeId, Arc<Transfer>),
+    Saga(NodeId, Rc<Transfer>),
     /// From that step on it undoes what is done of a saga, for this reason.
     Back(Txn, usize, End),
     /// The coordinator forgets a transfer.
@@ -138,15 +138,15 @@ pub enum Kept {
     /// The oracle may give out timestamps up to this one; or a shard was read at it.
     Stamps(u64),
     /// The sequencer gives a transfer its place.
-    Ordered(Arc<Ordered>),
+    Ordered(Rc<Ordered>),
     /// A shard has its next transfer.
-    Queued(Arc<Ordered>),
+    Queued(Rc<Ordered>),
     /// A shard pays out of its share.
-    Sold(Arc<Transfer>),
+    Sold(Rc<Transfer>),
     /// A shard has new counters for another one.
-    Reconciled(NodeId, Arc<Peer>),
+    Reconciled(NodeId, Rc<Peer>),
     /// Several records in one write.
-    All(Arc<[Self]>),
+    All(Rc<[Self]>),
 }
 
 impl Kept {

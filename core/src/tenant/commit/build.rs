@@ -22,8 +22,8 @@ use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// The node that speaks for all; what is kept of a party has a type of its own in each tenant.
@@ -59,13 +59,13 @@ impl Spec {
     }
 
     /// Adds the machines of these nodes and of their replicas, in the order of their numbers.
-    fn install(&self, firsts: &[NodeId], setting: &Arc<Setting>, builder: &mut impl Builder) {
+    fn install(&self, firsts: &[NodeId], setting: &Rc<Setting>, builder: &mut impl Builder) {
         let others = (0..).zip(&setting.groups);
         let others = others.flat_map(|(place, it)| it[1..].iter().map(move |node| (place, node)));
         for (place, node) in (0..).zip(firsts).chain(others) {
             let books = self.opening(place, setting.stock);
             if self.replicas > 1 {
-                builder.install(*node, Config::Member(setting.clone(), Arc::new(books)).into());
+                builder.install(*node, Config::Member(setting.clone(), Rc::new(books)).into());
                 builder.world().preload(*node, |disk| disk.commit.log = Some(Box::default()));
             } else {
                 builder.install(*node, Config::Node(setting.clone()).into());
@@ -214,7 +214,7 @@ impl Setup for Spec {
         let groups = self.enroll_replicas(&firsts, builder);
         let stock = self.stock.unwrap_or(self.balance);
         let clients = builder.enroll("c", Role::Client);
-        let setting = Arc::new(Setting {
+        let setting = Rc::new(Setting {
             protocol: self.protocol,
             shards: shards.as_slice().into(),
             oracle,
@@ -241,7 +241,7 @@ impl Setup for Spec {
             deadline: timeout.1,
             until: self.until,
         };
-        builder.install(clients, Config::Clients(Arc::new(config)).into());
+        builder.install(clients, Config::Clients(Rc::new(config)).into());
         Desk(coordinator.unwrap_or(shards[0]))
     }
 

@@ -8,7 +8,7 @@ use super::message::{End, Message, Timer, Transfer, Txn, What};
 use super::node::{Node, Out};
 use super::sequencer::Ordered;
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Node {
@@ -29,7 +29,7 @@ impl Node {
     }
 
     /// The sequencer sends a transfer, perhaps again, or before an earlier one.
-    pub(super) fn enqueue(&mut self, ordered: Arc<Ordered>, turn: Out<'_, '_>) {
+    pub(super) fn enqueue(&mut self, ordered: Rc<Ordered>, turn: Out<'_, '_>) {
         let txn = ordered.transfer.txn;
         if let Some(outcome) = self.books.outcomes.get(&txn).copied() {
             turn.fence();

@@ -11,14 +11,14 @@ use super::setting::Setting;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
 use crate::machine::Turn;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What clients are told at first.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The shards.
-    pub setting: Arc<Setting>,
+    pub setting: Rc<Setting>,
     /// Who coordinates; nobody if the first shard of each transfer does.
     pub coordinator: Option<NodeId>,
     /// How many work by themselves.
@@ -59,7 +59,7 @@ struct Client {
     /// When it began with the transfer.
     began: Time,
     /// What it wants.
-    legs: Arc<[Leg]>,
+    legs: Rc<[Leg]>,
     /// It waits for an answer.
     waits: bool,
     /// It does what a text says, and nothing else.
@@ -69,7 +69,7 @@ struct Client {
 /// All clients of some shards.
 #[derive(Clone, Debug)]
 pub struct Clients {
-    pub(super) config: Arc<Config>,
+    pub(super) config: Rc<Config>,
     pub(super) auditors: VecMap<u32, Auditor>,
     pub(super) routes: Routes,
     /// Their coordinator, if that runs on their machine.
@@ -86,7 +86,7 @@ pub struct Clients {
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Clients {
-    pub(super) fn boot(config: &Arc<Config>, turn: Out<'_, '_>) -> Self {
+    pub(super) fn boot(config: &Rc<Config>, turn: Out<'_, '_>) -> Self {
         // Numbers of tries go on where those of an earlier start have ended.
         let first = (turn.now.0 >> 8) as u32;
         let start = Client { turn: first, ..Client::default() };
@@ -154,7 +154,7 @@ impl Clients {
     }
 
     /// Draws accounts on different shards, or two on one: all but the last give the same, which the last one gets.
-    fn draw(&self, turn: Out<'_, '_>) -> Arc<[Leg]> {
+    fn draw(&self, turn: Out<'_, '_>) -> Rc<[Leg]> {
         let Config { accounts, across, setting, .. } = &*self.config;
         let shards = setting.shards.len() as u32;
         let across = (*across).min(shards).min(*accounts);
@@ -182,14 +182,14 @@ impl Clients {
     }
 
     /// Draws an account, and another shard than that on which it is known to lie.
-    fn draw_move(&self, turn: Out<'_, '_>) -> Arc<[Leg]> {
+    fn draw_move(&self, turn: Out<'_, '_>) -> Rc<[Leg]> {
         let shards = self.config.setting.shards.len() as u64;
         let account = turn.rng.below(self.config.accounts.into()) as u32;
         let from = self.homes.get(&account).map_or(account.into(), |place| u64::from(*place));
         moving::wish(account, ((from + 1 + turn.rng.below(shards - 1)) % shards) as u8)
     }
 
-    fn begin(&mut self, number: u32, legs: Arc<[Leg]>, turn: Out<'_, '_>) {
+    fn begin(&mut self, number: u32, legs: Rc<[Leg]>, turn: Out<'_, '_>) {
         if let Some(client) = self.all.get_mut(&number) {
             (client.legs, client.began, client.tries) = (legs, turn.now, 0);
         }
@@ -204,7 +204,7 @@ impl Clients {
         let (setting, known) = (&self.config.setting, |account| self.homes.get(&account).copied());
         let legs = moving::addressed(&client.legs, setting, known);
         let first = setting.shards_of(&legs).first().copied();
-        let transfer = Arc::new(Transfer { txn, legs });
+        let transfer = Rc::new(Transfer { txn, legs });
         if let Some(to) = self.config.coordinator.or(first) {
             turn.note(Note::free(txn, What::Wanted(transfer.clone())));
             let life = self.lives.get(&to).copied().unwrap_or_default();

@@ -10,7 +10,7 @@ use super::message::{End, Message, Timer, Transfer, Txn, What};
 use super::node::{Node, Out};
 use super::spec::Protocol;
 use crate::base::{NodeId, Span};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// The account that is shared.
 pub const STOCK: u32 = 0;
@@ -55,7 +55,7 @@ impl Books {
 }
 
 impl Node {
-    pub(super) fn sell(&mut self, from: NodeId, transfer: &Arc<Transfer>, turn: Out<'_, '_>) {
+    pub(super) fn sell(&mut self, from: NodeId, transfer: &Rc<Transfer>, turn: Out<'_, '_>) {
         let (txn, tally) = (transfer.txn, self.books.tally());
         let left = match self.setting.protocol {
             Protocol::Escrow => tally.share,
@@ -76,7 +76,7 @@ impl Node {
     }
 
     pub(super) fn note_tally(&mut self, turn: Out<'_, '_>) {
-        self.note(Txn::NONE, What::Tallied(Arc::new(self.books.tally())), turn);
+        self.note(Txn::NONE, What::Tallied(Rc::new(self.books.tally())), turn);
     }
 
     pub(super) fn reconcile_later(&self, turn: Out<'_, '_>) {
@@ -96,7 +96,7 @@ impl Node {
 
     fn send_counters(&mut self, to: NodeId, turn: Out<'_, '_>) {
         let peer = self.books.peers.get(&to).copied().unwrap_or_default();
-        self.send(to, Message::Counters(Arc::new((self.books.tally(), peer))), turn);
+        self.send(to, Message::Counters(Rc::new((self.books.tally(), peer))), turn);
     }
 
     /// Merges the counters of another shard: its own, and what it knows of this one.
@@ -113,7 +113,7 @@ impl Node {
         if peer == known {
             return;
         }
-        self.jot(Kept::Reconciled(from, Arc::new(peer)), turn);
+        self.jot(Kept::Reconciled(from, Rc::new(peer)), turn);
         if peer.given > known.given {
             self.send_counters(from, turn);
         }

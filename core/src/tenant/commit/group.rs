@@ -16,7 +16,7 @@ use crate::machine::{Effect, Input, Turn};
 use crate::raft::{self, App, Index, Membership, Payload, Replica, Role, Term};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A log of so many bytes is compacted.
@@ -63,7 +63,7 @@ type LogTurn<'a> = Turn<'a, raft::Node<Records>>;
 /// One replica of a group.
 #[derive(Clone, Debug)]
 pub struct Member {
-    setting: Arc<Setting>,
+    setting: Rc<Setting>,
     pub(super) replica: Replica<Records>,
     /// While it leads: in which term, and the node that it runs.
     pub(super) leads: Option<(Term, Node)>,
@@ -87,7 +87,7 @@ fn with_log<T>(turn: Out<'_, '_>, run: impl FnOnce(&mut LogTurn<'_>) -> T) -> T 
 fn pass_on(effects: Vec<Effect<raft::Node<Records>>>, turn: Out<'_, '_>) {
     for effect in effects {
         match effect {
-            Effect::Send { to, message } => turn.send(to, Message::Raft(Arc::new(message))),
+            Effect::Send { to, message } => turn.send(to, Message::Raft(Rc::new(message))),
             Effect::Arm { timer, after } => turn.arm(Timer::Raft(timer), after),
             Effect::Disarm(timer) => turn.disarm(Timer::Raft(timer)),
             Effect::Save(write) => turn.save(Write::Raft(Box::new(write))),
@@ -100,13 +100,13 @@ fn pass_on(effects: Vec<Effect<raft::Node<Records>>>, turn: Out<'_, '_>) {
 
 impl Member {
     pub(super) fn boot(
-        setting: &Arc<Setting>,
+        setting: &Rc<Setting>,
         opening: &Books,
         disk: &raft::Durable<Records>,
         turn: Out<'_, '_>,
     ) -> Self {
         let members = Membership::of(setting.replicas(turn.id).unwrap_or_default().to_vec());
-        let config = Arc::new(raft::Config { members: Arc::new(members), ..Default::default() });
+        let config = Rc::new(raft::Config { members: Rc::new(members), ..Default::default() });
         let is_first = setting.group(turn.id) == turn.id && turn.now == Time::ZERO;
         let log = with_log(turn, |turn| {
             let mut log = raft::Node::start(&config, disk, turn);
@@ -179,7 +179,7 @@ impl Member {
         let books = self.replica.state();
         let promises = books.promises.keys().copied().collect();
         let takeover = Takeover { group, term: term.0, promises };
-        turn.note(Note::free(Txn::NONE, What::Leads(Arc::new(takeover))));
+        turn.note(Note::free(Txn::NONE, What::Leads(Rc::new(takeover))));
         if (turn.id, life) != (group, Time::ZERO) {
             let others = self.setting.groups.iter().filter(|it| !it.contains(&group)).flatten();
             for node in others.chain([&self.setting.clients]) {
@@ -205,7 +205,7 @@ impl Member {
             match effect {
                 Effect::Save(Write::Line(line)) => lines.push(line),
                 Effect::Fence if lines.is_empty() => {
-                    lines.push(Line(u64::MAX, Kept::All(Arc::default())));
+                    lines.push(Line(u64::MAX, Kept::All(Rc::default())));
                 }
                 _ if lines.is_empty() => self.routes.pass_on(effect, turn),
                 Effect::Fence => {}

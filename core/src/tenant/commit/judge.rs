@@ -10,7 +10,7 @@ use super::setting::Setting;
 use super::tell::audit_name;
 use crate::base::vec_map::VecMap;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What is watched of audits. Shards are known by their places.
@@ -24,7 +24,7 @@ pub(super) struct Judge {
     transfers: VecMap<u32, Vec<(usize, u64)>>,
     /// For each auditor: what was known when its audit began.
     floors: VecMap<u32, Vec<u64>>,
-    last: Option<Arc<Audit>>,
+    last: Option<Rc<Audit>>,
     /// Audits that ended after a transfer began, and those that began after one had ended.
     pub(super) beside: u64,
     pub(super) after: u64,
@@ -59,7 +59,7 @@ impl Judge {
         false
     }
 
-    fn judge(&mut self, seq: u32, note: &Note, audit: &Arc<Audit>, total: i64) -> bool {
+    fn judge(&mut self, seq: u32, note: &Note, audit: &Rc<Audit>, total: i64) -> bool {
         let before = (self.fractured.is_some(), self.stale.is_some());
         let (name, sum) = (audit_name(note.txn), audit.sum());
         if sum != total {

@@ -14,15 +14,15 @@ use crate::tenant::{Known, Moment, Seen, Site, Watched};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What became of a transfer.
 #[derive(Clone, Debug, Default)]
 struct Fate {
     /// What was wanted.
-    legs: Arc<[Leg]>,
+    legs: Rc<[Leg]>,
     /// Shards that have done their part. Of sagas the books tell, as steps are taken back.
     applied: usize,
     /// Shards that have given up what they had promised.

@@ -11,7 +11,7 @@ use crate::client::{Noted, Reply};
 use crate::machine::{Input, Machine, Turn};
 use crate::raft;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What runs on a node.
 #[derive(Clone, Debug)]
@@ -28,11 +28,11 @@ pub enum Process {
 #[derive(Clone, Debug)]
 pub enum Config {
     /// For a node.
-    Node(Arc<Setting>),
+    Node(Rc<Setting>),
     /// For a replica, with the books before the first entry of its log.
-    Member(Arc<Setting>, Arc<Books>),
+    Member(Rc<Setting>, Rc<Books>),
     /// For clients.
-    Clients(Arc<clients::Config>),
+    Clients(Rc<clients::Config>),
 }
 
 /// What survives a crash.

@@ -12,7 +12,7 @@ use crate::base::{NodeId, Span, Time};
 use crate::metric::{Common, Histogram};
 use crate::tenant::{Measure, Site, Tried};
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// So many of the last transfers are kept with all that became of them.
@@ -22,7 +22,7 @@ const KEPT: usize = 12;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
     /// What was wanted.
-    pub transfer: Arc<Transfer>,
+    pub transfer: Rc<Transfer>,
     /// The steps, each with its event.
     pub steps: Vec<(Time, u32, NodeId, What)>,
 }
@@ -158,7 +158,7 @@ pub struct Measures {
     wrong: Wrong,
     doubted_at: Option<u32>,
     /// The last audit that has ended.
-    pub audit: Option<Arc<Audit>>,
+    pub audit: Option<Rc<Audit>>,
     audits: Histogram,
     audits_begun: u64,
     restarts: u64,
@@ -267,7 +267,7 @@ impl Measures {
     }
 
     /// A group has a new leader. The old one may not have come to tell of the last locks that it took or let go.
-    fn took_over(&mut self, found: &Arc<Takeover>, at: Time, seq: u32) {
+    fn took_over(&mut self, found: &Rc<Takeover>, at: Time, seq: u32) {
         for story in &mut self.stories {
             let txn = story.transfer.txn;
             let was_locked = self.locks.contains_key(&(txn, found.group));

@@ -10,7 +10,7 @@ use super::spec::Protocol;
 use crate::base::hash::tagged;
 use crate::base::{Form, NodeId, Span, Time};
 use crate::raft;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -74,7 +74,7 @@ pub struct Transfer {
     /// Which try.
     pub txn: Txn,
     /// What each account gets; those that give come first.
-    pub legs: Arc<[Leg]>,
+    pub legs: Rc<[Leg]>,
 }
 
 /// The part of one shard in a transfer.
@@ -83,11 +83,11 @@ pub struct Work {
     /// Which transfer.
     pub txn: Txn,
     /// What its accounts get.
-    pub legs: Arc<[Leg]>,
+    pub legs: Rc<[Leg]>,
     /// Who knows how it ended.
     pub decider: NodeId,
     /// All shards that take part.
-    pub shards: Arc<[NodeId]>,
+    pub shards: Rc<[NodeId]>,
     /// The timestamp at which it began, if there are such: what was committed later is not overwritten.
     pub start: u64,
 }
@@ -147,11 +147,11 @@ impl Hash for Purpose {
 #[derive(Clone, Debug)]
 pub enum Message {
     /// A client wants money moved, by the coordinator that started at that time.
-    Pay(Arc<Transfer>, Time),
+    Pay(Rc<Transfer>, Time),
     /// It hears how that ended, and when the coordinator started.
     Answer(Txn, End, Time),
     /// Lock your accounts, promise to do your part, and vote.
-    Prepare(Arc<Work>),
+    Prepare(Rc<Work>),
     /// Yes, which is `Committed`, or why not.
     Vote(Txn, End),
     /// It was decided: commit if true, by that timestamp.
@@ -165,9 +165,9 @@ pub enum Message {
     /// Here it is.
     Stamped(Txn, u64, Purpose),
     /// Do this step of a saga now.
-    Step(Arc<Work>),
+    Step(Rc<Work>),
     /// Undo it, if you have done it, and never do it later.
-    Undo(Arc<Work>),
+    Undo(Rc<Work>),
     /// A step is done, or why not.
     Stepped(Step, End),
     /// A step is undone.
@@ -177,23 +177,23 @@ pub enum Message {
     /// A vote, and the least timestamp by which the transfer may commit.
     VoteAt(Txn, End, u64),
     /// What do your accounts add up to?
-    Read(Arc<Query>),
+    Read(Rc<Query>),
     /// To this.
-    Sum(Arc<(Query, Subtotal)>),
+    Sum(Rc<(Query, Subtotal)>),
     /// I do not keep versions that old.
     TooOld(Txn),
     /// An audit reads each shard behind the transfer of that place.
-    Cut(Txn, Arc<Vec<u64>>),
+    Cut(Txn, Rc<Vec<u64>>),
     /// Run this transfer when it has its turn.
-    Run(Arc<Ordered>),
+    Run(Rc<Ordered>),
     /// Whether I have the money for it.
     Covered(Txn, bool),
     /// Say that again.
     Reread(Txn),
     /// How the stock stands here, and what I know of you.
-    Counters(Arc<(Tally, Peer)>),
+    Counters(Rc<(Tally, Peer)>),
     /// From one replica of a group to another.
-    Raft(Arc<raft::Message<Records>>),
+    Raft(Rc<raft::Message<Records>>),
     /// I lead my group now, and this is its life.
     Leader(Time),
     /// Yes to a move: so much is in the account that leaves, and a timestamp as in a vote.
@@ -308,7 +308,7 @@ impl Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Somebody moves money.
-    Pay(Arc<[Leg]>),
+    Pay(Rc<[Leg]>),
     /// An operator ends all that this shard is in doubt about: commit if true.
     Resolve(bool),
     /// Somebody adds up all accounts.
@@ -398,7 +398,7 @@ pub struct Takeover {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
     /// A client wants it, for the first time or again.
-    Wanted(Arc<Transfer>),
+    Wanted(Rc<Transfer>),
     /// A shard has promised its part and locked its accounts.
     Prepared,
     /// A shard takes no part.
@@ -422,7 +422,7 @@ pub enum What {
     /// It has met an uncertain commit, and reads again.
     Uncertain,
     /// It has ended.
-    Audited(Arc<Audit>),
+    Audited(Rc<Audit>),
     /// It has failed.
     Unaudited,
     /// The transfer waits at a shard for a lock of that one.
@@ -430,9 +430,9 @@ pub enum What {
     /// It has this place in the order, for good.
     Sequenced(u64),
     /// The stock has changed at a shard, or what that knows of it.
-    Tallied(Arc<Tally>),
+    Tallied(Rc<Tally>),
     /// A replica leads its group.
-    Leads(Arc<Takeover>),
+    Leads(Rc<Takeover>),
 }
 
 tagged!(What {

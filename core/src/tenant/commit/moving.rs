@@ -14,7 +14,7 @@ use super::books::{Account, Books};
 use super::message::{End, Leg, Message, Txn, Work};
 use super::node::{Node, Out};
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// No move carries more, and no right bank has as much. Where locks are not heeded each move can double the money, which must
@@ -46,7 +46,7 @@ impl Leg {
 }
 
 /// The wish that an account lies on a shard; [`addressed`] says from where.
-pub(super) fn wish(account: u32, to: u8) -> Arc<[Leg]> {
+pub(super) fn wish(account: u32, to: u8) -> Rc<[Leg]> {
     [Leg { account, by: 0, place: Place::Leaves(to, to) }].into()
 }
 
@@ -63,7 +63,7 @@ pub(super) fn addressed(
     legs: &[Leg],
     setting: &super::setting::Setting,
     known: impl Fn(u32) -> Option<u8>,
-) -> Arc<[Leg]> {
+) -> Rc<[Leg]> {
     let mut all = Vec::new();
     for leg in legs {
         let known = known(leg.account);
@@ -79,11 +79,8 @@ pub(super) fn addressed(
 }
 
 /// The part of a move, with what its shard gains by it.
-fn carrying(work: &Work, by: i64) -> Arc<Work> {
-    Arc::new(Work {
-        legs: work.legs.iter().map(|leg| Leg { by, ..*leg }).collect(),
-        ..work.clone()
-    })
+fn carrying(work: &Work, by: i64) -> Rc<Work> {
+    Rc::new(Work { legs: work.legs.iter().map(|leg| Leg { by, ..*leg }).collect(), ..work.clone() })
 }
 
 impl Books {
@@ -102,7 +99,7 @@ impl Books {
     }
 
     /// A part as it is promised: an account that leaves gives all that it has.
-    pub(super) fn filled(&self, work: &Arc<Work>) -> Arc<Work> {
+    pub(super) fn filled(&self, work: &Rc<Work>) -> Rc<Work> {
         let leaves = work.legs.first().filter(|leg| leg.goes_to().is_some());
         let account = leaves.and_then(|leg| self.accounts.get(&leg.account));
         account.map_or_else(

@@ -13,13 +13,13 @@ use super::waiting::{Locking, Waiter};
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span, Time};
 use crate::machine::{Input, Turn};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A node.
 #[derive(Clone, Debug)]
 pub struct Node {
-    pub(super) setting: Arc<Setting>,
+    pub(super) setting: Rc<Setting>,
     pub(super) books: Books,
     pub(super) open: VecMap<Txn, Open>,
     /// When it started, by its clock, which no crash sets back. In a group: the number of earlier terms.
@@ -31,7 +31,7 @@ pub struct Node {
     /// Parts that wait for locks.
     pub(super) waiters: Vec<Waiter>,
     /// Ordered transfers that came too early, by the place of the one before.
-    pub(super) ahead: VecMap<u64, Arc<Ordered>>,
+    pub(super) ahead: VecMap<u64, Rc<Ordered>>,
     /// Of ordered transfers: whether shards have the money.
     pub(super) covered: VecMap<Txn, VecMap<NodeId, bool>>,
     /// Records that are collected for one write.
@@ -50,7 +50,7 @@ const STAMPS: u64 = 1_000;
 const SOON: Span = Span::millis(1);
 
 impl Node {
-    pub(super) fn new(setting: &Arc<Setting>, held: &Books, life: Time) -> Self {
+    pub(super) fn new(setting: &Rc<Setting>, held: &Books, life: Time) -> Self {
         let mut books = held.clone();
         if setting.bugs.contains(&Bug::Amnesia) {
             books.commits.clear();
@@ -171,13 +171,13 @@ impl Node {
     ) -> Vec<Part> {
         let shards = self.setting.shards_of(&transfer.legs);
         let Some(decider) = decider.or_else(|| shards.first().copied()) else { return Vec::new() };
-        let all: Arc<[NodeId]> = shards.as_slice().into();
+        let all: Rc<[NodeId]> = shards.as_slice().into();
         let part = |shard: &NodeId| {
             let own = transfer.legs.iter().filter(|leg| self.setting.shard_of(leg) == *shard);
             let legs = own.copied().collect();
             (
                 *shard,
-                Arc::new(Work { txn: transfer.txn, legs, decider, shards: all.clone(), start }),
+                Rc::new(Work { txn: transfer.txn, legs, decider, shards: all.clone(), start }),
                 false,
             )
         };
@@ -256,7 +256,7 @@ impl Node {
 
     /// A client wants money moved. What was meant for this node before it fell may have begun then, and is not begun again:
     /// old votes and decisions are still about.
-    fn pay(&mut self, from: NodeId, transfer: Arc<Transfer>, life: Time, turn: Out<'_, '_>) {
+    fn pay(&mut self, from: NodeId, transfer: Rc<Transfer>, life: Time, turn: Out<'_, '_>) {
         // A leader that was deposed knows nothing of what is meant for a later one.
         if life > self.life || !self.books.begin(transfer.txn) {
             return;

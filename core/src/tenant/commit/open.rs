@@ -2,17 +2,17 @@
 
 use super::message::{End, Transfer, Work};
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A shard, its part in a transfer, and whether it has said yes.
-pub type Part = (NodeId, Arc<Work>, bool);
+pub type Part = (NodeId, Rc<Work>, bool);
 
 /// A transfer that a node coordinates.
 #[derive(Clone, Debug)]
 pub struct Open {
     /// What is wanted.
-    pub transfer: Arc<Transfer>,
+    pub transfer: Rc<Transfer>,
     /// Who wants it.
     pub from: NodeId,
     /// What its shards do.

@@ -3,15 +3,15 @@
 use super::message::{Leg, Request};
 use super::moving::wish;
 use crate::text::reader::{Read, Reader};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// An order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Deed {
     /// A client moves money.
-    Pay(Arc<[Leg]>),
+    Pay(Rc<[Leg]>),
     /// A client has an account moved to the shard of that index.
     Relocate(u32, u8),
     /// An operator ends what a shard is in doubt about.
@@ -37,7 +37,7 @@ fn accounts(reader: &mut Reader<'_, '_>, end: &str) -> Read<Vec<u32>> {
 }
 
 /// Reads `30 from 1 to 2 3`: each of several accounts gives or gets an equal part.
-fn pay(reader: &mut Reader<'_, '_>) -> Read<Arc<[Leg]>> {
+fn pay(reader: &mut Reader<'_, '_>) -> Read<Rc<[Leg]>> {
     let amount = reader.count("how much is paid", 1, AMOUNT_MAX)? as i64;
     if !reader.accept("from") {
         return reader.refuse(String::from("From where? Such as: pay 30 from 1 to 2"));

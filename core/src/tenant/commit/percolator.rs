@@ -10,14 +10,14 @@ use super::message::{End, Message, Purpose, Timer, Transfer, Txn, What};
 use super::node::{Node, Out};
 use super::open::{Open, Phase};
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Node {
     pub(super) fn begin_stamped(
         &mut self,
         from: NodeId,
-        transfer: Arc<Transfer>,
+        transfer: Rc<Transfer>,
         is_new: bool,
         turn: Out<'_, '_>,
     ) {

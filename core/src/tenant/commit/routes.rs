@@ -10,18 +10,18 @@ use super::setting::Setting;
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Time};
 use crate::machine::Effect;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What a node believes of the leaders of groups.
 #[derive(Clone, Debug)]
 pub(super) struct Routes {
-    setting: Arc<Setting>,
+    setting: Rc<Setting>,
     /// The leader of each group, and since when it owes an answer.
     leaders: VecMap<NodeId, (NodeId, Option<Time>)>,
 }
 
 impl Routes {
-    pub(super) fn new(setting: &Arc<Setting>) -> Self {
+    pub(super) fn new(setting: &Rc<Setting>) -> Self {
         Self { setting: setting.clone(), leaders: VecMap::new() }
     }
 

@@ -12,7 +12,7 @@ use super::node::{Node, Out};
 use super::open::{Open, Part, Phase};
 use super::spec::Protocol;
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 fn takes(part: &Part) -> bool {
@@ -27,7 +27,7 @@ fn order(mut parts: Vec<Part>) -> Vec<Part> {
     for (shard, work, _) in parts.iter_mut().take(taking.saturating_sub(1)) {
         let (less, more): (Vec<Leg>, Vec<Leg>) = work.legs.iter().partition(|leg| leg.by < 0);
         if !more.is_empty() {
-            let part = |legs: Vec<Leg>| Arc::new(Work { legs: legs.into(), ..(**work).clone() });
+            let part = |legs: Vec<Leg>| Rc::new(Work { legs: legs.into(), ..(**work).clone() });
             later.push((*shard, part(more), false));
             *work = part(less);
         }
@@ -37,14 +37,14 @@ fn order(mut parts: Vec<Part>) -> Vec<Part> {
 }
 
 impl Node {
-    pub(super) fn begin_saga(&mut self, from: NodeId, transfer: Arc<Transfer>, turn: Out<'_, '_>) {
+    pub(super) fn begin_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, turn: Out<'_, '_>) {
         self.force(Kept::Saga(from, transfer.clone()), turn);
         let txn = transfer.txn;
         self.open_saga(from, transfer, Phase::Forward(0, false));
         self.ask_step(txn, turn);
     }
 
-    fn open_saga(&mut self, from: NodeId, transfer: Arc<Transfer>, phase: Phase) {
+    fn open_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, phase: Phase) {
         let parts = order(self.parts(&transfer, None, 0));
         self.open.insert(transfer.txn, Open { transfer, from, parts, phase, stamp: 0 });
     }

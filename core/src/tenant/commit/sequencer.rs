@@ -8,7 +8,7 @@ use super::message::{End, Message, Timer, Transfer, Txn, What};
 use super::node::{Node, Out};
 use super::open::{Open, Phase};
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// With so many transfers open the sequencer takes no more.
@@ -18,7 +18,7 @@ const OPEN_MAX: usize = 256;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ordered {
     /// What is wanted.
-    pub transfer: Arc<Transfer>,
+    pub transfer: Rc<Transfer>,
     /// Its place, from 1.
     pub number: u64,
     /// Its shards, each with the place of the transfer before it there.
@@ -32,7 +32,7 @@ impl Node {
         self.books.last.get(&shard).copied().unwrap_or(0)
     }
 
-    pub(super) fn sequence(&mut self, from: NodeId, transfer: Arc<Transfer>, turn: Out<'_, '_>) {
+    pub(super) fn sequence(&mut self, from: NodeId, transfer: Rc<Transfer>, turn: Out<'_, '_>) {
         let txn = transfer.txn;
         if self.open.len() >= OPEN_MAX {
             return self.answer(from, txn, End::Late, turn);
@@ -40,7 +40,7 @@ impl Node {
         let shards = self.setting.shards_of(&transfer.legs);
         let after = shards.iter().map(|shard| (*shard, self.last_on(*shard))).collect();
         let number = self.books.stamps + 1;
-        let ordered = Arc::new(Ordered { transfer, number, after, sequencer: turn.id });
+        let ordered = Rc::new(Ordered { transfer, number, after, sequencer: turn.id });
         self.open_ordered(&ordered);
         self.force(Kept::Ordered(ordered), turn);
         self.send_ordered(txn, turn);
@@ -94,6 +94,6 @@ impl Node {
     pub(super) fn give_cut(&self, to: NodeId, audit: Txn, turn: Out<'_, '_>) {
         let cut = self.setting.shards.iter().map(|shard| self.last_on(*shard)).collect();
         turn.fence();
-        turn.send(to, Message::Cut(audit, Arc::new(cut)));
+        turn.send(to, Message::Cut(audit, Rc::new(cut)));
     }
 }

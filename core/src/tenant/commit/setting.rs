@@ -7,7 +7,7 @@ use super::moving::Place;
 use super::spec::Protocol;
 use super::waiting::Locking;
 use crate::base::{NodeId, Span};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// How a node is set up.
@@ -16,7 +16,7 @@ pub struct Setting {
     /// By which protocol transfers are committed.
     pub protocol: Protocol,
     /// The nodes with accounts: account 0 lies on the first, account 1 on the next.
-    pub shards: Arc<[NodeId]>,
+    pub shards: Rc<[NodeId]>,
     /// Who gives out timestamps.
     pub oracle: Option<NodeId>,
     /// Whether clocks do so in its place.
@@ -34,7 +34,7 @@ pub struct Setting {
     /// How long a node waits for another one.
     pub timeout: Span,
     /// Mistakes that are switched on.
-    pub bugs: Arc<[Bug]>,
+    pub bugs: Rc<[Bug]>,
 }
 
 impl Setting {

@@ -7,7 +7,7 @@ use super::moving::Place;
 use super::node::{Node, Out};
 use super::spec::Protocol;
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Node {
@@ -42,7 +42,7 @@ impl Node {
     }
 
     /// It is asked to promise its part.
-    pub(super) fn prepare(&mut self, from: NodeId, work: &Arc<Work>, turn: Out<'_, '_>) {
+    pub(super) fn prepare(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) {
         let txn = work.txn;
         if self.books.promises.contains_key(&txn) {
             turn.fence();
@@ -187,7 +187,7 @@ impl Node {
     }
 
     /// A step of a saga: done at once, for good, and once.
-    pub(super) fn do_step(&mut self, from: NodeId, work: &Arc<Work>, turn: Out<'_, '_>) {
+    pub(super) fn do_step(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) {
         let txn = work.txn;
         match self.books.marks.get(&work.step()) {
             Some(Mark::Done) => {
@@ -213,7 +213,7 @@ impl Node {
     }
 
     /// Undoes a step, once; one that was never done will not be.
-    pub(super) fn undo_step(&mut self, from: NodeId, work: &Arc<Work>, turn: Out<'_, '_>) {
+    pub(super) fn undo_step(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) {
         let txn = work.txn;
         let mark = self.books.marks.get(&work.step()).copied();
         if mark == Some(Mark::Undone) && !self.has(Bug::UndoTwice) {

@@ -12,7 +12,7 @@ use super::message::{Message, Txn};
 use super::node::{Node, Out};
 use super::spec::Protocol;
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The timestamp of a read that takes whatever is there.
@@ -88,7 +88,7 @@ impl Node {
             if !waits {
                 turn.fence();
                 let answer = match books.subtotal(*query) {
-                    Some(found) => Message::Sum(Arc::new((*query, found))),
+                    Some(found) => Message::Sum(Rc::new((*query, found))),
                     None => Message::TooOld(query.audit),
                 };
                 turn.send(*from, answer);

@@ -9,10 +9,10 @@ use super::message::{End, Message, Timer, Transfer, Txn, What};
 use super::node::{Node, Out};
 use super::open::{Open, Phase};
 use crate::base::NodeId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 impl Node {
-    pub(super) fn begin(&mut self, from: NodeId, transfer: Arc<Transfer>, turn: Out<'_, '_>) {
+    pub(super) fn begin(&mut self, from: NodeId, transfer: Rc<Transfer>, turn: Out<'_, '_>) {
         let txn = transfer.txn;
         let parts = self.parts(&transfer, Some(turn.id), 0);
         self.open.insert(txn, Open { transfer, from, parts, phase: Phase::Voting, stamp: 0 });
@@ -22,12 +22,12 @@ impl Node {
     /// All have said yes.
     pub(super) fn commit(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
         let Some(open) = self.open.remove(&txn) else { return };
-        let shards: Arc<[NodeId]> = open.parts.iter().map(|part| part.0).collect();
+        let shards: Rc<[NodeId]> = open.parts.iter().map(|part| part.0).collect();
         let early = self.has(Bug::CommitUnlogged);
         if early {
             self.tell(txn, stamp, open.from, &shards, turn);
         }
-        self.force(Kept::Commit(txn, Arc::new((shards.clone(), stamp))), turn);
+        self.force(Kept::Commit(txn, Rc::new((shards.clone(), stamp))), turn);
         if !early {
             self.tell(txn, stamp, open.from, &shards, turn);
         }

@@ -7,7 +7,7 @@ use super::message::{Timer, Txn, What, Work};
 use super::node::{Node, Out};
 use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a transfer does that finds a lock.
@@ -26,13 +26,13 @@ pub enum Locking {
 #[derive(Clone, Debug)]
 pub(super) struct Waiter {
     from: NodeId,
-    work: Arc<Work>,
+    work: Rc<Work>,
     holder: Txn,
 }
 
 impl Node {
     /// Lets a part wait if one of its accounts is locked; true if it does.
-    pub(super) fn waits(&mut self, from: NodeId, work: &Arc<Work>, turn: Out<'_, '_>) -> bool {
+    pub(super) fn waits(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) -> bool {
         if self.setting.locking == Locking::Refuse || self.books.has_seen(work.txn) {
             return false;
         }

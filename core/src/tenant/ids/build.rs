@@ -9,7 +9,7 @@ use crate::tenant::setup::{Builder, Head, NoOrder, NoWay, Setup};
 use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Setup for Spec {
@@ -71,7 +71,7 @@ impl Setup for Spec {
     fn build(&self, builder: &mut impl Builder) {
         for number in 1..=self.nodes {
             let node = builder.enroll(&format!("n{number}"), Role::Maker);
-            builder.install(node, Config::Ids(Arc::new(self.build(number))));
+            builder.install(node, Config::Ids(Rc::new(self.build(number))));
         }
     }
 

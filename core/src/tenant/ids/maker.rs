@@ -10,7 +10,7 @@ use crate::base::{Span, Time};
 use crate::client::{Noted, Reply};
 use crate::machine::{Input, Machine, Turn};
 use crate::unique::{Backwards, Kind, Maker, Refusal};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a maker is told at first.
@@ -39,7 +39,7 @@ const TICK: Span = Span::millis(1);
 /// The machine that makes ids.
 #[derive(Clone, Debug)]
 pub struct Making {
-    config: Arc<MakerConfig>,
+    config: Rc<MakerConfig>,
     maker: Maker,
     every: Span,
     /// Asked for, from the first on; the part of an ask that is not whole yet, in millionths of it.
@@ -69,7 +69,7 @@ pub enum Trouble {
 
 impl Making {
     /// Starts behind what was given before.
-    fn start(config: &Arc<MakerConfig>, given: u32, turn: &mut Turn<'_, Self>) -> Self {
+    fn start(config: &Rc<MakerConfig>, given: u32, turn: &mut Turn<'_, Self>) -> Self {
         let rate = u128::from(config.rate.max(1));
         let every = Span((1_000_000_000_000 / rate).clamp(TICK.0.into(), 1 << 50) as u64);
         let maker = Maker::new(config.kind, u64::from(config.number), config.backwards);
@@ -155,13 +155,13 @@ impl Making {
             if !made.ids.is_empty() {
                 turn.save(Given(self.given));
             }
-            turn.note(Note::Made(Arc::new(made)));
+            turn.note(Note::Made(Rc::new(made)));
         }
     }
 }
 
 impl Machine for Making {
-    type Config = Arc<MakerConfig>;
+    type Config = Rc<MakerConfig>;
     /// How many ids it has given.
     type Durable = u32;
     type Write = Given;
@@ -171,7 +171,7 @@ impl Machine for Making {
     type Reply = Reply;
     type Note = Noted<Note>;
 
-    fn boot(config: &Arc<MakerConfig>, given: &u32, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Rc<MakerConfig>, given: &u32, turn: &mut Turn<'_, Self>) -> Self {
         Self::start(config, *given, turn)
     }
 

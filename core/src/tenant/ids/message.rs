@@ -4,7 +4,7 @@ use super::maker::Trouble;
 use crate::base::Form;
 use crate::base::hash::tagged;
 use crate::unique::Kind;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Makers of ids say nothing to each other.
@@ -41,7 +41,7 @@ pub enum Timer {
 #[derive(Clone, Debug)]
 pub enum Note {
     /// The node made ids.
-    Made(Arc<Made>),
+    Made(Rc<Made>),
     /// Something keeps the node from making ids.
     Trouble(Trouble),
 }

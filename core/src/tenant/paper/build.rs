@@ -10,8 +10,8 @@ use crate::tenant::setup::{Builder, Change, Head, NoOrder, NoWay, Setup};
 use crate::tenant::{Config, Found, Site, strategy};
 use crate::text::Entry;
 use crate::text::reader::{Read, Reader};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 /// What a survey has beside its machine.
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ impl Setup for Spec {
         let survey = builder.enroll("survey", Role::Survey);
         let Given { nodes, keys, start } = builder.survey();
         let config = self.build(&builder.cluster().head.strategy, nodes, keys, start);
-        builder.install(survey, Config::Paper(Arc::new(config)));
+        builder.install(survey, Config::Paper(Rc::new(config)));
         Built { survey }
     }
 

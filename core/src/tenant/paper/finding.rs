@@ -1,7 +1,7 @@
 //! A change on paper, and what it has made of the keys.
 
 use crate::base::hash::tagged;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -11,17 +11,17 @@ pub enum Revision {
     /// The first placing.
     Start,
     /// A node comes, with that weight in hundredths.
-    Join(Arc<str>, u32),
+    Join(Rc<str>, u32),
     /// A node goes.
-    Leave(Arc<str>),
+    Leave(Rc<str>),
     /// A node has another weight.
-    Weight(Arc<str>, u32),
+    Weight(Rc<str>, u32),
     /// A range is cut so that a new one begins at this key.
-    Split(Arc<str>),
+    Split(Rc<str>),
     /// The range that begins at this key is joined to the one before it.
-    Merge(Arc<str>),
+    Merge(Rc<str>),
     /// What a key belongs to is laid on a node.
-    Give(Arc<str>, Arc<str>),
+    Give(Rc<str>, Rc<str>),
 }
 
 tagged!(Revision {
@@ -38,7 +38,7 @@ tagged!(Revision {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Holding {
     /// The node.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// Its weight in hundredths.
     pub weight: u32,
     /// Keys on it.
@@ -65,7 +65,7 @@ pub struct Finding {
     /// The nodes.
     pub nodes: Vec<Holding>,
     /// The node that left in this change.
-    pub left: Option<Arc<str>>,
+    pub left: Option<Rc<str>>,
     /// How many nodes a range query asks, in the mean, in thousandths.
     pub fan_out: u32,
     /// What a router must remember, in bytes.

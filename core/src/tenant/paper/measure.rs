@@ -6,14 +6,14 @@ use crate::base::number::{Number, Reading, even, part, whole};
 use crate::base::{NodeId, Time};
 use crate::metric::Common;
 use crate::tenant::Measure;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What one survey found last.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
     /// It, if it has found anything.
-    pub finding: Option<Arc<Finding>>,
+    pub finding: Option<Rc<Finding>>,
 }
 
 impl Measure for Measures {

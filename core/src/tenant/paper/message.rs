@@ -3,7 +3,7 @@
 use super::finding::{Finding, Revision};
 use crate::base::Form;
 use crate::base::hash::tagged;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// Paper says nothing to anybody.
 #[derive(Clone, Debug, Hash)]
@@ -46,7 +46,7 @@ tagged!(Request {
 #[derive(Clone, Debug)]
 pub enum Note {
     /// A survey wrote down what it found.
-    Surveyed(Arc<Finding>),
+    Surveyed(Rc<Finding>),
 }
 
 tagged!(Note {

@@ -5,7 +5,7 @@ use crate::placement::Strategy;
 use crate::placement::keys::KeySet;
 use crate::placement::placing::Start;
 use crate::text::reader::{Read, Reader};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What is asked of the paper.
@@ -37,11 +37,11 @@ impl Spec {
     pub fn build(
         &self,
         strategy: &Strategy,
-        nodes: Vec<(Arc<str>, u32)>,
-        keys: Arc<KeySet>,
-        start: Arc<Start>,
+        nodes: Vec<(Rc<str>, u32)>,
+        keys: Rc<KeySet>,
+        start: Rc<Start>,
     ) -> SurveyConfig {
-        let strategy = Arc::new(strategy.clone());
+        let strategy = Rc::new(strategy.clone());
         SurveyConfig { strategy, nodes, keys, start, scan: self.scan }
     }
 }
@@ -60,9 +60,9 @@ mod tests {
         assert!(reader.accept(","));
         assert!(matches!(spec.option(&mut reader), Ok(false)));
         assert_eq!(spec, Spec { scan: 50_000 });
-        let keys = Arc::new(KeySet::default());
-        let nodes = Vec::from([(Arc::from("n1"), 100)]);
-        let start = Arc::new(Start::of(&Strategy::Modulo, &nodes, &keys));
+        let keys = Rc::new(KeySet::default());
+        let nodes = Vec::from([(Rc::from("n1"), 100)]);
+        let start = Rc::new(Start::of(&Strategy::Modulo, &nodes, &keys));
         assert_eq!(spec.build(&Strategy::Modulo, nodes, keys, start).scan, 50_000);
     }
 }

@@ -18,20 +18,20 @@ use crate::placement::placing::{Placing, Start};
 use crate::placement::ring::Circle;
 use crate::placement::{Place, Placed, Placement, Spot, Strategy};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a survey is told at first.
 #[derive(Clone, Debug)]
 pub struct SurveyConfig {
     /// How keys are placed.
-    pub strategy: Arc<Strategy>,
+    pub strategy: Rc<Strategy>,
     /// The nodes at the start, by name, with their weights in hundredths.
-    pub nodes: Vec<(Arc<str>, u32)>,
+    pub nodes: Vec<(Rc<str>, u32)>,
     /// The keys.
-    pub keys: Arc<KeySet>,
+    pub keys: Rc<KeySet>,
     /// Where they are placed at the start.
-    pub start: Arc<Start>,
+    pub start: Rc<Start>,
     /// What share of all keys a range query is about, in millionths.
     pub scan: u32,
 }
@@ -39,23 +39,23 @@ pub struct SurveyConfig {
 /// The machine that keeps the paper.
 #[derive(Clone, Debug)]
 pub struct Survey {
-    config: Arc<SurveyConfig>,
+    config: Rc<SurveyConfig>,
     /// All nodes that ever were, by number, with their names.
-    names: Vec<Arc<str>>,
+    names: Vec<Rc<str>>,
     /// Those that are there, with their weights.
     nodes: Vec<(NodeId, u32)>,
-    placed: Arc<Placed>,
-    held: Arc<Vec<NodeId>>,
+    placed: Rc<Placed>,
+    held: Rc<Vec<NodeId>>,
     /// Where each key was before the last change.
-    before: Arc<Vec<NodeId>>,
-    finding: Option<Arc<Finding>>,
+    before: Rc<Vec<NodeId>>,
+    finding: Option<Rc<Finding>>,
     /// The next change, while it is worked out ahead of the request for it, and once it is.
     working: Option<Box<Revising>>,
     prepared: Option<Box<Revising>>,
 }
 
 impl Machine for Survey {
-    type Config = Arc<SurveyConfig>;
+    type Config = Rc<SurveyConfig>;
     type Durable = ();
     type Write = Write;
     type Message = Message;
@@ -64,7 +64,7 @@ impl Machine for Survey {
     type Reply = Reply;
     type Note = Noted<Note>;
 
-    fn boot(config: &Arc<SurveyConfig>, (): &(), turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Rc<SurveyConfig>, (): &(), turn: &mut Turn<'_, Self>) -> Self {
         Self::start(config, turn)
     }
 
@@ -107,8 +107,8 @@ impl Machine for Survey {
 
 impl Survey {
     /// Places the keys for the first time.
-    fn start(config: &Arc<SurveyConfig>, turn: &mut Turn<'_, Self>) -> Self {
-        let names: Vec<Arc<str>> = config.nodes.iter().map(|(name, _)| name.clone()).collect();
+    fn start(config: &Rc<SurveyConfig>, turn: &mut Turn<'_, Self>) -> Self {
+        let names: Vec<Rc<str>> = config.nodes.iter().map(|(name, _)| name.clone()).collect();
         let nodes: Vec<(NodeId, u32)> = (0..)
             .zip(&config.nodes)
             .map(|(number, (_, weight))| (NodeId(number), *weight))
@@ -170,7 +170,7 @@ impl Survey {
 
     /// What was found last.
     #[must_use]
-    pub fn finding(&self) -> Option<&Arc<Finding>> {
+    pub fn finding(&self) -> Option<&Rc<Finding>> {
         self.finding.as_ref()
     }
 
@@ -264,8 +264,8 @@ impl Survey {
         let Some(placing) = placing else { return };
         let (placed, held) = placing.finish();
         (self.names, self.nodes) = (names, nodes);
-        self.before = core::mem::replace(&mut self.held, Arc::new(held));
-        self.placed = Arc::new(placed);
+        self.before = core::mem::replace(&mut self.held, Rc::new(held));
+        self.placed = Rc::new(placed);
         let before = self.before.clone();
         self.find(revision, &before, expected, turn);
     }
@@ -303,7 +303,7 @@ impl Survey {
             heirs.insert(*to);
         }
         let last = self.finding.as_deref();
-        let finding = Arc::new(Finding {
+        let finding = Rc::new(Finding {
             left: match &revision {
                 Revision::Leave(name) => Some(name.clone()),
                 _ => None,
@@ -395,7 +395,7 @@ impl Survey {
 #[derive(Clone, Debug)]
 pub struct Revising {
     revision: Revision,
-    names: Vec<Arc<str>>,
+    names: Vec<Rc<str>>,
     nodes: Vec<(NodeId, u32)>,
     expected: u32,
     placing: Option<Placing>,
@@ -413,7 +413,7 @@ impl Revising {
         self.placing.as_ref().map_or((0, 0), Placing::progress)
     }
 
-    fn number(&mut self, name: &Arc<str>) -> NodeId {
+    fn number(&mut self, name: &Rc<str>) -> NodeId {
         let at = self.names.iter().position(|known| known == name).unwrap_or_else(|| {
             self.names.push(name.clone());
             self.names.len() - 1

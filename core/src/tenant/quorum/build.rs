@@ -20,15 +20,15 @@ use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What a store has beside its machines.
 #[derive(Clone, Debug)]
 pub struct Built {
     /// Who the homes of a key are.
-    pub layout: Arc<Layout>,
+    pub layout: Rc<Layout>,
 }
 
 /// The order that nodes compare what they hold with all others.
@@ -128,11 +128,11 @@ impl Setup for Spec {
         for number in 1..=head.nodes {
             let short = format!("n{number}");
             let node = builder.enroll(&short, Role::Storage);
-            nodes.push((node, Arc::from(short.as_str()), site(&short, builder)));
+            nodes.push((node, Rc::from(short.as_str()), site(&short, builder)));
         }
-        let layout = Arc::new(Layout::new(&nodes, head.replicas as usize));
+        let layout = Rc::new(Layout::new(&nodes, head.replicas as usize));
         let bugs: Vec<_> = builder.bugs().iter().filter_map(|bug| bug.quorum()).collect();
-        let config = Arc::new(self.build(layout.clone(), &bugs));
+        let config = Rc::new(self.build(layout.clone(), &bugs));
         for (node, ..) in nodes {
             builder.install(node, Config::Node(config.clone()).into());
         }
@@ -182,7 +182,7 @@ impl Setup for Spec {
         Some(MapFact { points: built.layout.points().to_vec(), members, ..MapFact::default() })
     }
 
-    fn lay(durable: &mut Durable, batch: &Arc<Batch>) {
+    fn lay(durable: &mut Durable, batch: &Rc<Batch>) {
         for item in &batch.items {
             durable.quorum.records.put(Record::loaded(item.clone()));
         }
@@ -198,7 +198,7 @@ impl Setup for Spec {
             writes: self.writes(),
         };
         let config = ClientConfig::new(builder.cluster().head.timeout, start);
-        Some(Config::Client(Arc::new(config)).into())
+        Some(Config::Client(Rc::new(config)).into())
     }
 
     fn order(order: &Order) -> Option<Request> {

@@ -10,8 +10,8 @@ use crate::quorum::{Context, Tree};
 use crate::store::{CowMap, Key};
 use crate::tenant::Site;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What a machine has to say about itself, in lines with a label.
@@ -120,7 +120,7 @@ pub const LEAVES: u32 = 1 << DEPTH;
 /// More records than this are not compared for a screen.
 const RECORDS_MAX: u64 = 20_000;
 
-fn setup(site: Site<'_, Process>) -> Option<Arc<NodeConfig>> {
+fn setup(site: Site<'_, Process>) -> Option<Rc<NodeConfig>> {
     site.nodes().find_map(|node| match site.config(node)? {
         Config::Node(config) => Some(config.clone()),
         Config::Client(_) => None,

@@ -19,8 +19,8 @@ use crate::tenant::Known;
 /// Everything is watched together with the measures.
 pub use crate::tenant::Unwatched as Laws;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use state::{Open, State};
 
@@ -156,7 +156,7 @@ impl Watch {
     }
 
     /// The keys whose homes differ, with what each home holds.
-    pub fn apart(&self) -> impl Iterator<Item = (&Key, &[(NodeId, Arc<Cells>)])> {
+    pub fn apart(&self) -> impl Iterator<Item = (&Key, &[(NodeId, Rc<Cells>)])> {
         let apart = self.keys.iter().filter(|state| state.differs.is_some());
         apart.map(|state| (&state.key, &*state.holders))
     }

@@ -6,7 +6,7 @@ use crate::placement::ring::shares;
 use crate::placement::{Place, Placement, Ring};
 use crate::quorum::{Preference, Site};
 use crate::store::Key;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Points of each node on the ring.
@@ -25,7 +25,7 @@ impl Layout {
     /// The layout of nodes with their names and places, with so many copies of each key: as many in each
     /// region as can be, the first ones getting what is left over.
     #[must_use]
-    pub fn new(nodes: &[(NodeId, Arc<str>, Site)], copies: usize) -> Self {
+    pub fn new(nodes: &[(NodeId, Rc<str>, Site)], copies: usize) -> Self {
         let (mut ring, mut sites) = (Ring::new(VNODES), VecMap::new());
         let mut regions: Vec<u32> = Vec::new();
         for (node, name, site) in nodes {
@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn copies_are_dealt_out_to_regions_and_homes_are_the_first_clockwise() {
         let site = |number: u32| Site { region: number % 2 + 1, rack: number };
-        let nodes: Vec<(NodeId, Arc<str>, Site)> = (0..6)
+        let nodes: Vec<(NodeId, Rc<str>, Site)> = (0..6)
             .map(|number| (NodeId(number), format!("n{number}").as_str().into(), site(number)))
             .collect();
         let layout = Layout::new(&nodes, 3);

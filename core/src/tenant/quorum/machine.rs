@@ -11,7 +11,7 @@ use crate::machine::{Input, Machine, Turn};
 use crate::quorum::Hint;
 use crate::store::CowMap;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A turn of any of them.
@@ -30,9 +30,9 @@ pub enum Process {
 #[derive(Clone, Debug)]
 pub enum Config {
     /// For one that holds records.
-    Node(Arc<NodeConfig>),
+    Node(Rc<NodeConfig>),
     /// For one that reads and writes.
-    Client(Arc<ClientConfig>),
+    Client(Rc<ClientConfig>),
 }
 
 /// What survives a crash.
@@ -98,7 +98,7 @@ impl Machine for Process {
             // The first records are whole, the rest never was; a single one carries its checksum.
             Write::Records(records) => {
                 let kept = rng.below(records.len() as u64) as usize;
-                (kept > 0).then(|| Write::Records(Arc::new(records[..kept].to_vec())))
+                (kept > 0).then(|| Write::Records(Rc::new(records[..kept].to_vec())))
             }
             Write::Record(_)
             | Write::Hint(_)

@@ -9,7 +9,7 @@ use crate::client::workload::Workload;
 use crate::quorum::{Context, Dot, Hint, Level, Tree};
 use crate::store::{Key, Value, Version};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Why a record goes to another node.
@@ -65,20 +65,20 @@ pub struct Coordinated {
     /// The value is that the key is gone.
     pub gone: bool,
     /// The homes of the key.
-    pub homes: Arc<[NodeId]>,
+    pub homes: Rc<[NodeId]>,
 }
 
 /// Where the hashes of two nodes differ, and what one of them holds there.
 #[derive(Clone, Debug, Hash)]
 pub struct Differs {
     /// The stretches.
-    pub leaves: Arc<[u32]>,
+    pub leaves: Rc<[u32]>,
     /// Behind which place the records stand; from the first one on if 0.
     pub after: u64,
     /// Up to which place.
     pub until: u64,
     /// The records there.
-    pub records: Arc<[Record]>,
+    pub records: Rc<[Record]>,
 }
 
 /// What a node whose disk was emptied held.
@@ -91,7 +91,7 @@ pub struct Refilled {
     /// Up to which place; the last one if there are no more.
     pub until: u64,
     /// The records there.
-    pub records: Arc<[Record]>,
+    pub records: Rc<[Record]>,
 }
 
 /// What a client begins to write.
@@ -113,11 +113,11 @@ pub struct Writes {
 #[derive(Clone, Debug, Hash)]
 pub struct Booted {
     /// The records.
-    pub records: Arc<[Record]>,
+    pub records: Rc<[Record]>,
     /// The hints, by number.
-    pub hints: Arc<[(u64, Record)]>,
+    pub hints: Rc<[(u64, Record)]>,
     /// The homes of each record's key.
-    pub homes: Arc<[Arc<[NodeId]>]>,
+    pub homes: Rc<[Rc<[NodeId]>]>,
     /// It sees that its disk was emptied.
     pub emptied: bool,
 }
@@ -141,7 +141,7 @@ pub enum Message {
         /// The client's number for it.
         op: u32,
         /// What they say.
-        cells: Arc<Cells>,
+        cells: Rc<Cells>,
         /// How many copies have answered.
         copies: u32,
     },
@@ -175,7 +175,7 @@ pub enum Message {
         /// The number of the question.
         token: u32,
         /// The values; none if nobody has written here.
-        cells: Arc<Cells>,
+        cells: Rc<Cells>,
     },
     /// Node to node: take this in.
     Replicate {
@@ -201,14 +201,14 @@ pub enum Message {
     /// Node to node: my hashes of the keys that both of us are homes of.
     Compare {
         /// The hashes.
-        tree: Arc<Tree>,
+        tree: Rc<Tree>,
     },
     /// Node to node: our hashes differ in these stretches, where I hold this from one place to another.
     Differs(Box<Differs>),
     /// Node to node: what you lack, or have older values of.
     Missing {
         /// The records.
-        records: Arc<[Record]>,
+        records: Rc<[Record]>,
     },
     /// Home to coordinator: my disk was emptied, and I do not know yet what I held.
     Unknown {
@@ -238,7 +238,7 @@ pub enum Message {
         /// The client's number for it.
         op: u32,
         /// What was found.
-        rows: Arc<Rows>,
+        rows: Rc<Rows>,
     },
     /// Coordinator to every node: your first records from a key on.
     ReadRange {
@@ -254,7 +254,7 @@ pub enum Message {
         /// The number of the question.
         token: u32,
         /// The records, in order.
-        records: Arc<[Record]>,
+        records: Rc<[Record]>,
     },
 }
 
@@ -443,7 +443,7 @@ pub enum Request {
     /// To a client: write a key; gone to delete it.
     Put(Key, Box<Value>, Option<Level>),
     /// To a client: work like this from now on; nothing stops it.
-    Work(Option<Arc<Workload>>),
+    Work(Option<Rc<Workload>>),
     /// To a node: compare what you hold with all others, now.
     Repair,
     /// To a client: read so many keys from one on.
@@ -484,7 +484,7 @@ pub enum Note {
         /// Its number for it.
         op: u32,
         /// The versions.
-        versions: Arc<[Version]>,
+        versions: Rc<[Version]>,
         /// Of these, how many have a value.
         alive: u32,
         /// How many copies have answered.
@@ -507,7 +507,7 @@ pub enum Note {
         /// Its number for it.
         op: u32,
         /// The homes.
-        homes: Arc<[NodeId]>,
+        homes: Rc<[NodeId]>,
     },
     /// A client gives an operation up.
     GaveUp {
@@ -534,7 +534,7 @@ pub enum Note {
         /// For whom.
         home: NodeId,
         /// What.
-        record: Arc<Record>,
+        record: Rc<Record>,
     },
     /// The node for which a hint was kept has it.
     HandedOver {
@@ -548,7 +548,7 @@ pub enum Note {
     /// Hints were given up for their age.
     Expired {
         /// Their numbers with this node.
-        numbers: Arc<[u64]>,
+        numbers: Rc<[u64]>,
     },
     /// A read found more than one value: writers had not seen each other.
     Siblings {
@@ -562,7 +562,7 @@ pub enum Note {
         /// The key.
         key: Key,
         /// Who lacked something.
-        behind: Arc<Vec<NodeId>>,
+        behind: Rc<Vec<NodeId>>,
     },
     /// Two nodes have compared hashes: so many stretches differ.
     Compared {
@@ -609,7 +609,7 @@ pub enum Write {
     /// What a key holds now.
     Record(Box<Record>),
     /// What many keys hold now.
-    Records(Arc<Vec<Record>>),
+    Records(Rc<Vec<Record>>),
     /// A hint to keep.
     Hint(Box<Hint<Record>>),
     /// A hint that is not needed any more.

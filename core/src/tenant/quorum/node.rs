@@ -29,7 +29,7 @@ use crate::machine::Input;
 use crate::quorum::Hints;
 use crate::store::{CowMap, Key};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use collect::Confirming;
 use coordinate::{Getting, Putting};
@@ -42,17 +42,17 @@ pub use entropy::DEPTH;
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     /// Who is there, and who the homes of a key are.
-    pub layout: Arc<Layout>,
+    pub layout: Rc<Layout>,
     /// How the store is set up.
     pub spec: Spec,
     /// The mistakes that are switched on.
-    pub bugs: Arc<[Bug]>,
+    pub bugs: Rc<[Bug]>,
 }
 
 /// The machine that holds records and coordinates.
 #[derive(Clone, Debug)]
 pub struct Node {
-    config: Arc<NodeConfig>,
+    config: Rc<NodeConfig>,
     records: CowMap<Record>,
     hints: Hints<Record>,
     /// How many writes were ordered since the start, and which was the last one to each place.
@@ -87,7 +87,7 @@ pub struct Node {
 
 impl Node {
     /// Starts from what is on the disk.
-    pub fn boot(config: &Arc<NodeConfig>, disk: &Durable, turn: &mut ProcessTurn<'_>) -> Self {
+    pub fn boot(config: &Rc<NodeConfig>, disk: &Durable, turn: &mut ProcessTurn<'_>) -> Self {
         let spec = &config.spec;
         let kept = disk.hints.values().cloned();
         let mut node = Self {
@@ -117,7 +117,7 @@ impl Node {
         let hints: Vec<(u64, Record)> =
             node.hints.iter().map(|hint| (hint.number, hint.what.clone())).collect();
         let homes = |record: &Record| config.layout.preference(&record.key).homes.into();
-        let homes: Vec<Arc<[NodeId]>> = records.iter().map(homes).collect();
+        let homes: Vec<Rc<[NodeId]>> = records.iter().map(homes).collect();
         let (records, hints, homes) = (records.into(), hints.into(), homes.into());
         let emptied = disk.emptied;
         turn.note(Note::Booted(Box::new(Booted { records, hints, homes, emptied })));
@@ -256,9 +256,9 @@ impl Node {
     }
 
     /// What it holds of a key; no values if nobody has written here.
-    fn cells(&self, key: &Key) -> Arc<Cells> {
+    fn cells(&self, key: &Key) -> Rc<Cells> {
         let record = self.records.get(key);
-        record.map_or_else(Arc::default, |record| record.cells.clone())
+        record.map_or_else(Rc::default, |record| record.cells.clone())
     }
 
     /// What is said next waits until the last write to a key has landed.
@@ -311,7 +311,7 @@ impl Node {
         if self.config.spec.lww {
             settle(&mut cells);
         }
-        is_new.then(|| Record { key: record.key.clone(), cells: Arc::new(cells) })
+        is_new.then(|| Record { key: record.key.clone(), cells: Rc::new(cells) })
     }
 
     /// Takes a record in; true if that changed something, which is then on its way to the disk.
@@ -369,7 +369,7 @@ impl Node {
         if new.is_empty() {
             return;
         }
-        let new = Arc::new(new);
+        let new = Rc::new(new);
         for record in new.iter() {
             self.records.put(record.clone());
         }

@@ -21,7 +21,7 @@ use crate::client::{self, Alarm, Heard, Op, Operation, Outcome, Reach, Scan, Ver
 use crate::quorum::{Actor, Context, Dot, Level};
 use crate::store::{CowMap, Item, Key, Keyed, Value, Version};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a client is told at first.
@@ -31,7 +31,7 @@ pub type ClientConfig = client::Config<Start>;
 #[derive(Clone, Debug)]
 pub struct Start {
     /// Who is there, and who the homes of a key are.
-    pub layout: Arc<Layout>,
+    pub layout: Rc<Layout>,
     /// Last write wins: what was seen does not matter.
     pub lww: bool,
     /// Nodes that are no home of a key may coordinate when no home answers.
@@ -78,7 +78,7 @@ impl Keyed for Seen {
 /// The way to a quorum store.
 #[derive(Clone, Debug)]
 pub struct ByHomes {
-    config: Arc<ClientConfig>,
+    config: Rc<ClientConfig>,
     seen: CowMap<Seen>,
     /// The greatest version that this start has given to a write.
     last: Version,
@@ -157,7 +157,7 @@ impl ByHomes {
         match newest(cells) {
             Some(cell) if cell.value != Value::Gone => {
                 let (version, value) = (cell.version, cell.value.clone());
-                Outcome::Found(Arc::new(Item { key, version, value }))
+                Outcome::Found(Rc::new(Item { key, version, value }))
             }
             Some(_) | None => Outcome::Absent,
         }
@@ -191,7 +191,7 @@ impl Reach for ByHomes {
 
     /// The number of the first operation is drawn from chance: what an earlier start has asked must not be
     /// answered to this one.
-    fn boot(config: &Arc<ClientConfig>, turn: &mut ProcessTurn<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, turn: &mut ProcessTurn<'_>) -> (Self, u32) {
         let chance = turn.rng.bits();
         let actor = Actor(Fold::of(&(turn.id, chance)));
         let (config, seen, last) = (config.clone(), CowMap::default(), Version(0));
@@ -354,7 +354,7 @@ impl Reach for ByHomes {
                 seen.learn(*dot);
                 let (version, value) = (cell.version, cell.value.clone());
                 self.see(&key, &seen, version, false);
-                let written = Outcome::Written(Arc::new(Item { key, version, value }));
+                let written = Outcome::Written(Rc::new(Item { key, version, value }));
                 Some((op, Heard::Ended([written])))
             }
             Message::Rows { op, rows } => {

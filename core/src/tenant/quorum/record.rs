@@ -4,7 +4,7 @@ use crate::base::hash::Fold;
 use crate::base::{Span, Time};
 use crate::quorum::{Actor, Context, Siblings};
 use crate::store::{Item, Key, Keyed, Value, Version};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// One value of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -24,7 +24,7 @@ pub struct Record {
     /// The key.
     pub key: Key,
     /// Its values.
-    pub cells: Arc<Cells>,
+    pub cells: Rc<Cells>,
 }
 
 impl core::hash::Hash for Record {
@@ -87,7 +87,7 @@ impl Record {
         let mut cells = Cells::default();
         let cell = Cell { version: item.version, value: item.value };
         cells.write(&Context::default(), LOADER, cell);
-        Self { key: item.key, cells: Arc::new(cells) }
+        Self { key: item.key, cells: Rc::new(cells) }
     }
 
     /// How many bytes it takes.

@@ -7,8 +7,8 @@ use crate::base::Span;
 use crate::tenant::NODES_MAX;
 use crate::text::reader::{Read, Reader};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 /// A key has at most so many copies.
 const REPLICAS_MAX: u64 = 8;
@@ -227,7 +227,7 @@ impl Spec {
 
     /// What a node is told at first, with the mistakes that the text switches on.
     #[must_use]
-    pub fn build(&self, layout: Arc<Layout>, bugs: &[Bug]) -> NodeConfig {
+    pub fn build(&self, layout: Rc<Layout>, bugs: &[Bug]) -> NodeConfig {
         NodeConfig { layout, spec: *self, bugs: bugs.into() }
     }
 }
@@ -274,7 +274,7 @@ mod tests {
         assert_eq!((spec.entropy, spec.grace), (Some(Span::seconds(5)), Span::seconds(4)));
         assert!(spec.hints_last < spec.grace);
         assert_eq!(spec.wait, Span::millis(20));
-        let built = spec.build(Arc::new(Layout::new(&[], 3)), &[Bug::DropHints]);
+        let built = spec.build(Rc::new(Layout::new(&[], 3)), &[Bug::DropHints]);
         assert_eq!((built.spec, &built.bugs[..]), (spec, &[Bug::DropHints][..]));
         assert_eq!(read("5 nodes, no read-repair").map(|(spec, _)| spec.read_repair), Ok(false));
         let (plain, _) = read("4 copies, 5 nodes").expect("it reads");

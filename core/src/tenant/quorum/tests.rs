@@ -19,14 +19,14 @@ use crate::sim::{Cut, DiskProfile, Event, Kind, LinkProfile, Side, World};
 use crate::store::{Item, Key, Value, Version};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A store of nodes numbered from 0, and its clients behind them.
 struct Store {
     world: World<Process>,
-    layout: Arc<Layout>,
+    layout: Rc<Layout>,
     nodes: u32,
     laws: Watch,
     notes: Vec<Note>,
@@ -35,12 +35,12 @@ struct Store {
 
 impl Store {
     fn new(seed: u64, nodes: u32, spec: Spec, bugs: &[Bug]) -> Self {
-        let row: Vec<(NodeId, Arc<str>, Site)> = (0..nodes)
+        let row: Vec<(NodeId, Rc<str>, Site)> = (0..nodes)
             .map(|node| (NodeId(node), format!("n{node}").as_str().into(), Site::default()))
             .collect();
-        let layout = Arc::new(Layout::new(&row, spec.replicas as usize));
+        let layout = Rc::new(Layout::new(&row, spec.replicas as usize));
         let mut world = World::new(seed, LinkProfile::default());
-        let config = Arc::new(spec.build(layout.clone(), bugs));
+        let config = Rc::new(spec.build(layout.clone(), bugs));
         for node in 0..nodes {
             let config = Config::Node(config.clone());
             world.add(u64::from(node), config, DiskProfile::default());
@@ -55,7 +55,7 @@ impl Store {
                 writes: spec.writes(),
             };
             let config = ClientConfig::new((Span::millis(150), Span::seconds(1)), start);
-            let config = Config::Client(Arc::new(config));
+            let config = Config::Client(Rc::new(config));
             world.add(100 + client, config, DiskProfile::default());
         }
         let (laws, notes, replies) = (Watch::default(), Vec::new(), Vec::new());

@@ -21,8 +21,8 @@ use crate::tenant::{
 use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A replicated store is preloaded with at most so many keys.
@@ -34,9 +34,9 @@ const READMITTED: Span = Span::seconds(8);
 #[derive(Clone, Debug)]
 pub struct Built {
     /// The voters that it begins with.
-    pub founders: Arc<[NodeId]>,
+    pub founders: Rc<[NodeId]>,
     /// What every replica holds before the first entry.
-    pub preloaded: Arc<[Item]>,
+    pub preloaded: Rc<[Item]>,
 }
 
 impl Setup for Spec {
@@ -191,7 +191,7 @@ impl Setup for Spec {
         let replicas = builder.of_role(Role::Replica).into();
         let start = Start { replicas, reading: self.reading };
         let config = ClientConfig::new(builder.cluster().head.timeout, start);
-        Some(Config::Client(Arc::new(config)).into())
+        Some(Config::Client(Rc::new(config)).into())
     }
 
     fn order(order: &Order) -> Option<Request> {
@@ -238,10 +238,10 @@ fn config(
     members: Membership,
     joins: Option<bool>,
     builder: &impl Builder,
-) -> Arc<ReplicaConfig> {
+) -> Rc<ReplicaConfig> {
     let bugs: Vec<_> = builder.bugs().iter().filter_map(|bug| bug.replicated()).collect();
     let (founders, preloaded) = (built.founders.clone(), built.preloaded.clone());
-    Arc::new(spec.build(Founding { founders, members, preloaded, joins }, &bugs))
+    Rc::new(spec.build(Founding { founders, members, preloaded, joins }, &bugs))
 }
 
 /// Lets a node start that asks to belong; one that is there already is turned on.

@@ -6,7 +6,7 @@ use crate::client::Op;
 use crate::raft::{self, Body, Entry, Term, What};
 use crate::store::{Item, Value};
 use crate::tenant::Forgery;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// The changed message; nothing if there is nothing in it to change.
 #[must_use]
@@ -14,7 +14,7 @@ pub fn forge(message: &Message, forgery: &Forgery) -> Option<Message> {
     match (forgery, message) {
         (Forgery::Term(term), Message::Raft(message)) => {
             let body = message.body.clone();
-            Some(Message::Raft(Arc::new(raft::Message {
+            Some(Message::Raft(Rc::new(raft::Message {
                 term: Term(*term),
                 replica: message.replica,
                 to: message.to,
@@ -29,13 +29,13 @@ pub fn forge(message: &Message, forgery: &Forgery) -> Option<Message> {
                 What::Command(command) => {
                     let acts = command.acts.iter().map(|act| forged(act, value)).collect();
                     let command = Command::new(command.session, command.seq, acts);
-                    Entry::new(entry.term, What::Command(Arc::new(command)))
+                    Entry::new(entry.term, What::Command(Rc::new(command)))
                 }
                 What::Nothing | What::Members(_) => entry.clone(),
             });
             let (prev, commit, acked) = (*prev, *commit, *acked);
             let body = Body::Append { prev, entries: entries.collect(), commit, acked };
-            Some(Message::Raft(Arc::new(raft::Message {
+            Some(Message::Raft(Rc::new(raft::Message {
                 term: message.term,
                 replica: message.replica,
                 to: message.to,
@@ -44,7 +44,7 @@ pub fn forge(message: &Message, forgery: &Forgery) -> Option<Message> {
         }
         (Forgery::Value(value), Message::ClientRequest(call)) => {
             let acts = call.acts.iter().map(|act| forged(act, value)).collect();
-            Some(Message::ClientRequest(Arc::new(ClientRequest {
+            Some(Message::ClientRequest(Rc::new(ClientRequest {
                 acts,
                 ..ClientRequest::clone(call)
             })))
@@ -53,7 +53,7 @@ pub fn forge(message: &Message, forgery: &Forgery) -> Option<Message> {
             let answer = answer.iter().map(|outcome| match outcome {
                 Outcome::Found(item) => {
                     let value = Value::Text(value.clone());
-                    Outcome::Found(Arc::new(Item { value, ..Item::clone(item) }))
+                    Outcome::Found(Rc::new(Item { value, ..Item::clone(item) }))
                 }
                 other => other.clone(),
             });
@@ -63,7 +63,7 @@ pub fn forge(message: &Message, forgery: &Forgery) -> Option<Message> {
     }
 }
 
-fn forged(act: &Op, value: &Arc<str>) -> Op {
+fn forged(act: &Op, value: &Rc<str>) -> Op {
     let value = act.value.as_ref().map(|_| Value::Text(value.clone()));
     Op { value, ..act.clone() }
 }

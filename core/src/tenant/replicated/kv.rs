@@ -11,7 +11,7 @@ use crate::base::vec_map::VecMap;
 use crate::client::{Op, Rows, Verb, scan};
 use crate::raft::{App, Index, Payload};
 use crate::store::{CowMap, Item, Key, Value, Version};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -26,7 +26,7 @@ pub struct Command {
     /// Its number among the client's.
     pub seq: u32,
     /// What to do; empty for a log that is only asked where it stands.
-    pub acts: Arc<[Op]>,
+    pub acts: Rc<[Op]>,
     bytes: u64,
     digest: u64,
 }
@@ -36,7 +36,7 @@ carried!(struct Command { session, seq, acts, bytes, digest });
 impl Command {
     /// A command.
     #[must_use]
-    pub fn new(session: ClientId, seq: u32, acts: Arc<[Op]>) -> Self {
+    pub fn new(session: ClientId, seq: u32, acts: Rc<[Op]>) -> Self {
         let bytes = 12 + acts.iter().map(Op::bytes).sum::<u64>();
         let digest = Fold::of(&(session, seq, &acts));
         Self { session, seq, acts, bytes, digest }
@@ -50,7 +50,7 @@ impl Hash for Command {
 }
 
 /// What became of a command: an outcome for each act.
-pub type Answer = Arc<[Outcome]>;
+pub type Answer = Rc<[Outcome]>;
 
 /// The state of a replica.
 #[derive(Clone, Debug, Default)]
@@ -131,7 +131,7 @@ impl Store {
     /// What a read of a key finds.
     #[must_use]
     pub fn look(&self, key: &Key) -> Outcome {
-        self.get(key).map_or(Outcome::Absent, |item| Outcome::Found(Arc::new(item.clone())))
+        self.get(key).map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone())))
     }
 
     /// What a scan finds.
@@ -177,7 +177,7 @@ impl Store {
         let Some(value) = act.written(now) else { return self.look(&act.key) };
         let item = Item { key: act.key.clone(), version: Version(index.0), value };
         self.put(item.clone());
-        Outcome::Written(Arc::new(item))
+        Outcome::Written(Rc::new(item))
     }
 
     fn put(&mut self, item: Item) {
@@ -195,18 +195,18 @@ impl Store {
 pub struct Kv;
 
 impl Payload for Kv {
-    type Command = Arc<Command>;
-    type State = Arc<Store>;
+    type Command = Rc<Command>;
+    type State = Rc<Store>;
 
-    fn command_bytes(command: &Arc<Command>) -> u64 {
+    fn command_bytes(command: &Rc<Command>) -> u64 {
         command.bytes
     }
 
-    fn state_bytes(state: &Arc<Store>) -> u64 {
+    fn state_bytes(state: &Rc<Store>) -> u64 {
         state.bytes + 20 * state.sessions.len() as u64
     }
 
-    fn state_digest(state: &Arc<Store>) -> u64 {
+    fn state_digest(state: &Rc<Store>) -> u64 {
         Fold::of(&(state.digest, state.sum, state.bytes))
     }
 }
@@ -230,18 +230,18 @@ impl App for Kv {
     type Output = Applied;
     type Rules = Rules;
 
-    fn fresh() -> Arc<Store> {
-        Arc::default()
+    fn fresh() -> Rc<Store> {
+        Rc::default()
     }
 
-    fn apply(state: &mut Arc<Store>, at: Index, command: &Arc<Command>, rules: &Rules) -> Applied {
-        Arc::make_mut(state).apply(at, command, rules.once)
+    fn apply(state: &mut Rc<Store>, at: Index, command: &Rc<Command>, rules: &Rules) -> Applied {
+        Rc::make_mut(state).apply(at, command, rules.once)
     }
 
-    fn kept(state: &Arc<Store>, rules: &Rules) -> Arc<Store> {
+    fn kept(state: &Rc<Store>, rules: &Rules) -> Rc<Store> {
         match rules.keeps_sessions {
             true => state.clone(),
-            false => Arc::new(state.without_sessions()),
+            false => Rc::new(state.without_sessions()),
         }
     }
 }
@@ -259,7 +259,7 @@ mod tests {
     }
 
     fn one(store: &mut Store, seq: u32, act: Op) -> Applied {
-        store.apply(Index(u64::from(seq)), &Command::new(1, seq, Arc::new([act])), true)
+        store.apply(Index(u64::from(seq)), &Command::new(1, seq, Rc::new([act])), true)
     }
 
     #[test]
@@ -280,7 +280,7 @@ mod tests {
         let mut store = Store::default();
         let swap = |from: Option<Value>, to| act(Verb::Cas, "x", text(to), from);
         let differs = one(&mut store, 1, swap(text("a"), "b"));
-        assert_eq!(differs, Applied::Now(Arc::new([Outcome::Differs(Value::Gone)])));
+        assert_eq!(differs, Applied::Now(Rc::new([Outcome::Differs(Value::Gone)])));
         let Applied::Now(written) = one(&mut store, 2, swap(Some(Value::Gone), "a")) else {
             panic!()
         };
@@ -292,7 +292,7 @@ mod tests {
     #[test]
     fn a_batch_happens_whole_or_not_at_all() {
         let mut store = Store::default();
-        let acts: Arc<[Op]> = Arc::new([
+        let acts: Rc<[Op]> = Rc::new([
             act(Verb::Put, "x", text("1"), None),
             act(Verb::Cas, "y", text("2"), text("0")),
         ]);

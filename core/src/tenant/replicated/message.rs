@@ -11,16 +11,16 @@ use crate::client::workload::Workload;
 pub use crate::client::{Outcome, Reply, Verb};
 use crate::raft::{self, Index, Refusal};
 use crate::store::{Item, Key, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::hash::Hash;
 
 /// What travels between nodes.
 #[derive(Clone, Debug)]
 pub enum Message {
     /// Replica to replica: what their logs agree by.
-    Raft(Arc<raft::Message<Kv>>),
+    Raft(Rc<raft::Message<Kv>>),
     /// Client to replica: do this.
-    ClientRequest(Arc<ClientRequest>),
+    ClientRequest(Rc<ClientRequest>),
     /// Replica to client: it is done.
     ClientReply {
         /// The client's number for it.
@@ -63,7 +63,7 @@ pub struct ClientRequest {
     /// The client, in this life of its own.
     pub session: ClientId,
     /// What to do; all of it or nothing.
-    pub acts: Arc<[Op]>,
+    pub acts: Rc<[Op]>,
     /// How to read; nothing if it writes.
     pub reading: Option<ReadMode>,
     /// What must be applied before it is answered.
@@ -159,11 +159,11 @@ pub enum Request {
     /// To a client: write a key.
     Put(Key, Value),
     /// To a client: work like this from now on; nothing stops it.
-    Work(Option<Arc<Workload>>),
+    Work(Option<Rc<Workload>>),
     /// To a storage node: hand over and go.
     Leave,
     /// To a client: do this, all of it or nothing, and read it so.
-    Call(Arc<[Op]>, Option<ReadMode>),
+    Call(Rc<[Op]>, Option<ReadMode>),
     /// To a replica: if you lead, do this.
     Order(Order),
     /// To a replica: stand for election.
@@ -195,7 +195,7 @@ pub enum Note {
         /// It had been applied before, so nothing was done but to answer.
         again: bool,
         /// What was written.
-        items: Arc<[Arc<Item>]>,
+        items: Rc<[Rc<Item>]>,
         /// A number that tells the state after it from others.
         digest: u64,
     },
@@ -204,7 +204,7 @@ pub enum Note {
         /// The place that the snapshot stands for.
         index: Index,
         /// What is in it.
-        items: Arc<[Item]>,
+        items: Rc<[Item]>,
         /// A number that tells the state from others.
         digest: u64,
     },

@@ -8,8 +8,8 @@ use crate::tenant::Site;
 use crate::tenant::setup::Head;
 use crate::text::reader::{Read, Reader};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What a text tells the nodes of a store.
@@ -64,7 +64,7 @@ pub(super) fn obey(own: &Own, site: Site<'_, Process>, node: NodeId) -> Option<R
 /// them, if one of them means no replica anywhere, as who is left out was meant too, or if it is no order for
 /// the leader.
 pub(super) fn meant(own: &Own, site: Site<'_, Process>) -> Option<Order> {
-    let replicas = |names: &[String]| -> Option<Arc<[NodeId]>> {
+    let replicas = |names: &[String]| -> Option<Rc<[NodeId]>> {
         let is_replica =
             |node: &NodeId| site.table().get(*node).is_some_and(|it| it.role == Role::Replica);
         let mut found = Vec::new();

@@ -14,7 +14,7 @@ use crate::client::workload::Workload;
 use crate::client::{self, Alarm, Belief, Heard, Op, Operation, Reach, Wish};
 use crate::raft::Index;
 use crate::store::{Key, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What a client is told at first.
 pub type ClientConfig = client::Config<Start>;
@@ -23,7 +23,7 @@ pub type ClientConfig = client::Config<Start>;
 #[derive(Clone, Debug)]
 pub struct Start {
     /// The replicas.
-    pub replicas: Arc<[NodeId]>,
+    pub replicas: Rc<[NodeId]>,
     /// How its reads go if nothing else is said.
     pub reading: ReadMode,
 }
@@ -31,7 +31,7 @@ pub struct Start {
 /// The way to a replicated store.
 #[derive(Clone, Debug)]
 pub struct ByLeader {
-    config: Arc<ClientConfig>,
+    config: Rc<ClientConfig>,
     session: ClientId,
     target: Option<NodeId>,
     /// The place of its own last write, and of what it saw last.
@@ -43,7 +43,7 @@ pub struct ByLeader {
 /// What is kept of an operation.
 #[derive(Clone, Debug)]
 pub struct Call {
-    request: Arc<ClientRequest>,
+    request: Rc<ClientRequest>,
     hops: u32,
 }
 
@@ -78,7 +78,7 @@ impl Reach for ByLeader {
     type Process = Process;
     type Note = Note;
     type Config = Start;
-    type Ops = Arc<[Op]>;
+    type Ops = Rc<[Op]>;
     type Answer = Answer;
     type Way = ReadMode;
     type Call = Call;
@@ -88,7 +88,7 @@ impl Reach for ByLeader {
     const AGAIN: Option<Timer> = Some(Timer::Again);
     const NOTES_FIRST: bool = true;
 
-    fn boot(config: &Arc<ClientConfig>, turn: &mut ProcessTurn<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, turn: &mut ProcessTurn<'_>) -> (Self, u32) {
         let session = session(turn.id, turn.rng.bits());
         let (target, belief) = (None, Belief::default());
         let (wrote, saw) = (Index(0), Index(0));
@@ -132,7 +132,7 @@ impl Reach for ByLeader {
     fn begin(
         &mut self,
         op: u32,
-        ops: &Arc<[Op]>,
+        ops: &Rc<[Op]>,
         way: Option<ReadMode>,
         _: &mut ProcessTurn<'_>,
     ) -> Call {
@@ -148,7 +148,7 @@ impl Reach for ByLeader {
             self.target = None;
         }
         let (session, acts) = (self.session, ops.clone());
-        let request = Arc::new(ClientRequest { op, session, acts, reading, floor });
+        let request = Rc::new(ClientRequest { op, session, acts, reading, floor });
         Call { request, hops: 0 }
     }
 

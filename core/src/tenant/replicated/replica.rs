@@ -26,22 +26,22 @@ use crate::client::{Op, Verb};
 use crate::machine::Input;
 use crate::raft::{self, EntryId, Index, Refusal, Role};
 use crate::store::Item;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a replica is told at first.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
     /// How its Raft node is set up.
-    pub raft: Arc<raft::Config>,
+    pub raft: Rc<raft::Config>,
     /// Whom a node asks that wants to belong.
-    pub founders: Arc<[NodeId]>,
+    pub founders: Rc<[NodeId]>,
     /// It does not belong from the start, and asks to be let in: as a learner only, or as a voter.
     pub joins: Option<bool>,
     /// The log may take so many bytes before it becomes a snapshot.
     pub log_bytes: u64,
     /// What is there at the start.
-    pub preloaded: Arc<[Item]>,
+    pub preloaded: Rc<[Item]>,
     /// How commands are applied.
     pub rules: Rules,
     /// Reads that should be confirmed are answered at once.
@@ -61,7 +61,7 @@ struct Open {
 struct Read {
     number: u64,
     client: NodeId,
-    call: Arc<ClientRequest>,
+    call: Rc<ClientRequest>,
     /// What must be applied before it is answered, once that is known.
     floor: Option<Index>,
     since: Time,
@@ -71,7 +71,7 @@ struct Read {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
     /// Have these voters and learners.
-    Members(Arc<[NodeId]>, Arc<[NodeId]>),
+    Members(Rc<[NodeId]>, Rc<[NodeId]>),
     /// Hand leadership to that node.
     Transfer(NodeId),
 }
@@ -84,7 +84,7 @@ tagged!(Order {
 /// The machine.
 #[derive(Clone, Debug)]
 pub struct Replica {
-    config: Arc<ReplicaConfig>,
+    config: Rc<ReplicaConfig>,
     log: raft::Replica<Kv>,
     open: Vec<Open>,
     reads: Vec<Read>,
@@ -104,7 +104,7 @@ const READ_TIMEOUT: Span = Span::millis(200);
 
 impl From<raft::Message<Kv>> for Message {
     fn from(message: raft::Message<Kv>) -> Self {
-        Self::Raft(Arc::new(message))
+        Self::Raft(Rc::new(message))
     }
 }
 
@@ -130,7 +130,7 @@ impl From<raft::machine::Reply> for Reply {
 impl Replica {
     /// Starts from what survived.
     pub fn boot(
-        config: &Arc<ReplicaConfig>,
+        config: &Rc<ReplicaConfig>,
         durable: &raft::Durable<Kv>,
         turn: &mut ProcessTurn<'_>,
     ) -> Self {
@@ -141,7 +141,7 @@ impl Replica {
         }
         let mut replica = Self {
             config: config.clone(),
-            log: raft::Replica::new(node, Arc::new(store), config.rules.clone()),
+            log: raft::Replica::new(node, Rc::new(store), config.rules.clone()),
             open: Vec::new(),
             reads: Vec::new(),
             count: 0,
@@ -243,7 +243,7 @@ impl Replica {
 
     // --- Clients ---------------------------------------------------------------------------------
 
-    fn call(&mut self, client: NodeId, call: &Arc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
+    fn call(&mut self, client: NodeId, call: &Rc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
         if self.open.len() + self.reads.len() >= WAITING_MAX {
             self.turn_away(client, call.op, turn);
         } else if call.reading == Some(ReadMode::Log) || call.reading.is_none() {
@@ -265,8 +265,8 @@ impl Replica {
         turn.send(client, Message::NotLeader { op, leader });
     }
 
-    fn propose(&mut self, client: NodeId, call: &Arc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
-        let command = Arc::new(Command::new(call.session, call.op, call.acts.clone()));
+    fn propose(&mut self, client: NodeId, call: &Rc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
+        let command = Rc::new(Command::new(call.session, call.op, call.acts.clone()));
         let proposed = turn.within(|inner| self.raft_mut().propose(alloc::vec![command], inner));
         match proposed {
             Ok(mark) => self.open.push(Open { mark, client, op: call.op }),
@@ -274,7 +274,7 @@ impl Replica {
         }
     }
 
-    fn read(&mut self, client: NodeId, call: &Arc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
+    fn read(&mut self, client: NodeId, call: &Rc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
         let mut reading = call.reading.unwrap_or_default();
         let leads = self.raft().role() == Role::Leader;
         if reading.needs_leader() && !leads {
@@ -402,7 +402,7 @@ impl Replica {
         for read in core::mem::take(&mut self.reads) {
             if is_ready(&read) {
                 let look = |act: &Op| match act.verb {
-                    Verb::Scan(count) => Arc::make_mut(self.log.state_mut()).scan(&act.key, count),
+                    Verb::Scan(count) => Rc::make_mut(self.log.state_mut()).scan(&act.key, count),
                     _ => self.store().look(&act.key),
                 };
                 let found = read.call.acts.iter().map(look).collect();

@@ -13,8 +13,8 @@ use crate::tenant::replicated::bugs::Bug;
 use crate::text::quantity::Unit;
 use crate::text::reader::{Read, Reader, range};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 /// A group of replicas has at most so many nodes.
 pub const REPLICAS_MAX: u64 = 25;
@@ -70,11 +70,11 @@ impl Default for Spec {
 #[derive(Clone, Debug)]
 pub struct Founding {
     /// The voters that the group begins with.
-    pub founders: Arc<[NodeId]>,
+    pub founders: Rc<[NodeId]>,
     /// The members as this replica knows them.
     pub members: Membership,
     /// What every replica holds from the start.
-    pub preloaded: Arc<[Item]>,
+    pub preloaded: Rc<[Item]>,
     /// It comes later: as a voter, or only to learn.
     pub joins: Option<bool>,
 }
@@ -230,10 +230,10 @@ impl Spec {
             Bug::Raft(bug) => all.with(*bug),
             Bug::NoDedup | Bug::ForgetClients | Bug::LocalRead | Bug::LongLease => all,
         });
-        let members = Arc::new(members);
+        let members = Rc::new(members);
         let set_up = raft::Config { members, bugs: of_raft, ..self.config() };
         ReplicaConfig {
-            raft: Arc::new(set_up),
+            raft: Rc::new(set_up),
             founders,
             joins,
             log_bytes: self.log_bytes.unwrap_or(u64::MAX),
@@ -311,9 +311,9 @@ mod tests {
             read("5 nodes, 2 learners, no pre-vote, no snapshots, window 7").expect("it reads");
         assert_eq!((nodes, spec.learners), (5, 2));
         let founding = Founding {
-            founders: Arc::from([NodeId(0)]),
+            founders: Rc::from([NodeId(0)]),
             members: Membership::of(vec![NodeId(0)]),
-            preloaded: Arc::from([]),
+            preloaded: Rc::from([]),
             joins: Some(true),
         };
         let built = spec.build(founding.clone(), &[Bug::NoDedup]);

@@ -22,8 +22,8 @@ use crate::tenant::{
 use crate::text::Entry;
 use crate::text::reader::{Read, Reader};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What a cluster has beside its machines.
@@ -34,7 +34,7 @@ pub struct Built {
     /// The plan that it begins with.
     pub plan: Plan,
     /// The mistakes that its nodes make.
-    pub bugs: Arc<Vec<Bug>>,
+    pub bugs: Rc<Vec<Bug>>,
 }
 
 impl Built {
@@ -42,7 +42,7 @@ impl Built {
         let (controller, bugs) = (self.controller, self.bugs.clone());
         let Member { name, weight, site, .. } = member;
         let config = StorageConfig { controller, name, weight, site, plan, bugs };
-        Config::Storage(Arc::new(config)).into()
+        Config::Storage(Rc::new(config)).into()
     }
 }
 
@@ -105,7 +105,7 @@ impl Setup for Spec {
 
     fn build(&self, builder: &mut impl Builder) -> Built {
         let head = builder.cluster().head.clone();
-        let strategy = Arc::new(head.strategy);
+        let strategy = Rc::new(head.strategy);
         let bugs = builder.bugs().iter().filter_map(|bug| bug.ring()).collect();
         let controller = builder.enroll("controller", Role::Controller);
         let mut members = Vec::new();
@@ -128,9 +128,9 @@ impl Setup for Spec {
             step: Step::Idle,
             floor: 0,
         });
-        let built = Built { controller, plan, bugs: Arc::new(bugs) };
+        let built = Built { controller, plan, bugs: Rc::new(bugs) };
         let plan = &built.plan;
-        builder.install(controller, Config::Controller(Arc::new(self.build(plan.clone()))).into());
+        builder.install(controller, Config::Controller(Rc::new(self.build(plan.clone()))).into());
         for member in plan.map.members() {
             let node = member.node;
             builder.install(node, built.storage(member.clone(), plan.clone()));
@@ -151,7 +151,7 @@ impl Setup for Spec {
         built.plan.map.owners(key)
     }
 
-    fn lay(durable: &mut Durable, batch: &Arc<Batch>) {
+    fn lay(durable: &mut Durable, batch: &Rc<Batch>) {
         durable.ring.disk.load(batch);
     }
 
@@ -178,7 +178,7 @@ impl Setup for Spec {
     fn client(&self, _: &str, built: &Built, builder: &impl Builder) -> Option<AnyConfig> {
         let start = Start { controller: built.controller, plan: built.plan.clone() };
         let config = ClientConfig::new(builder.cluster().head.timeout, start);
-        Some(Config::Client(Arc::new(config)).into())
+        Some(Config::Client(Rc::new(config)).into())
     }
 
     fn map(site: Site<'_, Process>, built: &Built) -> Option<MapFact> {
@@ -257,7 +257,7 @@ fn tell_controller(built: &Built, task: Task, builder: &mut impl Builder) {
         world.preload(controller, |durable| {
             let ledger = &mut durable.ring.ledger;
             *ledger =
-                Some(Arc::new(Ledger::with_task(ledger.as_deref(), &built.plan, task.clone())));
+                Some(Rc::new(Ledger::with_task(ledger.as_deref(), &built.plan, task.clone())));
         });
     }
     builder.request(controller, Request::Change(task).into());

@@ -11,7 +11,7 @@ use crate::machine::Input;
 use crate::placement::site::Site;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a controller is told at first.
@@ -79,14 +79,14 @@ struct Sighting {
     last: Time,
     life: u64,
     disk: u64,
-    name: Option<Arc<str>>,
+    name: Option<Rc<str>>,
     site: Site,
 }
 
 /// The machine that keeps the map.
 #[derive(Clone, Debug)]
 pub struct Controller {
-    config: Arc<ControllerConfig>,
+    config: Rc<ControllerConfig>,
     ledger: Ledger,
     seen: VecMap<NodeId, Sighting>,
     waiting: PagedSet<NodeId>,
@@ -102,7 +102,7 @@ const TASKS_MAX: usize = 256;
 impl Controller {
     /// Starts from the ledger on the disk, or from the first plan.
     pub fn boot(
-        config: &Arc<ControllerConfig>,
+        config: &Rc<ControllerConfig>,
         ledger: Option<&Ledger>,
         turn: &mut ProcessTurn<'_>,
     ) -> Self {
@@ -403,7 +403,7 @@ impl Controller {
         order::sort(&mut nodes);
         nodes.dedup();
         (self.ledger.plan, self.none_behind) = (Plan::new(plan), false);
-        turn.save(Write::ClusterMap(Arc::new(self.ledger.clone())));
+        turn.save(Write::ClusterMap(Rc::new(self.ledger.clone())));
         for node in nodes {
             turn.send(node, Message::ClusterMap(self.ledger.plan.clone()));
         }
@@ -467,7 +467,7 @@ impl Controller {
     fn say_that_it_waits(&mut self, task: Task, whom: Vec<NodeId>, turn: &mut ProcessTurn<'_>) {
         let said = (task, whom);
         if !self.said_to_wait.contains(&said) {
-            let (task, whom) = (Box::new(said.0.clone()), Arc::from(said.1.as_slice()));
+            let (task, whom) = (Box::new(said.0.clone()), Rc::from(said.1.as_slice()));
             turn.note(Note::Waits { task, whom });
             self.said_to_wait.retain(|(task, _)| *task != said.0);
             self.said_to_wait.push(said);

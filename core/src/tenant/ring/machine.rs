@@ -11,7 +11,7 @@ use crate::base::Rng;
 use crate::client::{Client, Noted};
 use crate::machine::{Input, Machine, Turn};
 use crate::store::{CowMap, Item};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A turn of any of them.
@@ -32,11 +32,11 @@ pub enum Process {
 #[derive(Clone, Debug)]
 pub enum Config {
     /// For one that holds keys.
-    Storage(Arc<StorageConfig>),
+    Storage(Rc<StorageConfig>),
     /// For the one that keeps the map.
-    Controller(Arc<ControllerConfig>),
+    Controller(Rc<ControllerConfig>),
     /// For one that reads and writes.
-    Client(Arc<ClientConfig>),
+    Client(Rc<ClientConfig>),
 }
 
 /// A storage node's disk.
@@ -62,7 +62,7 @@ pub struct Durable {
     /// What a storage node keeps.
     pub disk: Disk,
     /// What a controller keeps.
-    pub ledger: Option<Arc<Ledger>>,
+    pub ledger: Option<Rc<Ledger>>,
 }
 
 impl Disk {
@@ -141,11 +141,11 @@ impl Machine for Process {
             Write::Batch(batch) => {
                 let kept = rng.below(batch.items.len() as u64) as usize;
                 let items = batch.items[..kept].to_vec();
-                (kept > 0).then(|| Write::Batch(Arc::new(Batch::new(batch.from, items))))
+                (kept > 0).then(|| Write::Batch(Rc::new(Batch::new(batch.from, items))))
             }
             Write::Drop(keys) => {
                 let kept = rng.below(keys.len() as u64) as usize;
-                Some(Write::Drop(Arc::new(keys[..kept].to_vec())))
+                Some(Write::Drop(Rc::new(keys[..kept].to_vec())))
             }
             Write::Format(_) | Write::Item(_) | Write::ClusterMap(_) => None,
         }

@@ -6,7 +6,7 @@ use crate::base::{NodeId, order};
 use crate::placement::site::{Site, spread};
 use crate::placement::{Owners, Place, Placed, Placement, Spot, Strategy};
 use crate::store::Key;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -28,7 +28,7 @@ pub struct Member {
     /// The node.
     pub node: NodeId,
     /// Its name, which decides its points.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// Its weight in hundredths.
     pub weight: u32,
     /// Where it stands.
@@ -48,7 +48,7 @@ pub struct Member {
 impl Member {
     /// A node that belongs to the cluster from the start, with the disk that it was given.
     #[must_use]
-    pub fn founding(node: NodeId, name: Arc<str>, weight: u32, site: Site) -> Self {
+    pub fn founding(node: NodeId, name: Rc<str>, weight: u32, site: Site) -> Self {
         let standing = Standing::Serving;
         Self { node, name, weight, site, standing, life: 0, disk: super::machine::GIVEN, since: 0 }
     }
@@ -67,10 +67,10 @@ impl Member {
 /// A map with its owners worked out.
 #[derive(Clone, Debug)]
 pub struct Map {
-    strategy: Arc<Strategy>,
+    strategy: Rc<Strategy>,
     replicas: usize,
     members: Vec<Member>,
-    placed: Arc<Placed>,
+    placed: Rc<Placed>,
     /// All that was ever done to it: the same members may have come in another order.
     lineage: u64,
     /// Some members stand in racks or regions of their own.
@@ -90,10 +90,10 @@ fn place(member: &Member) -> Place<'_> {
 impl Map {
     /// The map of these members.
     #[must_use]
-    pub fn new(strategy: &Arc<Strategy>, replicas: usize, mut members: Vec<Member>) -> Self {
+    pub fn new(strategy: &Rc<Strategy>, replicas: usize, mut members: Vec<Member>) -> Self {
         order::sort_by(&mut members, |one, other| one.node < other.node);
         let places: Vec<Place<'_>> = members.iter().map(place).collect();
-        let placed = Arc::new(Placed::of(strategy, &places));
+        let placed = Rc::new(Placed::of(strategy, &places));
         let sited = members.iter().any(|member| member.site != Site::default());
         Self { strategy: strategy.clone(), replicas, members, placed, lineage: 0, sited }
     }
@@ -102,7 +102,7 @@ impl Map {
     #[must_use]
     pub fn taught<'k>(mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) -> Self {
         if self.placed.learns() {
-            Arc::make_mut(&mut self.placed).learn(keys);
+            Rc::make_mut(&mut self.placed).learn(keys);
         }
         self
     }
@@ -142,7 +142,7 @@ impl Map {
     pub fn with(&self, member: Member) -> Self {
         let mut map = self.clone();
         map.lineage = Fold::of(&(self.lineage, "with", &member));
-        Arc::make_mut(&mut map.placed).join(&place(&member));
+        Rc::make_mut(&mut map.placed).join(&place(&member));
         map.sited |= member.site != Site::default();
         map.members.retain(|other| other.node != member.node);
         let at = map.members.partition_point(|other| other.node < member.node);
@@ -155,7 +155,7 @@ impl Map {
     pub fn without(&self, node: NodeId) -> Self {
         let mut map = self.clone();
         map.lineage = Fold::of(&(self.lineage, "without", node));
-        Arc::make_mut(&mut map.placed).leave(node);
+        Rc::make_mut(&mut map.placed).leave(node);
         map.members.retain(|other| other.node != node);
         map
     }
@@ -165,7 +165,7 @@ impl Map {
     pub fn edited(&self, edit: &Edit) -> Option<Self> {
         let mut map = self.clone();
         map.lineage = Fold::of(&(self.lineage, "edited", edit));
-        let placed = Arc::make_mut(&mut map.placed);
+        let placed = Rc::make_mut(&mut map.placed);
         let done = match (edit, &mut *placed) {
             (Edit::Split(at), Placed::Range(range)) => {
                 let done = range.split(at.as_bytes());
@@ -187,7 +187,7 @@ impl Map {
 
     /// How keys are placed.
     #[must_use]
-    pub fn strategy(&self) -> &Arc<Strategy> {
+    pub fn strategy(&self) -> &Rc<Strategy> {
         &self.strategy
     }
 
@@ -314,11 +314,11 @@ impl Hash for Map {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Edit {
     /// Cut a range so that a new one begins at this key.
-    Split(Arc<str>),
+    Split(Rc<str>),
     /// Join the range that begins at this key to the one before it.
-    Merge(Arc<str>),
+    Merge(Rc<str>),
     /// Lay what a key belongs to on a node.
-    Give(Arc<str>, NodeId),
+    Give(Rc<str>, NodeId),
 }
 
 tagged!(Edit {
@@ -405,7 +405,7 @@ pub struct ClusterMap {
 impl ClusterMap {
     /// The plan before any other.
     #[must_use]
-    pub fn empty(strategy: &Arc<Strategy>, replicas: usize) -> Self {
+    pub fn empty(strategy: &Rc<Strategy>, replicas: usize) -> Self {
         let map = Map::new(strategy, replicas, Vec::new());
         Self { epoch: 0, map, next: None, task: None, step: Step::Idle, floor: 0 }
     }

@@ -7,7 +7,7 @@ use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Time};
 use crate::metric::Common;
 use crate::tenant::Measure;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// The numbers of one map.
 #[derive(Clone, Debug, Default)]
@@ -19,7 +19,7 @@ pub struct Measures {
     /// Splits, merges and moves of the table.
     pub edits: u64,
     /// How many keys each node has streamed to each other one.
-    pub streamed: Arc<VecMap<(NodeId, NodeId), u32>>,
+    pub streamed: Rc<VecMap<(NodeId, NodeId), u32>>,
     task: Option<Task>,
 }
 
@@ -36,7 +36,7 @@ impl Measure for Measures {
                 for item in &batch.items {
                     common.ledger.pass(batch.from, node, item, counts, at);
                 }
-                *Arc::make_mut(&mut self.streamed).of((batch.from, node)) +=
+                *Rc::make_mut(&mut self.streamed).of((batch.from, node)) +=
                     batch.items.len() as u32;
                 common.series.at(at).moved_bytes += batch.bytes();
             }

@@ -10,14 +10,14 @@ use crate::placement::site::Site;
 pub use crate::store::Batch;
 use crate::store::{Item, Key, Value, Version};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// How a storage node makes itself known to its controller.
 #[derive(Clone, Debug, Hash)]
 pub struct Hello {
     /// Its name, which decides its points.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// The weight it wants, in hundredths.
     pub weight: u32,
     /// Where it stands.
@@ -45,14 +45,14 @@ pub enum Message {
         /// The client's number for it.
         op: u32,
         /// Key and value.
-        item: Arc<Item>,
+        item: Rc<Item>,
     },
     /// Owner to client: the key holds this, or it is written.
     Answer {
         /// The client's number for it.
         op: u32,
         /// What was found or written; nothing if the key is absent.
-        found: Option<Arc<Item>>,
+        found: Option<Rc<Item>>,
     },
     /// Owner to client, or owner to owner: not by this plan.
     Refused {
@@ -68,7 +68,7 @@ pub enum Message {
         /// The sender's plan.
         epoch: u32,
         /// The item.
-        item: Arc<Item>,
+        item: Rc<Item>,
     },
     /// The copy is on the disk.
     ReplicateAck {
@@ -82,7 +82,7 @@ pub enum Message {
         /// The sender's plan.
         epoch: u32,
         /// The items.
-        batch: Arc<Batch>,
+        batch: Rc<Batch>,
     },
     /// The batch is on the disk.
     BatchAck {
@@ -132,14 +132,14 @@ pub enum Message {
         /// The sender's plan.
         epoch: u32,
         /// The keys with the versions that the sender holds.
-        keys: Arc<Vec<(Key, Version)>>,
+        keys: Rc<Vec<(Key, Version)>>,
     },
     /// Owner to old owner: all that you offered is on my disk but these.
     Lacks {
         /// The number of the offer.
         number: u32,
         /// The places in it of the keys that are missing.
-        missing: Arc<[u32]>,
+        missing: Rc<[u32]>,
     },
     /// Client to node: the first keys that you answer for.
     Scan {
@@ -159,7 +159,7 @@ pub enum Message {
         /// The plan of both.
         epoch: u32,
         /// What was found.
-        rows: Arc<Rows>,
+        rows: Rc<Rows>,
     },
 }
 
@@ -327,7 +327,7 @@ pub enum Request {
     /// To a client: write a key.
     Put(Key, Value),
     /// To a client: work like this from now on; nothing stops it.
-    Work(Option<Arc<Workload>>),
+    Work(Option<Rc<Workload>>),
     /// To a storage node: hand over and go.
     Leave,
     /// To a storage node: have this weight, in hundredths.
@@ -355,9 +355,9 @@ tagged!(Request {
 #[derive(Clone, Debug)]
 pub enum Note {
     /// An item is on the node's disk.
-    Stored(Arc<Item>),
+    Stored(Rc<Item>),
     /// A batch of a stream is on the node's disk.
-    BatchStored(Arc<Batch>),
+    BatchStored(Rc<Batch>),
     /// The node began to stream to another.
     Streaming {
         /// To whom.
@@ -368,7 +368,7 @@ pub enum Note {
         bytes: u64,
     },
     /// The node let go of keys that are not its own.
-    Dropped(Arc<Vec<Key>>),
+    Dropped(Rc<Vec<Key>>),
     /// The controller began a change.
     Began(Task),
     /// The controller put a change off until nodes are back: the one that joins, or those that may be the
@@ -377,7 +377,7 @@ pub enum Note {
         /// The change.
         task: Box<Task>,
         /// The nodes.
-        whom: Arc<[NodeId]>,
+        whom: Rc<[NodeId]>,
     },
     /// A change is through.
     Done(Task),
@@ -405,13 +405,13 @@ pub enum Write {
     /// The first one of a disk: its number.
     Format(u64),
     /// One item.
-    Item(Arc<Item>),
+    Item(Rc<Item>),
     /// Many items.
-    Batch(Arc<Batch>),
+    Batch(Rc<Batch>),
     /// Keys to let go.
-    Drop(Arc<Vec<Key>>),
+    Drop(Rc<Vec<Key>>),
     /// The controller's state.
-    ClusterMap(Arc<super::controller::Ledger>),
+    ClusterMap(Rc<super::controller::Ledger>),
 }
 
 impl Write {

@@ -9,7 +9,7 @@ use crate::base::{NodeId, Span};
 use crate::client::{self, Alarm, Heard, Op, Operation, Reach, Scan, Wish};
 use crate::store::{Item, Value};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What a client is told at first.
 pub type ClientConfig = client::Config<Start>;
@@ -26,14 +26,14 @@ pub struct Start {
 /// The way to a ring.
 #[derive(Clone, Debug)]
 pub struct ByPlan {
-    config: Arc<ClientConfig>,
+    config: Rc<ClientConfig>,
     plan: Plan,
 }
 
 /// What is kept of an operation.
 #[derive(Clone, Debug)]
 pub struct Call {
-    item: Option<Arc<Item>>,
+    item: Option<Rc<Item>>,
     tries: u32,
     /// Whom it was sent to last, by which plan, and how many have refused it under that plan.
     sent: (NodeId, u32),
@@ -101,7 +101,7 @@ impl Reach for ByPlan {
     const OPEN_MAX: usize = 256;
     const LINE_MAX: usize = 0;
 
-    fn boot(config: &Arc<ClientConfig>, _: &mut ProcessTurn<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, _: &mut ProcessTurn<'_>) -> (Self, u32) {
         (Self { config: config.clone(), plan: config.store.plan.clone() }, 0)
     }
 
@@ -127,7 +127,7 @@ impl Reach for ByPlan {
 
     fn begin(&mut self, _: u32, [op]: &[Op; 1], _: Option<()>, _: &mut ProcessTurn<'_>) -> Call {
         let item = |value: &Value| {
-            Arc::new(Item { key: op.key.clone(), version: UNWRITTEN, value: value.clone() })
+            Rc::new(Item { key: op.key.clone(), version: UNWRITTEN, value: value.clone() })
         };
         let item = op.value.as_ref().map(item);
         Call { item, tries: 0, sent: (NodeId::WORLD, 0), refusals: 0, scan: Scan::of(op) }

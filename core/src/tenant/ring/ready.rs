@@ -77,7 +77,7 @@ mod tests {
     use crate::placement::site::Site;
     use Standing::{Behind, Serving, Suspected};
     use alloc::format;
-    use alloc::sync::Arc;
+    use alloc::rc::Rc;
     use alloc::vec;
 
     /// Nodes n1, n2 and so on, each with its standing and up to when it has everything.
@@ -88,7 +88,7 @@ mod tests {
             Member { standing: *standing, since: *since, ..founding }
         };
         let members = (1..).zip(members).map(member).collect();
-        Map::new(&Arc::new(Strategy::ring(16)), copies, members)
+        Map::new(&Rc::new(Strategy::ring(16)), copies, members)
     }
 
     fn nodes(numbers: &[u32]) -> Vec<NodeId> {

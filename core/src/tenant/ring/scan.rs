@@ -6,8 +6,8 @@ use crate::client::{Rows, scan};
 use crate::placement::Placed;
 use crate::placement::range::Range;
 use crate::store::{CowMap, Item, Key};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Who is asked from a key on: the owner of its range, or all that serve. Nobody if so many are away that a key may have no
@@ -27,7 +27,7 @@ pub(super) fn answer(
     me: NodeId,
     shelf: &mut CowMap<Item>,
     (from, count): (&Key, u16),
-) -> Arc<Rows> {
+) -> Rc<Rows> {
     let mut next = None;
     if let Some(range) = ranges(map, from) {
         let behind = range.pieces().get(range.find(from.text().as_bytes()) + 1);

@@ -70,7 +70,7 @@ mod tests {
     use super::super::ClusterMap;
     use super::*;
     use crate::placement::Strategy;
-    use alloc::sync::Arc;
+    use alloc::rc::Rc;
     use alloc::vec::Vec;
 
     #[test]
@@ -82,7 +82,7 @@ mod tests {
         while matches!(spec.option(&mut reader), Ok(true)) && reader.accept(",") {}
         assert_eq!(reader.ahead(), "scans");
         assert!(matches!(spec.option(&mut reader), Ok(false)));
-        let built = spec.build(Plan::new(ClusterMap::empty(&Arc::new(Strategy::Modulo), 1)));
+        let built = spec.build(Plan::new(ClusterMap::empty(&Rc::new(Strategy::Modulo), 1)));
         assert_eq!((built.beat, built.suspect), (Span::millis(5), Span::seconds(2)));
         assert_eq!(built.rebuild, None);
         let lines = crate::text::token::lines("beat 0ms");

@@ -16,7 +16,7 @@ use crate::placement::{Placed, Strategy};
 use crate::store::{CowMap, Item, Key, Version};
 use crate::tenant::ring::bugs::Bug;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use release::Releases;
 use stream::{Flying, Stream};
@@ -28,7 +28,7 @@ pub struct StorageConfig {
     /// Who keeps the map.
     pub controller: NodeId,
     /// Its name, which decides its points.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// The weight it asks for, in hundredths.
     pub weight: u32,
     /// Where it stands.
@@ -36,7 +36,7 @@ pub struct StorageConfig {
     /// The plan it starts with.
     pub plan: Plan,
     /// Mistakes that it makes.
-    pub bugs: Arc<Vec<Bug>>,
+    pub bugs: Rc<Vec<Bug>>,
 }
 
 /// A write that this node sees through.
@@ -44,7 +44,7 @@ pub struct StorageConfig {
 struct PendingWrite {
     client: NodeId,
     op: u32,
-    item: Arc<Item>,
+    item: Rc<Item>,
     waiting: Vec<NodeId>,
     answered: bool,
     sent: Time,
@@ -68,7 +68,7 @@ pub struct Progress {
 /// The machine that holds keys.
 #[derive(Clone, Debug)]
 pub struct Storage {
-    config: Arc<StorageConfig>,
+    config: Rc<StorageConfig>,
     shelf: CowMap<Item>,
     bytes: u64,
     plan: Plan,
@@ -89,7 +89,7 @@ pub struct Storage {
     streams: VecMap<NodeId, Stream>,
     reported: u32,
     /// How many keys each range had that grew, by its first key; counted anew under a new plan.
-    grown: VecMap<Arc<[u8]>, u32>,
+    grown: VecMap<Rc<[u8]>, u32>,
     under_way: UnderWay,
     releases: Releases,
     /// It was away, and has not yet compared with the other owners what it has of its own keys from this
@@ -106,7 +106,7 @@ const HELLO: Span = Span::millis(500);
 
 impl Storage {
     /// Starts from what is on the disk.
-    pub fn boot(config: &Arc<StorageConfig>, disk: &Disk, turn: &mut ProcessTurn<'_>) -> Self {
+    pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, turn: &mut ProcessTurn<'_>) -> Self {
         let first = disk.number == GIVEN && !disk.used;
         let whole = disk.number != 0 && !disk.damaged;
         let mut draw = || turn.rng.bits().max(GIVEN + 1);
@@ -205,7 +205,7 @@ impl Storage {
                 }
                 if self.plan.map.owners(&key).contains(me) && self.serves(me) {
                     let found = self.shelf.get(&key);
-                    let found = found.map(|item| Arc::new(item.clone()));
+                    let found = found.map(|item| Rc::new(item.clone()));
                     if self.under_way.concerns(key.position()) {
                         turn.fence();
                     }
@@ -257,7 +257,7 @@ impl Storage {
                     let fresh = if fresh.len() == batch.items.len() {
                         batch
                     } else {
-                        Arc::new(Batch::new(batch.from, fresh))
+                        Rc::new(Batch::new(batch.from, fresh))
                     };
                     self.save(Write::Batch(fresh.clone()), turn);
                     turn.note(Note::BatchStored(fresh));
@@ -327,11 +327,11 @@ impl Storage {
     }
 
     /// The item as this node writes it now: newer than what it holds, and than the plan's floor.
-    fn versioned(&self, me: NodeId, item: &Item, wall: Time) -> Arc<Item> {
+    fn versioned(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
         let known = self.shelf.get(&item.key);
         let known = known.map_or(Version(0), |known| known.version);
         let version = Version::next(wall.0.max(self.plan.floor), me.0, known);
-        Arc::new(Item { version, ..item.clone() })
+        Rc::new(Item { version, ..item.clone() })
     }
 
     /// Keeps an item if it is newer than what is there.
@@ -424,7 +424,7 @@ impl Storage {
             self.shelf.iter().filter(within).map(|item| item.key.text()).collect();
         order::sort(&mut keys);
         if let Some(middle) = keys.get(keys.len() / 2) {
-            let order = Task::Edit(Edit::Split(Arc::from(*middle)));
+            let order = Task::Edit(Edit::Split(Rc::from(*middle)));
             self.grown.insert(piece.start.clone(), count);
             self.orders.push(order.clone());
             turn.send(self.config.controller, Message::Order(order));

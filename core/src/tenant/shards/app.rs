@@ -10,23 +10,23 @@ use crate::base::carry::carried;
 use crate::base::hash::{Fold, tagged};
 use crate::client::Outcome;
 use crate::raft::{App, Index, Payload};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// An entry of a log.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
     /// To the controller: this is the first configuration.
-    Begin(Arc<Configuration>),
+    Begin(Rc<Configuration>),
     /// To the controller: an order, with a number that no other has.
-    Order(u64, Arc<Order>),
+    Order(u64, Rc<Order>),
     /// To a group: begin so.
-    Found(Arc<Founding>),
+    Found(Rc<Founding>),
     /// To a group: a client wants this.
-    Call(Arc<Call>),
+    Call(Rc<Call>),
     /// To a group: go by this configuration.
-    Adopt(Arc<Configuration>),
+    Adopt(Rc<Configuration>),
     /// To a group: take this piece of a shard.
-    Install(Arc<Piece>),
+    Install(Rc<Piece>),
     /// To a group: the new owner of that shard has it, so delete it.
     Release(ShardId, u32),
     /// To a new owner: the move was cancelled, so never take that shard.
@@ -56,11 +56,11 @@ pub enum Happened {
     /// Nothing: it came a second time, or too late.
     Nothing,
     /// There is a new configuration.
-    Configured(Arc<Configuration>),
+    Configured(Rc<Configuration>),
     /// An order changes nothing.
-    Refused(Arc<Order>, Refusal),
+    Refused(Rc<Order>, Refusal),
     /// A group has begun.
-    Founded(Arc<Founding>),
+    Founded(Rc<Founding>),
     /// A client's call was done.
     Done {
         /// In which shard.
@@ -73,28 +73,28 @@ pub enum Happened {
     /// A client's call is about a shard that this group does not serve.
     NotServed(ShardId),
     /// A group goes by a new configuration.
-    Adopted(Arc<Adoption>),
+    Adopted(Rc<Adoption>),
     /// A group has taken a shard, and serves it from now on unless it did before.
-    Installed(Arc<Installation>),
+    Installed(Rc<Installation>),
     /// A group has taken a piece of a shard, whether it serves that already or not.
-    Copied(Arc<Piece>),
+    Copied(Rc<Piece>),
     /// A group has deleted a shard that it had given away, and served it until now if it should not.
-    Released(Arc<Parcel>, bool),
+    Released(Rc<Parcel>, bool),
     /// A new owner will never take a shard with that configuration.
     Forgone(ShardId, u32),
     /// An old owner keeps a shard that it was to give away with that configuration, and begins to serve it again if it
     /// had stopped.
     Kept(ShardId, u32, bool),
     /// With this last piece a copy is not what the old owner has: it begins again.
-    Differs(Arc<Piece>),
+    Differs(Rc<Piece>),
     /// A client has read a moment.
-    Read(Arc<Snapshot>),
+    Read(Rc<Snapshot>),
     /// So many versions were let go, which no read from that moment on finds.
     Collected(Stamp, u64),
     /// A step of a write of two keys was done.
-    Stepped(Arc<Stepped>),
+    Stepped(Rc<Stepped>),
     /// A call has met this lock, and was not done.
-    Locked(Arc<Lock>),
+    Locked(Rc<Lock>),
 }
 
 tagged!(Happened {
@@ -134,7 +134,7 @@ pub struct Shards;
 
 impl Payload for Shards {
     type Command = Command;
-    type State = Arc<State>;
+    type State = Rc<State>;
 
     fn command_bytes(command: &Command) -> u64 {
         match command {
@@ -150,12 +150,12 @@ impl Payload for Shards {
         }
     }
 
-    fn state_bytes(state: &Arc<State>) -> u64 {
+    fn state_bytes(state: &Rc<State>) -> u64 {
         let configurations = state.controller.after(0).iter().map(|it| it.bytes());
         state.store.bytes() + configurations.sum::<u64>()
     }
 
-    fn state_digest(state: &Arc<State>) -> u64 {
+    fn state_digest(state: &Rc<State>) -> u64 {
         Fold::of(&(state.store.digest(), state.controller.after(0).len()))
     }
 }
@@ -164,13 +164,13 @@ impl App for Shards {
     type Output = Happened;
     type Rules = ();
 
-    fn fresh() -> Arc<State> {
-        Arc::default()
+    fn fresh() -> Rc<State> {
+        Rc::default()
     }
 
-    fn apply(state: &mut Arc<State>, _: Index, command: &Command, (): &()) -> Happened {
-        let State { controller, store } = Arc::make_mut(state);
-        let configured = |order: &Arc<Order>, result| match result {
+    fn apply(state: &mut Rc<State>, _: Index, command: &Command, (): &()) -> Happened {
+        let State { controller, store } = Rc::make_mut(state);
+        let configured = |order: &Rc<Order>, result| match result {
             Ok(next) => Happened::Configured(next),
             // It is proposed again, was carried out, or is the controller's own and out of date: nobody made a slip.
             Err(Refusal::Early | Refusal::Again | Refusal::Changed) => Happened::Nothing,
@@ -190,7 +190,7 @@ impl App for Shards {
                 let done = match (&call.step, call.at.filter(|_| call.what.verb.reads())) {
                     (Some(step), _) => store.step(call, step),
                     (None, Some(at)) => {
-                        let read = store.read(call, at).map(Arc::new);
+                        let read = store.read(call, at).map(Rc::new);
                         read.map_or_else(Happened::NotServed, Happened::Read)
                     }
                     (None, None) => called(store.call(call)),
@@ -199,11 +199,11 @@ impl App for Shards {
             }
             Command::Collect(horizon) => Happened::Collected(*horizon, store.collect(*horizon)),
             Command::Adopt(next) => match store.adopt(next) {
-                Some(adoption) => Happened::Adopted(Arc::new(adoption)),
+                Some(adoption) => Happened::Adopted(Rc::new(adoption)),
                 None => Happened::Nothing,
             },
             Command::Install(piece) => match store.install(piece) {
-                Some(Taken::Installed(it)) => Happened::Installed(Arc::new(it)),
+                Some(Taken::Installed(it)) => Happened::Installed(Rc::new(it)),
                 Some(Taken::Copied) => Happened::Copied(piece.clone()),
                 Some(Taken::Differs) => Happened::Differs(piece.clone()),
                 None => Happened::Nothing,

@@ -31,8 +31,8 @@ use crate::tenant::{Config as AnyConfig, Found, Order, Request as AnyRequest, Si
 use crate::text::Entry;
 use crate::text::reader::{Read, Reader};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A sharded store is preloaded with at most so many keys.
@@ -45,11 +45,11 @@ const READMITTED: Span = Span::seconds(8);
 #[derive(Clone, Debug)]
 pub struct Built {
     /// The first configuration.
-    pub first: Arc<Configuration>,
+    pub first: Rc<Configuration>,
     /// The nodes that keep configurations.
-    pub controllers: Arc<[NodeId]>,
+    pub controllers: Rc<[NodeId]>,
     /// The machines that it begins with.
-    pub machines: Arc<[NodeId]>,
+    pub machines: Rc<[NodeId]>,
 }
 
 /// The highest number of a group. What has a higher one in its name is a machine.
@@ -151,7 +151,7 @@ impl Setup for Spec {
         let built = self.built(machines, controllers, &items, zones(builder));
         for node in built.machines.iter().chain(built.controllers.iter()) {
             let config = self.server(&built, *node, &items, bugs(builder));
-            builder.install(*node, Config::Server(Arc::new(config)).into());
+            builder.install(*node, Config::Server(Rc::new(config)).into());
         }
         built
     }
@@ -193,7 +193,7 @@ impl Setup for Spec {
         let Some(order) = order else { return };
         // Of two orders about the same, the one that was given later counts. Each makes events of its own.
         let number = builder.world().now().0 << 16 | u64::from(builder.world().seq()) & 0xffff;
-        let order = Arc::new(order);
+        let order = Rc::new(order);
         // Nobody outside knows who leads.
         for controller in built.controllers.iter() {
             builder.request(*controller, Request::Order(number, order.clone()).into());
@@ -210,7 +210,7 @@ impl Setup for Spec {
             pairs: self.pairs,
         };
         let config = ClientConfig::new(builder.cluster().head.timeout, start);
-        Some(Config::Client(Arc::new(config)).into())
+        Some(Config::Client(Rc::new(config)).into())
     }
 
     fn find(site: Site<'_, Process>, built: &Built, key: &str) -> Option<Found> {
@@ -257,7 +257,7 @@ impl Setup for Spec {
         };
         let order = deed.order(&config.first, &machine)?;
         let number = site.now().0 << 16 | Fold::of(&order) & 0xffff;
-        config.controllers.contains(&node).then(|| Request::Order(number, Arc::new(order)))
+        config.controllers.contains(&node).then(|| Request::Order(number, Rc::new(order)))
     }
 
     fn names(deed: &Deed) -> (Vec<&str>, bool) {
@@ -327,7 +327,7 @@ fn zones(builder: &impl Builder) -> Zones {
         let site = builder.site(&short, &builder.full_name(&short));
         Some((node, (site.region, site.rack))).filter(|it| it.1 != (0, 0))
     };
-    Zones(Arc::new(builder.of_role(Role::Storage).into_iter().filter_map(zone).collect()))
+    Zones(Rc::new(builder.of_role(Role::Storage).into_iter().filter_map(zone).collect()))
 }
 
 impl Spec {
@@ -340,7 +340,7 @@ impl Spec {
         items: &[Item],
         zones: Zones,
     ) -> Built {
-        let first = Arc::new(self.first(&machines, items, zones));
+        let first = Rc::new(self.first(&machines, items, zones));
         Built { first, controllers: controllers.into(), machines: machines.into() }
     }
 
@@ -357,7 +357,7 @@ impl Spec {
             groups.push(Group { id: GroupId(number), capacity: 100, machines, home: None });
         }
         let keys = || items.iter().map(|item| item.key.text()).collect();
-        let regions = self.by_range.then(|| Arc::new(Table::even(keys(), self.shards as usize)));
+        let regions = self.by_range.then(|| Rc::new(Table::even(keys(), self.shards as usize)));
         let shards = regions.as_ref().map_or(self.shards as usize, |it| it.len());
         let nobody = alloc::vec![None; shards];
         let owners = rebalance(&nobody, &Configuration::members(&groups)).into();
@@ -372,12 +372,12 @@ impl Spec {
         let mut groups = Vec::new();
         if built.controllers.contains(&node) {
             let members = Membership::of(built.controllers.iter().copied());
-            groups.push((CONTROLLER, Arc::new(members)));
+            groups.push((CONTROLLER, Rc::new(members)));
         }
         let here = first.groups.iter().filter(|group| group.machines.contains(&node));
         for group in here.clone() {
             let members = Membership::of(group.machines.iter().copied());
-            groups.push((group.id, Arc::new(members)));
+            groups.push((group.id, Rc::new(members)));
         }
         // One of them tells what is there at the start.
         let (teller, manner) = (Self::desk(built), self.manner());
@@ -391,10 +391,10 @@ impl Spec {
             let owned = first.shards().filter(|shard| first.owner(*shard) == Some(group.id));
             let data = |shard: ShardId| {
                 let own = of_shard[usize::from(shard.0)].iter().copied();
-                (shard, Arc::new(Data::loaded(own)))
+                (shard, Rc::new(Data::loaded(own)))
             };
             let shards = owned.map(data).collect();
-            Arc::new(Founding {
+            Rc::new(Founding {
                 group: group.id,
                 first: first.clone(),
                 shards,
@@ -404,7 +404,7 @@ impl Spec {
             })
         };
         ServerConfig {
-            host: Arc::new(host::Config {
+            host: Rc::new(host::Config {
                 groups,
                 log_bytes: self.log_bytes,
                 ..host::Config::default()
@@ -413,7 +413,7 @@ impl Spec {
             machines: built.machines.clone(),
             first: first.clone(),
             foundings: here.map(founding).collect(),
-            loaded: if node == teller { items.into() } else { Arc::default() },
+            loaded: if node == teller { items.into() } else { Rc::default() },
             poll: self.poll,
             lock_ttl: self.lock_ttl,
             way: self.way,
@@ -457,7 +457,7 @@ impl Spec {
         }
         let node = builder.enroll(short, Role::Storage);
         let config = self.server(built, node, &[], bugs(builder));
-        builder.install(node, Config::Server(Arc::new(config)).into());
+        builder.install(node, Config::Server(Rc::new(config)).into());
         builder.start(node);
         node
     }

@@ -11,7 +11,7 @@ use crate::client::Verb;
 use crate::placement::rebalance::{Member, rebalance};
 use crate::raft::host::GroupId;
 use crate::store::Key;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -52,7 +52,7 @@ pub struct Group {
     /// How much it can bear, in hundredths; nothing before it is ready.
     pub capacity: u32,
     /// The machines that have its replicas.
-    pub machines: Arc<[NodeId]>,
+    pub machines: Rc<[NodeId]>,
     /// The machine with which it came, if one did.
     pub home: Option<NodeId>,
 }
@@ -126,11 +126,11 @@ pub struct Configuration {
     /// Why it came.
     pub reason: Reason,
     /// The owner of each shard.
-    pub owners: Arc<[Option<GroupId>]>,
+    pub owners: Rc<[Option<GroupId>]>,
     /// The groups that take part.
-    pub groups: Arc<[Group]>,
+    pub groups: Rc<[Group]>,
     /// Where regions begin, if shards are stretches of keys. Otherwise the hash of a key says where it lies.
-    pub regions: Option<Arc<Table>>,
+    pub regions: Option<Rc<Table>>,
     /// Where replicas may lie.
     pub estate: Estate,
 }
@@ -196,7 +196,7 @@ impl Configuration {
 
     /// The owners of all shards once these groups take part.
     #[must_use]
-    pub fn rebalanced(&self, groups: &[Group]) -> Arc<[Option<GroupId>]> {
+    pub fn rebalanced(&self, groups: &[Group]) -> Rc<[Option<GroupId>]> {
         let shards: Vec<ShardId> = self.shards().collect();
         let owners: Vec<Option<GroupId>> = shards.iter().map(|it| self.owner(*it)).collect();
         let mut all = self.owners.to_vec();

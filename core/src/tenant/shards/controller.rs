@@ -20,7 +20,7 @@ use crate::base::NodeId;
 use crate::base::carry::carried;
 use crate::base::vec_map::VecMap;
 use crate::raft::host::GroupId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// There are at most so many groups, those that have left among them.
@@ -51,7 +51,7 @@ pub enum Order {
         /// How many replicas it has.
         replicas: u32,
         /// The machines that there are.
-        machines: Arc<[NodeId]>,
+        machines: Rc<[NodeId]>,
         /// Where they stand.
         zones: Zones,
     },
@@ -72,9 +72,9 @@ pub enum Order {
     /// Copies take at most so many bytes a second.
     Throttle(Option<u64>),
     /// A region is cut at a key.
-    Split(Arc<str>, Cause),
+    Split(Rc<str>, Cause),
     /// The region of a key joins the one before it.
-    Merge(Arc<str>),
+    Merge(Rc<str>),
     /// A shard goes to a group that bears less than its own.
     Relieve(ShardId, GroupId, Spread),
     /// A region goes from a group that has so many bytes to one that has so many.
@@ -86,11 +86,11 @@ pub enum Order {
     /// A machine is to have no replicas, or may have some again.
     Drain(NodeId, bool),
     /// The region that a key lies in by then is laid on a group.
-    Lay(Arc<str>, GroupId),
+    Lay(Rc<str>, GroupId),
     /// This is done only if that is still the last configuration: whoever decided it has seen no other.
-    If(u32, Arc<Self>),
+    If(u32, Rc<Self>),
     /// This is done to the region that a key lies in by then.
-    Of(Arc<str>, Arc<Self>),
+    Of(Rc<str>, Rc<Self>),
 }
 
 carried!(hashed Order {
@@ -121,7 +121,7 @@ enum About {
     Group(GroupId),
     Shard(ShardId),
     Pace(Option<ShardId>),
-    Key(Arc<str>),
+    Key(Rc<str>),
     Machine(NodeId),
 }
 
@@ -187,7 +187,7 @@ impl Refusal {
 /// The state.
 #[derive(Clone, Debug, Default)]
 pub struct Controller {
-    configurations: Vec<Arc<Configuration>>,
+    configurations: Vec<Rc<Configuration>>,
     /// The orders that were carried out, by their numbers.
     done: Vec<u64>,
     /// The last order about each group and shard that somebody gave: the highest number.
@@ -200,7 +200,7 @@ carried!(struct Controller { configurations, done, latest, groups });
 
 impl Controller {
     /// Begins with a first configuration, if there is none.
-    pub fn found(&mut self, first: &Arc<Configuration>) -> Result<Arc<Configuration>, Refusal> {
+    pub fn found(&mut self, first: &Rc<Configuration>) -> Result<Rc<Configuration>, Refusal> {
         if !self.configurations.is_empty() {
             return Err(Refusal::Again);
         }
@@ -213,13 +213,13 @@ impl Controller {
 
     /// The last configuration.
     #[must_use]
-    pub fn last(&self) -> Option<&Arc<Configuration>> {
+    pub fn last(&self) -> Option<&Rc<Configuration>> {
         self.configurations.last()
     }
 
     /// Those behind a number.
     #[must_use]
-    pub fn after(&self, number: u32) -> &[Arc<Configuration>] {
+    pub fn after(&self, number: u32) -> &[Rc<Configuration>] {
         self.configurations.get(number as usize..).unwrap_or_default()
     }
 
@@ -251,7 +251,7 @@ impl Controller {
     }
 
     /// Carries out an order.
-    pub fn order(&mut self, number: u64, order: &Order) -> Result<Arc<Configuration>, Refusal> {
+    pub fn order(&mut self, number: u64, order: &Order) -> Result<Rc<Configuration>, Refusal> {
         let last = self.last().cloned().ok_or(Refusal::NoMember)?;
         if self.has_done(number) {
             return Err(Refusal::Again);
@@ -368,13 +368,13 @@ impl Controller {
             }
         };
         let number = last.number + 1;
-        let next = Arc::new(Configuration { number, reason, owners, groups, regions, estate });
+        let next = Rc::new(Configuration { number, reason, owners, groups, regions, estate });
         self.configurations.push(next.clone());
         Ok(next)
     }
 
     /// The owners once all these groups are ready, but for what is to go to those that are not.
-    fn shared_out(&self, last: &Configuration, groups: &[Group]) -> Arc<[Option<GroupId>]> {
+    fn shared_out(&self, last: &Configuration, groups: &[Group]) -> Rc<[Option<GroupId>]> {
         let ready = |group: &Group| self.groups.get(&group.id).unwrap_or(group).clone();
         let planned = last.rebalanced(&groups.iter().map(ready).collect::<Vec<_>>());
         let joins = |id| groups.iter().any(|it| Some(it.id) == id && it.capacity == 0);
@@ -391,7 +391,7 @@ impl Controller {
         last: &Configuration,
         id: GroupId,
         [from, to]: [NodeId; 2],
-    ) -> Result<Arc<[Group]>, Refusal> {
+    ) -> Result<Rc<[Group]>, Refusal> {
         let mut groups = last.groups.to_vec();
         let group = groups.iter_mut().find(|it| it.id == id).ok_or(Refusal::NoMember)?;
         if !group.machines.contains(&from) || group.machines.contains(&to) {

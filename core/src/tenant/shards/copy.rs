@@ -13,7 +13,7 @@ use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::raft::host::GroupId;
 use crate::store::{Item, Key};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -76,11 +76,11 @@ pub struct Piece {
     /// How far it is then.
     pub upto: Mark,
     /// Keys with their values; where versions are kept, several of a key side by side.
-    pub items: Arc<[Item]>,
+    pub items: Rc<[Item]>,
     /// Those of them that count from an earlier moment.
     pub backdated: Vec<Backdated>,
     /// With this the new owner can serve.
-    pub ending: Option<Arc<Ending>>,
+    pub ending: Option<Rc<Ending>>,
     /// With this everything is there.
     pub whole: bool,
     /// The new owner has asked for this key; the copy goes on as if nothing had come.
@@ -147,9 +147,9 @@ impl PartialEq for Piece {
 #[derive(Clone, Debug)]
 pub struct Installation {
     /// The piece that made it so.
-    pub piece: Arc<Piece>,
+    pub piece: Rc<Piece>,
     /// What is there.
-    pub data: Arc<Data>,
+    pub data: Rc<Data>,
     /// It was not served here before.
     pub starts: bool,
 }

@@ -18,7 +18,7 @@ use crate::base::layered::Layered;
 use crate::base::vec_map::VecMap;
 use crate::client::{Op, Outcome, scan};
 use crate::store::{CowMap, Item, Key, Value, Version};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -39,7 +39,7 @@ pub struct Call {
     /// Where versions are kept: the moment that a read is about, or what the leader's clock showed for a write.
     pub at: Option<Stamp>,
     /// What it does to its key, if it is a part of a write of two keys.
-    pub step: Option<Arc<Step>>,
+    pub step: Option<Rc<Step>>,
 }
 
 carried!(struct Call { client, op, what, region, at, step });
@@ -71,9 +71,9 @@ impl Hash for Call {
 #[derive(Clone, Debug, Default)]
 pub struct Data {
     /// Answers share the items.
-    items: CowMap<Arc<Item>>,
-    past: Option<Arc<past::Past>>,
-    locks: Option<Arc<locks::Locks>>,
+    items: CowMap<Rc<Item>>,
+    past: Option<Rc<past::Past>>,
+    locks: Option<Rc<locks::Locks>>,
     window: Window,
     told: Layered<(u32, Outcome)>,
     /// Writes so far: the version of the last one. It goes on at the next owner.
@@ -91,7 +91,7 @@ pub struct Ending {
     version: u64,
     /// Between which moments it can be read.
     pub window: Window,
-    locks: Option<Arc<locks::Locks>>,
+    locks: Option<Rc<locks::Locks>>,
 }
 
 carried!(struct Ending { told, version, window, locks });
@@ -116,7 +116,7 @@ pub enum Done {
     /// The client has gone on since then, and waits for nothing.
     Stale,
     /// This lock is in the way, and nothing was done.
-    Locked(Arc<Lock>),
+    Locked(Rc<Lock>),
 }
 
 impl Data {
@@ -218,7 +218,7 @@ impl Data {
                 Some(held) if held > item.version => Some(item.clone()),
                 _ => {
                     self.digest = Fold::of(&(self.digest, &item.key, item.version.0));
-                    self.put(item.clone()).map(Arc::unwrap_or_clone)
+                    self.put(item.clone()).map(Rc::unwrap_or_clone)
                 }
             };
             if let Some(older) = older.filter(|_| keeps) {
@@ -274,17 +274,17 @@ impl Data {
     }
 
     /// Gives a key its next version, by a leader whose clock shows that if versions are kept.
-    fn write(&mut self, key: &Key, value: Value, at: Option<Stamp>) -> Arc<Item> {
+    fn write(&mut self, key: &Key, value: Value, at: Option<Stamp>) -> Rc<Item> {
         self.version = at.map_or(self.version + 1, |now| self.next_version(now));
-        let item = Arc::new(Item { key: key.clone(), version: Version(self.version), value });
+        let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });
         if let Some(older) = self.put(item.clone()).filter(|_| at.is_some()) {
-            self.keep(Arc::unwrap_or_clone(older));
+            self.keep(Rc::unwrap_or_clone(older));
         }
         item
     }
 
     /// Makes an item the newest of its key, and gives the one that was.
-    fn put(&mut self, item: impl Into<Arc<Item>>) -> Option<Arc<Item>> {
+    fn put(&mut self, item: impl Into<Rc<Item>>) -> Option<Rc<Item>> {
         let item = item.into();
         self.bytes += item.bytes();
         let old = self.items.put(item)?;

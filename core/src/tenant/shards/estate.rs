@@ -3,13 +3,13 @@
 use crate::base::NodeId;
 use crate::base::carry::carried;
 use crate::base::vec_map::VecMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
 /// The region and the rack of machines. One that is not here stands with all others of that kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Zones(pub Arc<VecMap<NodeId, (u16, u16)>>);
+pub struct Zones(pub Rc<VecMap<NodeId, (u16, u16)>>);
 
 carried!(struct Zones { 0 });
 
@@ -62,7 +62,7 @@ pub struct Estate {
     /// Where machines stand.
     pub zones: Zones,
     /// Machines that are to have no replicas.
-    pub drained: Arc<[NodeId]>,
+    pub drained: Rc<[NodeId]>,
 }
 
 carried!(struct Estate { zones, drained });

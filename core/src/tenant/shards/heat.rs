@@ -12,8 +12,8 @@ use super::measure::Measures;
 use crate::base::vec_map::VecMap;
 use crate::base::{Span, Time};
 use crate::tenant::View;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
@@ -60,7 +60,7 @@ impl Count {
 
 /// The counts of one store, by shards or by keys. A copy shares all stretches that are over.
 #[derive(Clone, Debug)]
-pub struct Heat<K = ShardId>(Vec<Arc<VecMap<K, Count>>>);
+pub struct Heat<K = ShardId>(Vec<Rc<VecMap<K, Count>>>);
 
 impl<K> Default for Heat<K> {
     fn default() -> Self {
@@ -111,9 +111,9 @@ impl<K: Ord + Clone> Heat<K> {
     fn at(&mut self, at: Time, of: K) -> &mut Count {
         let place = (at.0 / STRETCH.0) as usize;
         while self.0.len() <= place {
-            self.0.push(Arc::default());
+            self.0.push(Rc::default());
         }
-        Arc::make_mut(&mut self.0[place]).of(of)
+        Rc::make_mut(&mut self.0[place]).of(of)
     }
 
     /// How many stretches there are.

@@ -18,8 +18,8 @@ use crate::raft::host::GroupId;
 use crate::sim::Fault;
 use crate::tenant::{Known, Moment, Seen, Site, Watched};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A shard that two groups served at once.
@@ -35,10 +35,10 @@ struct Twice {
 pub struct Laws {
     applied: Applied,
     /// Who serves each shard.
-    served: Arc<VecMap<ShardId, Vec<GroupId>>>,
+    served: Rc<VecMap<ShardId, Vec<GroupId>>>,
     twice: Option<Twice>,
     /// The groups' machines.
-    machines: VecMap<GroupId, Arc<[NodeId]>>,
+    machines: VecMap<GroupId, Rc<[NodeId]>>,
     /// Nothing unless versions are kept.
     snapshots: Option<Snapshots>,
     pairs: Pairs,
@@ -80,7 +80,7 @@ impl Laws {
     }
 
     /// The first read of a moment that was wrong: why, and its events.
-    fn misread(&self) -> Option<&(Arc<str>, [u32; 2])> {
+    fn misread(&self) -> Option<&(Rc<str>, [u32; 2])> {
         self.snapshots.as_ref()?.wrong.as_ref()
     }
 
@@ -153,7 +153,7 @@ impl Laws {
     }
 
     fn starts(&mut self, shard: ShardId, group: GroupId, seq: u32) {
-        let groups = Arc::make_mut(&mut self.served).of(shard);
+        let groups = Rc::make_mut(&mut self.served).of(shard);
         if let Some(other) = groups.iter().find(|other| **other != group)
             && self.twice.is_none()
         {
@@ -163,7 +163,7 @@ impl Laws {
     }
 
     fn stops(&mut self, shard: ShardId, group: GroupId) {
-        Arc::make_mut(&mut self.served).of(shard).retain(|other| *other != group);
+        Rc::make_mut(&mut self.served).of(shard).retain(|other| *other != group);
     }
 }
 

@@ -9,7 +9,7 @@ use crate::client::{Client, Noted, Reply};
 use crate::machine::{Input, Machine, Turn};
 use crate::raft::host::{Durable, Host, Label, Write};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// A turn of either.
 pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
@@ -27,9 +27,9 @@ pub enum Process {
 #[derive(Clone, Debug)]
 pub enum Config {
     /// For one that has replicas.
-    Server(Arc<ServerConfig>),
+    Server(Rc<ServerConfig>),
     /// For one that reads and writes.
-    Client(Arc<ClientConfig>),
+    Client(Rc<ClientConfig>),
 }
 
 impl Machine for Process {

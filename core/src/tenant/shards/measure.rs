@@ -30,7 +30,7 @@ use crate::raft::host::{ByGroup, GroupId};
 use crate::raft::{Index, Term};
 use crate::store::Key;
 use crate::tenant::{Alert, Measure};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A shard that goes from one group to another.
@@ -107,11 +107,11 @@ pub struct Standing {
 pub struct Measures {
     applied: Applied,
     /// All configurations, and when each was decided.
-    pub configurations: Vec<(Time, Arc<Configuration>)>,
+    pub configurations: Vec<(Time, Rc<Configuration>)>,
     /// All moves, in the order in which they were decided.
     pub moves: Vec<Move>,
     /// The groups that have begun.
-    pub groups: Arc<VecMap<GroupId, Standing>>,
+    pub groups: Rc<VecMap<GroupId, Standing>>,
     /// Who leads each group, and in which term.
     leaders: VecMap<GroupId, (Term, NodeId)>,
     /// Who is to lead a group next, as the controller wants it; and how often that has come about.
@@ -130,11 +130,11 @@ pub struct Measures {
     /// Which shards were busy when.
     pub heat: Heat,
     /// Which keys, if shards are regions.
-    pub keys: Heat<Arc<str>>,
+    pub keys: Heat<Rc<str>>,
     /// What was ordered about moves.
     pub pace: Pace,
     /// Why the controller leaves things as they are, if it decides by itself.
-    pub opinions: Arc<[Opinion]>,
+    pub opinions: Rc<[Opinion]>,
     /// It does.
     is_planned: bool,
     /// How its groups work.
@@ -187,7 +187,7 @@ impl Measures {
 
     /// What the gauges showed for each second up to a moment.
     #[must_use]
-    pub fn readings(&self, now: Time) -> Arc<Vec<Reading>> {
+    pub fn readings(&self, now: Time) -> Rc<Vec<Reading>> {
         let Some(last) = self.last().filter(|_| self.monitor.is_due(now)) else {
             return self.monitor.readings.clone();
         };
@@ -205,7 +205,7 @@ impl Measures {
 
     /// A group, to be changed.
     fn standing(&mut self, group: GroupId) -> &mut Standing {
-        Arc::make_mut(&mut self.groups).of(group)
+        Rc::make_mut(&mut self.groups).of(group)
     }
 
     /// The move of a shard with a configuration.
@@ -213,7 +213,7 @@ impl Measures {
         self.moves.iter_mut().rev().find(|it| (it.shard, it.number) == (shard, number))
     }
 
-    fn configured(&mut self, next: &Arc<Configuration>, at: Time, seq: u32, common: &mut Common) {
+    fn configured(&mut self, next: &Rc<Configuration>, at: Time, seq: u32, common: &mut Common) {
         let ordered = |shard| Some(self.moves.iter().rev().find(|it| it.shard == shard)?.number);
         self.pace.learn(next, ordered);
         if let Some(last) = self.last() {
@@ -249,7 +249,7 @@ impl Measures {
         self.leaving.retain(|(group, from)| {
             next.group(*group).is_some_and(|it| !it.machines.contains(from))
         });
-        self.opinions = Arc::default();
+        self.opinions = Rc::default();
         self.configurations.push((at, next.clone()));
         common.changed_at = Some(seq);
     }
@@ -455,7 +455,7 @@ impl Measure for Measures {
                 if let Some((item, _)) = it.written() {
                     let is_secondary = it.lock.as_ref().is_some_and(|lock| !lock.is_primary());
                     common.untold = is_secondary.then(|| item.clone());
-                    self.did((group, it.shard), &Outcome::Written(Arc::new(item)), at, common);
+                    self.did((group, it.shard), &Outcome::Written(Rc::new(item)), at, common);
                 }
             }
             Happened::Collected(_, count) => self.collected += count,

@@ -19,7 +19,7 @@ use crate::raft::host::{self, Envelope, GroupId, Label};
 use crate::raft::{Index, Role, Term};
 use crate::store::Key;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
 
 /// A client's call that a machine passes on.
@@ -30,7 +30,7 @@ pub struct Forward {
     /// The group that is to do it.
     pub group: GroupId,
     /// The call.
-    pub call: Arc<Call>,
+    pub call: Rc<Call>,
     /// The configuration by which that group owns its shard.
     pub number: u32,
     /// A machine that does not lead the group may pass it on to the leader.
@@ -57,11 +57,11 @@ impl Hash for Forward {
 #[derive(Clone, Debug)]
 pub enum Message {
     /// Machine to machine: what the logs of groups agree by.
-    Groups(Arc<Envelope<Shards>>),
+    Groups(Rc<Envelope<Shards>>),
     /// What the trace keeps of [`Self::Groups`]. Nobody sends it.
     Label(Label),
     /// Client to machine: let that group do this.
-    Call(GroupId, Arc<Call>),
+    Call(GroupId, Rc<Call>),
     /// Machine to client: it is done.
     Answer {
         /// The client's number for it.
@@ -85,7 +85,7 @@ pub enum Message {
         /// The configuration that the group goes by.
         number: u32,
         /// Who has the shard by that.
-        whereabouts: Arc<Whereabouts>,
+        whereabouts: Rc<Whereabouts>,
     },
     /// To a controller: which configurations are there behind that number? Or only the last one.
     Ask {
@@ -95,11 +95,11 @@ pub enum Message {
         last: bool,
     },
     /// To a controller: this was ordered, under a number that no other order has.
-    Order(u64, Arc<Order>),
+    Order(u64, Rc<Order>),
     /// Configurations, in order.
-    Configurations(Arc<[Arc<Configuration>]>),
+    Configurations(Rc<[Rc<Configuration>]>),
     /// Old owner to new owner: this is of a shard that is, or will be, yours.
-    Piece(Arc<Piece>),
+    Piece(Rc<Piece>),
     /// New owner to old owner: so far the copy of a shard has come.
     Copied {
         /// The old owner.
@@ -175,7 +175,7 @@ pub enum Message {
     /// configuration.
     Weigh(u32),
     /// Machine to controller: a group that I lead says this.
-    Weighed(Arc<Report>),
+    Weighed(Rc<Report>),
     /// Machine to controller: I am here, and lead nothing.
     Idle,
     /// Controller to machine: let the replica over there lead that group.
@@ -187,7 +187,7 @@ pub enum Message {
     /// Old owner to new owner: a client wants this.
     Forward(Box<Forward>),
     /// Machine to client, or to a leader that has asked: a step of a write of two keys came to this.
-    Stepped(Arc<Stepped>),
+    Stepped(Rc<Stepped>),
     /// Machine to client: the call of that number has met a lock on this key.
     Locked(u32, Key),
 }
@@ -364,9 +364,9 @@ pub enum Request {
     /// To a client: do this.
     Do(Op),
     /// To a client: work like this from now on; nothing stops it.
-    Work(Option<Arc<Workload>>),
+    Work(Option<Rc<Workload>>),
     /// To a controller: an order, with a number that no other has.
-    Order(u64, Arc<Order>),
+    Order(u64, Rc<Order>),
     /// To a client: read this as it was so long ago.
     Past(Op, Span),
     /// To a client: write both keys, or neither.
@@ -412,7 +412,7 @@ pub enum Note {
         key: Key,
     },
     /// An old owner begins to send a shard.
-    Sent(Arc<Piece>),
+    Sent(Rc<Piece>),
     /// A write waits, as the shard is about to change hands.
     Paused {
         /// Which group.
@@ -432,7 +432,7 @@ pub enum Note {
         key: Key,
     },
     /// The controller leaves things as they are, for these reasons.
-    Left(Arc<[Opinion]>),
+    Left(Rc<[Opinion]>),
     /// The controller wants a group to be led on another machine.
     Hands(Box<(Step<GroupId, NodeId>, Ground)>),
     /// A machine deletes a replica that has moved away.

@@ -11,7 +11,7 @@ use crate::raft::Index;
 use crate::raft::host::{ByGroup, GroupId};
 use crate::tenant::Alert;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The time between two readings.
@@ -108,7 +108,7 @@ impl Watched {
 #[derive(Clone, Debug, Default)]
 pub struct Monitor {
     /// One for each second that is over.
-    pub readings: Arc<Vec<Reading>>,
+    pub readings: Rc<Vec<Reading>>,
     second: Second,
     groups: ByGroup<Watched>,
     /// Operations of all seconds that are over.
@@ -159,7 +159,7 @@ impl Monitor {
     pub fn read(&mut self, groups: &[Group], is_throttled: bool, now: Time) {
         while self.is_due(now) {
             let reading = self.reading(groups, is_throttled);
-            Arc::make_mut(&mut self.readings).push(reading);
+            Rc::make_mut(&mut self.readings).push(reading);
         }
     }
 
@@ -219,11 +219,11 @@ mod tests {
     use super::*;
 
     fn groups() -> [Group; 2] {
-        let machines = Arc::from([NodeId(0), NodeId(1)]);
+        let machines = Rc::from([NodeId(0), NodeId(1)]);
         [1, 2].map(|id| Group {
             id: GroupId(id),
             capacity: 100,
-            machines: Arc::clone(&machines),
+            machines: Rc::clone(&machines),
             home: None,
         })
     }

@@ -6,21 +6,21 @@ use super::controller::Order;
 use crate::base::NodeId;
 use crate::store::Key;
 use crate::text::reader::{Read, Reader};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// An order about moves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Deed {
     /// The copy of a shard stands still.
-    Pause(Arc<str>),
+    Pause(Rc<str>),
     /// It goes on.
-    Resume(Arc<str>),
+    Resume(Rc<str>),
     /// The shard stays with the group that it is to leave.
-    Cancel(Arc<str>),
+    Cancel(Rc<str>),
     /// Copies take at most so many bytes a second; nothing if they take what they get.
     Throttle(Option<u64>),
     /// A machine is to have no replicas, or may have some again.
-    Drain(Arc<str>, bool),
+    Drain(Rc<str>, bool),
 }
 
 /// The shard of that name: `s3`.
@@ -73,7 +73,7 @@ impl Deed {
             Self::Drain(name, drains) => return Some(Order::Drain(machine(name)?, *drains)),
         };
         Some(match first.regions.is_some() && shard_named(what).is_none() {
-            true => Order::Of(what.clone(), Arc::new(order(ShardId(0)))),
+            true => Order::Of(what.clone(), Rc::new(order(ShardId(0)))),
             false => order(shard_meant(what, first)),
         })
     }

@@ -5,7 +5,7 @@ use crate::base::vec_map::VecMap;
 use crate::base::{Span, Time};
 use crate::raft::host::GroupId;
 use crate::store::Key;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Who waits for longer notices it.
@@ -15,7 +15,7 @@ const LONG: Span = Span::seconds(1);
 #[derive(Clone, Debug, Default)]
 pub struct Outages {
     /// The keys of the start, each with whether nobody could write it for long. Shards come and go.
-    keys: Arc<Vec<(Key, bool)>>,
+    keys: Rc<Vec<(Key, bool)>>,
     /// How many of them that is.
     hit: u64,
     /// Groups without a leader.
@@ -34,13 +34,13 @@ pub struct Outages {
 struct Outage {
     since: Time,
     /// The keys that it is about, by their places, without those that were hit before.
-    keys: Arc<[u32]>,
+    keys: Rc<[u32]>,
 }
 
 impl Outages {
     /// The store has these keys at its start.
     pub fn know(&mut self, keys: impl Iterator<Item = Key>) {
-        Arc::make_mut(&mut self.keys).extend(keys.map(|key| (key, false)));
+        Rc::make_mut(&mut self.keys).extend(keys.map(|key| (key, false)));
     }
 
     /// Nobody leads a group that has keys, these among them.
@@ -71,7 +71,7 @@ impl Outages {
         if span <= LONG || outage.keys.is_empty() {
             return;
         }
-        let keys = Arc::make_mut(&mut self.keys);
+        let keys = Rc::make_mut(&mut self.keys);
         for place in outage.keys.iter() {
             // Where it moved meanwhile, another outage may have hit it.
             if let Some((_, hit @ false)) = keys.get_mut(*place as usize) {

@@ -5,7 +5,7 @@
 
 use super::configuration::{Configuration, Reason, ShardId};
 use crate::base::vec_map::VecMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// The orders that hold.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +20,8 @@ pub struct Pace {
 
 /// The last configuration, of these in order, with which a shard got another owner.
 #[must_use]
-pub fn last_move(known: &[Arc<Configuration>], shard: ShardId) -> Option<&Arc<Configuration>> {
-    let changes = |pair: &&[Arc<Configuration>]| pair[0].owner(shard) != pair[1].owner(shard);
+pub fn last_move(known: &[Rc<Configuration>], shard: ShardId) -> Option<&Rc<Configuration>> {
+    let changes = |pair: &&[Rc<Configuration>]| pair[0].owner(shard) != pair[1].owner(shard);
     known.windows(2).rev().find(changes).map(|pair| &pair[1])
 }
 
@@ -66,7 +66,7 @@ mod tests {
     fn a_region_that_was_joined_stands_still_no_more() {
         let mut pace = Pace::default();
         let next = |reason| {
-            let (owners, groups) = (Arc::new([Some(GroupId(1)), None]), Arc::default());
+            let (owners, groups) = (Rc::new([Some(GroupId(1)), None]), Rc::default());
             Configuration {
                 number: 2,
                 reason,

@@ -21,7 +21,7 @@ use crate::client::{self, Alarm, Belief, Heard, Op, Operation, Outcome, Reach, S
 use crate::raft::host::GroupId;
 use crate::store::Key;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What a client is told at first.
 pub type ClientConfig = client::Config<Start>;
@@ -30,9 +30,9 @@ pub type ClientConfig = client::Config<Start>;
 #[derive(Clone, Debug)]
 pub struct Start {
     /// Whom it asks for configurations.
-    pub controllers: Arc<[NodeId]>,
+    pub controllers: Rc<[NodeId]>,
     /// The first configuration.
-    pub first: Arc<Configuration>,
+    pub first: Rc<Configuration>,
     /// After so many timeouts in a row it does not wait for a group any more.
     pub breaker: Option<u32>,
     /// It reads what was there so long ago.
@@ -46,12 +46,12 @@ pub struct Start {
 pub struct ByConfiguration {
     store: Start,
     client: ClientId,
-    configuration: Arc<Configuration>,
+    configuration: Rc<Configuration>,
     leaders: VecMap<GroupId, NodeId>,
     /// Shards that it asks for at an earlier owner.
     detours: VecMap<ShardId, Group>,
     /// Shards that it has seen change hands, each with the earliest owner that may still serve it.
-    earlier: Arc<VecMap<ShardId, Group>>,
+    earlier: Rc<VecMap<ShardId, Group>>,
     /// How often it has asked a controller.
     asked: usize,
     /// By their numbers.
@@ -64,7 +64,7 @@ pub struct ByConfiguration {
 /// What is kept of an operation.
 #[derive(Clone, Debug)]
 pub struct Sent {
-    call: Arc<Call>,
+    call: Rc<Call>,
     hops: u32,
     /// When it began, or counted last as a timeout.
     since: Time,
@@ -111,7 +111,7 @@ impl ByConfiguration {
     }
 
     /// The machines of a group, which may have left and still serve.
-    fn machines(&self, group: GroupId) -> Option<Arc<[NodeId]>> {
+    fn machines(&self, group: GroupId) -> Option<Rc<[NodeId]>> {
         let earlier = || self.detours.values().find(|it| it.id == group);
         self.configuration.group(group).or_else(earlier).map(|it| it.machines.clone())
     }
@@ -120,7 +120,7 @@ impl ByConfiguration {
     fn is_led_on(
         &mut self,
         sent: &mut Sent,
-        (number, said): (u32, Arc<Whereabouts>),
+        (number, said): (u32, Rc<Whereabouts>),
         now: Time,
     ) -> bool {
         let key = sent.scan.as_ref().map_or(&sent.call.what.key, |scan| &scan.from);
@@ -129,7 +129,7 @@ impl ByConfiguration {
         let holder = holder.filter(|it| self.breaker.open(now).all(|silent| silent != it.id));
         let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
         if self.earlier.get(&shard).is_some_and(|it| it.id == refuser) {
-            let earlier = Arc::make_mut(&mut self.earlier);
+            let earlier = Rc::make_mut(&mut self.earlier);
             earlier.remove(&shard);
             holder.into_iter().for_each(|next| drop(earlier.insert(shard, next.clone())));
         }
@@ -176,7 +176,7 @@ impl ByConfiguration {
             && !self.detours.contains_key(&shard)
             && leader() == Some(&by)
         {
-            Arc::make_mut(&mut self.earlier).remove(&shard);
+            Rc::make_mut(&mut self.earlier).remove(&shard);
         }
     }
 
@@ -188,7 +188,7 @@ impl ByConfiguration {
     }
 
     /// Goes by a newer configuration from now on.
-    fn adopt(&mut self, next: Arc<Configuration>) {
+    fn adopt(&mut self, next: Rc<Configuration>) {
         let last = core::mem::replace(&mut self.configuration, next);
         for shard in last.shards() {
             let (had, has) = (last.owner(shard), self.configuration.owner(shard));
@@ -196,7 +196,7 @@ impl ByConfiguration {
             if let Some(had) =
                 had.filter(|_| had != has && !is_kept()).and_then(|it| last.group(it))
             {
-                Arc::make_mut(&mut self.earlier).insert(shard, had.clone());
+                Rc::make_mut(&mut self.earlier).insert(shard, had.clone());
             }
         }
     }
@@ -207,7 +207,7 @@ impl ByConfiguration {
     }
 
     /// Sends to whom it takes for the leader of a group.
-    fn call(&mut self, group: GroupId, call: Arc<Call>, turn: &mut ProcessTurn<'_>) {
+    fn call(&mut self, group: GroupId, call: Rc<Call>, turn: &mut ProcessTurn<'_>) {
         let machines = self.machines(group).unwrap_or_default();
         if machines.is_empty() {
             return self.ask(turn);
@@ -259,14 +259,14 @@ impl Reach for ByConfiguration {
     const LINE_MAX: usize = 256;
     const AGAIN: Option<Timer> = Some(Timer::Again);
 
-    fn boot(config: &Arc<ClientConfig>, turn: &mut ProcessTurn<'_>) -> (Self, u32) {
+    fn boot(config: &Rc<ClientConfig>, turn: &mut ProcessTurn<'_>) -> (Self, u32) {
         let way = Self {
             store: config.store.clone(),
             client: turn.rng.bits(),
             configuration: config.store.first.clone(),
             leaders: VecMap::new(),
             detours: VecMap::new(),
-            earlier: Arc::default(),
+            earlier: Rc::default(),
             asked: 0,
             unsettled: VecMap::new(),
             belief: Belief::default(),
@@ -328,7 +328,7 @@ impl Reach for ByConfiguration {
         let at = ago.map(|ago| Stamp::before(turn.wall, ago));
         let (scan, silent) = (Scan::of(&what), VecMap::new());
         Sent {
-            call: Arc::new(Call { client: self.client, op, what, region, at, step }),
+            call: Rc::new(Call { client: self.client, op, what, region, at, step }),
             locked: Stamp(0),
             hops: 0,
             since: turn.now,
@@ -350,7 +350,7 @@ impl Reach for ByConfiguration {
                     let (what, region) = (Op::scan(scan.from.clone(), scan.count), Some(*shard));
                     self.call(
                         *group,
-                        Arc::new(Call { client: self.client, op, what, region, at, step: None }),
+                        Rc::new(Call { client: self.client, op, what, region, at, step: None }),
                         turn,
                     );
                 }
@@ -359,7 +359,7 @@ impl Reach for ByConfiguration {
         }
         let region = self.region(&operation.call.call.what.key);
         if operation.call.call.region != region {
-            Arc::make_mut(&mut operation.call.call).region = region;
+            Rc::make_mut(&mut operation.call.call).region = region;
         }
         let call = operation.call.call.clone();
         let Some(group) = self.group(&call.what.key) else { return self.ask(turn) };
@@ -449,7 +449,7 @@ impl Reach for ByConfiguration {
                     for operation in open.values() {
                         let shard = self.configuration.shard(&operation.call.call.what.key);
                         if self.detours.remove(&shard).is_some() {
-                            Arc::make_mut(&mut self.earlier).remove(&shard);
+                            Rc::make_mut(&mut self.earlier).remove(&shard);
                         }
                     }
                 }

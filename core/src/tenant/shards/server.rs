@@ -40,24 +40,24 @@ use crate::raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::raft::{self, EntryId, Role};
 use crate::store::Item;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
     /// The replicas that it has from the start.
-    pub host: Arc<host::Config>,
+    pub host: Rc<host::Config>,
     /// The machines that keep the configurations.
-    pub controllers: Arc<[NodeId]>,
+    pub controllers: Rc<[NodeId]>,
     /// The machines that the store begins with.
-    pub machines: Arc<[NodeId]>,
+    pub machines: Rc<[NodeId]>,
     /// The first configuration.
-    pub first: Arc<Configuration>,
+    pub first: Rc<Configuration>,
     /// How its groups begin.
-    pub foundings: Vec<Arc<Founding>>,
+    pub foundings: Vec<Rc<Founding>>,
     /// What is there at the start, if this node is the one to tell it.
-    pub loaded: Arc<[Item]>,
+    pub loaded: Rc<[Item]>,
     /// How often it asks for configurations.
     pub poll: Span,
     /// A lock that has stood for so long is resolved.
@@ -80,7 +80,7 @@ struct Open {
     group: GroupId,
     mark: EntryId,
     client: NodeId,
-    call: Arc<Call>,
+    call: Rc<Call>,
 }
 
 /// Something that a leader wants to have done.
@@ -88,7 +88,7 @@ struct Open {
 enum Work {
     Propose(GroupId, u64, Command),
     Ask(host::Request<Shards>),
-    Call(NodeId, GroupId, Arc<Call>),
+    Call(NodeId, GroupId, Rc<Call>),
 }
 
 /// Something that was proposed: when, and where it stands in its group's log, or shortly before that.
@@ -102,14 +102,14 @@ struct Proposed {
 /// The machine.
 #[derive(Clone, Debug)]
 pub struct Server {
-    config: Arc<ServerConfig>,
+    config: Rc<ServerConfig>,
     host: Host<Shards>,
     /// All configurations that it has heard of, from the first one on.
-    known: Vec<Arc<Configuration>>,
+    known: Vec<Rc<Configuration>>,
     /// Which controller it asks, and whether that one has answered.
     asks: (usize, bool),
     /// Orders that the controller has not carried out as far as this machine knows.
-    orders: Vec<(u64, Arc<Order>)>,
+    orders: Vec<(u64, Rc<Order>)>,
     /// The name of its disk, if that is not the first one.
     disk: Option<u64>,
     /// When it said last that its disk is another one.
@@ -127,7 +127,7 @@ pub struct Server {
     /// How far the copies of shards are that its groups give away.
     copies: VecMap<(ShardId, u32), give::Copy>,
     /// Pieces of shards that have come and are not in the log, with their senders.
-    arrived: VecMap<(ShardId, u32), (NodeId, Arc<Piece>)>,
+    arrived: VecMap<(ShardId, u32), (NodeId, Rc<Piece>)>,
     /// Calls that wait for keys.
     held: Vec<take::Held>,
     /// What was ordered about moves.
@@ -141,7 +141,7 @@ pub struct Server {
     /// Answers that wait until the new owner has the write, too.
     doubled: Vec<double::Doubled>,
     /// Writes of other machines that wait for their entries here, each with who sent it.
-    doubling: Vec<(NodeId, Arc<Piece>)>,
+    doubling: Vec<(NodeId, Rc<Piece>)>,
     /// Since when writes of a shard wait for it to change hands.
     pauses: VecMap<(GroupId, ShardId), Time>,
     /// These writes.
@@ -171,7 +171,7 @@ const AGAIN: Span = Span::millis(250);
 impl Server {
     /// Starts from what survived.
     pub fn boot(
-        config: &Arc<ServerConfig>,
+        config: &Rc<ServerConfig>,
         durable: &Durable<Shards>,
         turn: &mut ProcessTurn<'_>,
     ) -> Self {
@@ -180,7 +180,7 @@ impl Server {
         turn.arm(Timer::Poll, first);
         let mut effects = Vec::new();
         let chance = turn.rng.bits();
-        let own = Arc::new(host::Config { chance, ..(*config.host).clone() });
+        let own = Rc::new(host::Config { chance, ..(*config.host).clone() });
         let host = {
             let mut inner = Turn::new(turn.id, turn.now, turn.rng, &mut effects);
             (inner.wall, inner.landed) = (turn.wall, turn.landed);
@@ -291,7 +291,7 @@ impl Server {
     fn drive(
         &mut self,
         input: Input<Host<Shards>>,
-        client: Option<(GroupId, NodeId, &Arc<Call>)>,
+        client: Option<(GroupId, NodeId, &Rc<Call>)>,
         turn: &mut ProcessTurn<'_>,
     ) {
         let mut effects = core::mem::take(&mut self.room);
@@ -308,7 +308,7 @@ impl Server {
     fn settle(
         &mut self,
         mut effects: Vec<Effect<Host<Shards>>>,
-        client: Option<(GroupId, NodeId, &Arc<Call>)>,
+        client: Option<(GroupId, NodeId, &Rc<Call>)>,
         turn: &mut ProcessTurn<'_>,
     ) {
         let mut led = core::mem::take(&mut self.attended);
@@ -391,7 +391,7 @@ impl Server {
         &mut self,
         client: NodeId,
         group: GroupId,
-        call: &Arc<Call>,
+        call: &Rc<Call>,
         turn: &mut ProcessTurn<'_>,
     ) {
         let Some(member) = self.led(group).filter(|_| self.open.len() < OPEN_MAX) else {
@@ -429,7 +429,7 @@ impl Server {
         }
         let mut entry = call.clone();
         if self.config.manner.versions.is_some() && !call.what.verb.reads() {
-            Arc::make_mut(&mut entry).at = Some(Stamp::before(turn.wall, Span::ZERO));
+            Rc::make_mut(&mut entry).at = Some(Stamp::before(turn.wall, Span::ZERO));
         }
         let propose = RaftRequest::Propose(Vec::from([Command::Call(entry)]));
         let request = host::Request::Group(group, propose);

@@ -37,7 +37,7 @@ use crate::base::{NodeId, Span};
 use crate::client::Verb;
 use crate::raft::host::GroupId;
 use crate::store::Key;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -53,7 +53,7 @@ pub struct Parcel {
     /// Its new owner.
     pub to: GroupId,
     /// What it holds.
-    pub data: Arc<Data>,
+    pub data: Rc<Data>,
 }
 
 carried!(struct Parcel { shard, number, from, to, data });
@@ -76,9 +76,9 @@ pub struct Founding {
     /// Which group.
     pub group: GroupId,
     /// The first configuration.
-    pub first: Arc<Configuration>,
+    pub first: Rc<Configuration>,
     /// What its shards hold from the start.
-    pub shards: Vec<(ShardId, Arc<Data>)>,
+    pub shards: Vec<(ShardId, Rc<Data>)>,
     /// The node that tells what is there at the start, until the group has it.
     pub teller: NodeId,
     /// Mistakes that it makes.
@@ -150,7 +150,7 @@ pub struct Shard {
     /// Its phase.
     pub phase: Phase,
     /// What it holds.
-    pub data: Arc<Data>,
+    pub data: Rc<Data>,
 }
 
 carried!(struct Shard { phase, data });
@@ -170,7 +170,7 @@ pub enum Taken {
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Adoption {
     /// The configuration.
-    pub configuration: Arc<Configuration>,
+    pub configuration: Rc<Configuration>,
     /// Shards that it serves no more.
     pub stopped: Vec<ShardId>,
     /// Shards that it serves from now on.
@@ -190,9 +190,9 @@ pub struct Store {
     keeps: bool,
     /// A lock has been here. Other stores need not look for any at each poll.
     had_lock: bool,
-    configuration: Option<Arc<Configuration>>,
+    configuration: Option<Rc<Configuration>>,
     shards: VecMap<ShardId, Shard>,
-    parcels: VecMap<(ShardId, u32), Arc<Parcel>>,
+    parcels: VecMap<(ShardId, u32), Rc<Parcel>>,
     /// What has come of shards that are not all here, by the configuration with which they come.
     copies: VecMap<(ShardId, u32), Copy>,
     /// Shards that it will never take with these configurations: the moves were cancelled.
@@ -221,7 +221,7 @@ impl Store {
 
     /// The configuration that it goes by.
     #[must_use]
-    pub fn configuration(&self) -> Option<&Arc<Configuration>> {
+    pub fn configuration(&self) -> Option<&Rc<Configuration>> {
         self.configuration.as_ref()
     }
 
@@ -243,7 +243,7 @@ impl Store {
     }
 
     /// What it gives away, until the new owners have it.
-    pub fn parcels(&self) -> impl Iterator<Item = &Arc<Parcel>> {
+    pub fn parcels(&self) -> impl Iterator<Item = &Rc<Parcel>> {
         self.parcels.values()
     }
 
@@ -308,11 +308,11 @@ impl Store {
             return Err(shard);
         }
         let held = self.shards.get_mut(&shard).ok_or(shard)?;
-        Ok((shard, Arc::make_mut(&mut held.data).apply(call)))
+        Ok((shard, Rc::make_mut(&mut held.data).apply(call)))
     }
 
     /// Goes to the next configuration, if it is the next one and nothing is awaited.
-    pub fn adopt(&mut self, next: &Arc<Configuration>) -> Option<Adoption> {
+    pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<Adoption> {
         let now = self.configuration.clone()?;
         let follows = match self.bugs.has(Bug::SkipConfiguration) {
             true => next.number > now.number,
@@ -334,7 +334,7 @@ impl Store {
                 self.give(shard, next.number, to);
                 given.push((shard, to));
             } else if to == self.id && phase != Some(Phase::Serving) {
-                let shard_here = Shard { phase: Phase::Awaited(from), data: Arc::default() };
+                let shard_here = Shard { phase: Phase::Awaited(from), data: Rc::default() };
                 self.shards.insert(shard, shard_here);
                 awaited.push((shard, from));
             }
@@ -350,20 +350,20 @@ impl Store {
     fn give(&mut self, shard: ShardId, number: u32, to: GroupId) {
         let Some(held) = self.shards.remove(&shard) else { return };
         let data = match self.bugs {
-            bugs if bugs.has(Bug::LoseDedup) => Arc::new(held.data.without_clients()),
-            bugs if bugs.has(Bug::LoseVersions) => Arc::new(held.data.without_past()),
-            bugs if bugs.has(Bug::ForgetReads) => Arc::new(held.data.unsealed()),
+            bugs if bugs.has(Bug::LoseDedup) => Rc::new(held.data.without_clients()),
+            bugs if bugs.has(Bug::LoseVersions) => Rc::new(held.data.without_past()),
+            bugs if bugs.has(Bug::ForgetReads) => Rc::new(held.data.unsealed()),
             _ => held.data.clone(),
         };
         let parcel = Parcel { shard, number, from: self.id, to, data };
-        self.parcels.insert((shard, number), Arc::new(parcel));
+        self.parcels.insert((shard, number), Rc::new(parcel));
         if self.bugs.has(Bug::KeepServing) {
             self.shards.insert(shard, Shard { phase: Phase::Left, ..held });
         }
     }
 
     /// Takes a piece of a shard, if the copy goes on with it.
-    pub fn install(&mut self, piece: &Arc<Piece>) -> Option<Taken> {
+    pub fn install(&mut self, piece: &Rc<Piece>) -> Option<Taken> {
         let (shard, number) = (piece.shard, piece.number);
         if self.has_taken(shard, number) || self.has_forgone(shard, number) {
             return None;
@@ -411,7 +411,7 @@ impl Store {
         let Some(ending) = &piece.ending else { return Some(Taken::Copied) };
         copy.data.end(ending);
         self.had_lock |= !copy.data.locks().is_empty();
-        let data = Arc::new(core::mem::take(&mut copy.data));
+        let data = Rc::new(core::mem::take(&mut copy.data));
         let starts = !self.serves(shard);
         let phase = match piece.whole {
             true => Phase::Serving,
@@ -427,7 +427,7 @@ impl Store {
     /// Keys come for a shard that is served.
     fn fill(&mut self, piece: &Piece) {
         let Some(held) = self.shards.get_mut(&piece.shard) else { return };
-        Arc::make_mut(&mut held.data).merge(&piece.items, &piece.backdated, self.keeps);
+        Rc::make_mut(&mut held.data).merge(&piece.items, &piece.backdated, self.keeps);
         if piece.whole {
             held.phase = Phase::Serving;
             self.copies.remove(&(piece.shard, piece.number));
@@ -443,7 +443,7 @@ impl Store {
     }
 
     /// Deletes what it gave away, and says what that was, and whether it had served it until now.
-    pub fn release(&mut self, shard: ShardId, number: u32) -> Option<(Arc<Parcel>, bool)> {
+    pub fn release(&mut self, shard: ShardId, number: u32) -> Option<(Rc<Parcel>, bool)> {
         let parcel = self.parcels.remove(&(shard, number))?;
         let left = self.shards.get(&shard).is_some_and(|it| it.phase == Phase::Left);
         if left {

@@ -20,7 +20,7 @@ use super::copy::Mark;
 use super::data::{Data, Ending, is_next};
 use super::stream::Stream;
 use crate::store::Item;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A piece has about so many bytes at most, so that nothing else waits long behind it.
@@ -40,7 +40,7 @@ pub struct Load {
     /// How far the copy is with them.
     pub upto: Mark,
     /// What the new owner needs to begin to serve.
-    pub ending: Option<Arc<Ending>>,
+    pub ending: Option<Rc<Ending>>,
     /// Everything is there with it.
     pub whole: bool,
 }
@@ -105,7 +105,7 @@ fn lacks_little(data: &Data, copy: &Mark, bytes: u64) -> bool {
 /// These keys, and with the last ones what the new owner needs to serve.
 fn ended(data: &Data, items: Vec<Item>, upto: Mark, stopped: bool) -> Load {
     let whole = stopped && upto.covers(data);
-    Load { items, upto, ending: whole.then(|| Arc::new(data.ending())), whole }
+    Load { items, upto, ending: whole.then(|| Rc::new(data.ending())), whole }
 }
 
 /// The next piece of everything, and at its end what the new owner needs to serve.
@@ -159,7 +159,7 @@ impl Migrate for OnDemand {
             (false, _) => None,
             (true, 0) => {
                 let upto = Mark { round: 1, ..Mark::default() };
-                let ending = Some(Arc::new(data.ending()));
+                let ending = Some(Rc::new(data.ending()));
                 Some(Load { items: Vec::new(), upto, ending, whole: false })
             }
             (true, _) => Some(Load { ending: None, ..all(data, copy, stopped, bytes)? }),

@@ -8,7 +8,7 @@ use super::configuration::{Group, ShardId};
 use crate::base::carry::carried;
 use crate::base::vec_map::VecMap;
 use crate::raft::host::GroupId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
 
 /// What a group knows of a shard that it does not serve.
@@ -31,7 +31,7 @@ impl Hash for Whereabouts {
 
 /// The groups that have refused an operation: by which configuration each did so last, and what it said.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Refusals(VecMap<GroupId, (u32, Arc<Whereabouts>)>);
+pub(super) struct Refusals(VecMap<GroupId, (u32, Rc<Whereabouts>)>);
 
 impl Refusals {
     /// Takes a refusal in; whom to ask next, unless that is the owner by the client's configuration, of number `known`. A holder
@@ -39,7 +39,7 @@ impl Refusals {
     pub(super) fn lead(
         &mut self,
         number: u32,
-        said: Arc<Whereabouts>,
+        said: Rc<Whereabouts>,
         known: u32,
     ) -> Option<&Group> {
         let mut group = said.group;
@@ -67,9 +67,9 @@ mod tests {
         let (mut heard, mut next) = (Refusals::default(), None);
         for &(group, number, id, until) in refusals {
             let holder =
-                Group { id: GroupId(id), capacity: 100, machines: Arc::default(), home: None };
+                Group { id: GroupId(id), capacity: 100, machines: Rc::default(), home: None };
             let (group, holder) = (GroupId(group), Some((holder, until)));
-            let said = Arc::new(Whereabouts { group, shard: ShardId(0), holder });
+            let said = Rc::new(Whereabouts { group, shard: ShardId(0), holder });
             next = heard.lead(number, said, 4).map(|it| it.id.0);
         }
         next

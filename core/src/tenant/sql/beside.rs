@@ -7,8 +7,8 @@ use crate::sql::parse::parse;
 use crate::sql::parse::statement::{Control, Modes, Statement};
 use crate::sql::shard::LOST;
 use crate::sql::{Dialect, Progress};
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 /// Whether a statement commits or prepares a transaction, or ends a prepared one.
 fn commits(statement: &Statement) -> bool {
@@ -24,7 +24,7 @@ fn statement(text: &str) -> Option<Statement> {
 
 impl Laws {
     /// The number of a person's session. That of the first is left to statements without a transaction.
-    fn session(&mut self, person: &Arc<str>) -> u32 {
+    fn session(&mut self, person: &Rc<str>) -> u32 {
         let at = self.people.iter().position(|known| known == person).unwrap_or_else(|| {
             self.people.push(person.clone());
             self.people.len() - 1
@@ -47,7 +47,7 @@ impl Laws {
     }
 
     /// The gateway begins with a statement of a transaction. What ends one is done when it has ended.
-    pub(super) fn begins(&mut self, person: &Arc<str>, text: &str, alone: bool) {
+    pub(super) fn begins(&mut self, person: &Rc<str>, text: &str, alone: bool) {
         let session = self.session(person);
         let Some(statement) = statement(text).filter(|it| !commits(it)) else { return };
         self.answers.remove(&session);
@@ -93,7 +93,7 @@ impl Laws {
     }
 
     /// The gateway was off: all transactions are gone but for those that it commits.
-    pub(super) fn restart(&mut self, committed: &[Arc<str>]) {
+    pub(super) fn restart(&mut self, committed: &[Rc<str>]) {
         for at in 0..self.people.len() {
             if !committed.contains(&self.people[at]) {
                 self.one.spoil(at as u32 + 1, true);

@@ -12,8 +12,8 @@ use crate::tenant::setup::{Builder, Head, NoWay, Setup};
 use crate::text::Entry;
 use crate::text::reader::{Read, Reader};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// The gateway; what is kept of a party has a type of its own in each tenant.
@@ -119,7 +119,7 @@ impl Setup for Spec {
             partial: self.partial,
             hides: own.contains(&Bug::PartialAnswers),
         };
-        builder.install(gateway, Config::Gateway(Arc::new(setting)).into());
+        builder.install(gateway, Config::Gateway(Rc::new(setting)).into());
         let early = own.contains(&Bug::EarlyConfirm);
         let config = Config::Shard { early, stops: self.replicas > 1, watch };
         shards.iter().for_each(|shard| builder.install(*shard, config.clone().into()));

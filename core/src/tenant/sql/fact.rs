@@ -9,8 +9,8 @@ use crate::sql::catalog::Table;
 use crate::sql::shard::{Rule, Store};
 use crate::tenant::View;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 fn tables(store: &Store) -> String {
@@ -120,7 +120,7 @@ fn held(view: View<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
 }
 
 /// Somebody who is in a transaction, with those for whom he waits.
-fn open((person, whom): &(Arc<str>, Vec<Arc<str>>)) -> String {
+fn open((person, whom): &(Rc<str>, Vec<Rc<str>>)) -> String {
     match whom.as_slice() {
         [] => format!("{person} is in a transaction"),
         whom => format!("{person} waits for {}", whom.join(" and ")),
@@ -140,7 +140,7 @@ pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
         _ => None,
     };
     let catalog = machine.map(|it| it.engine().catalog());
-    let fact = |table: &Arc<Table>| {
+    let fact = |table: &Rc<Table>| {
         let column = table.names(&table.sharding.columns);
         let spread = match &table.sharding.rule {
             Rule::Reference => String::from("whole on every shard"),

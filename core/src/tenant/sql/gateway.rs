@@ -15,7 +15,7 @@ use crate::sql::shard::Answer;
 use crate::sql::{Dialect, Settings};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// So many queries run side by side at most.
@@ -35,7 +35,7 @@ pub struct Books {
     /// The statements that were bound to go on.
     ways: Vec<Way>,
     /// Those who have asked anything, if there was ever a transaction.
-    people: Vec<Arc<str>>,
+    people: Vec<Rc<str>>,
 }
 
 impl Books {
@@ -51,7 +51,7 @@ impl Books {
 /// A gateway.
 #[derive(Clone, Debug)]
 pub struct Gateway {
-    setting: Arc<Setting>,
+    setting: Rc<Setting>,
     engine: Engine,
     changes: u64,
     /// The number of the next statement. The first is drawn by lot at each start, so that no late answer fits.
@@ -61,7 +61,7 @@ pub struct Gateway {
     /// How long questions took.
     waits: Histogram,
     /// Those who have asked anything: their places are the numbers of their sessions.
-    people: Vec<Arc<str>>,
+    people: Vec<Rc<str>>,
     /// There was a transaction since it started.
     has_begun: bool,
     /// The place of what it told last.
@@ -82,7 +82,7 @@ enum Gate {
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Gateway {
-    pub(super) fn boot(setting: &Arc<Setting>, books: Option<&Books>, turn: Out<'_, '_>) -> Self {
+    pub(super) fn boot(setting: &Rc<Setting>, books: Option<&Books>, turn: Out<'_, '_>) -> Self {
         let (shards, watch) = (setting.shards(), setting.watch);
         let settings = Settings { shards, explains: true, watch, ..Settings::default() };
         let mut gateway = Self {
@@ -127,7 +127,7 @@ impl Gateway {
     }
 
     /// The number of a person's session.
-    fn session(&mut self, person: &Arc<str>) -> u32 {
+    fn session(&mut self, person: &Rc<str>) -> u32 {
         let at = self.people.iter().position(|known| known == person).unwrap_or_else(|| {
             self.people.push(person.clone());
             self.people.len() - 1
@@ -144,7 +144,7 @@ impl Gateway {
 
     /// Those who are in a transaction or wait for one, and whom each waits for.
     #[must_use]
-    pub fn sessions(&self) -> Vec<(Arc<str>, Vec<Arc<str>>)> {
+    pub fn sessions(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
         let mut all = Vec::new();
         for (session, person) in (0..).zip(&self.people) {
             let waiting = self.ways.iter().find(|way| way.waits && way.wish.session == session);
@@ -156,7 +156,7 @@ impl Gateway {
     }
 
     /// Those for whom a statement waits.
-    fn blocking(&self, way: &Way) -> Vec<Arc<str>> {
+    fn blocking(&self, way: &Way) -> Vec<Rc<str>> {
         let whom = self.engine.transactions.blocking(way.job.transaction());
         whom.into_iter().filter_map(|it| self.people.get(it as usize).cloned()).collect()
     }
@@ -173,7 +173,7 @@ impl Gateway {
             let text = deed.text.get(span.from as usize..span.to as usize).unwrap_or_default();
             // Places in messages are those of the statement itself.
             let own = parse(text, Dialect::Postgres).ok().and_then(|mut own| own.pop());
-            let statement = Arc::new(own.map_or(statement, |(own, _)| own));
+            let statement = Rc::new(own.map_or(statement, |(own, _)| own));
             let (number, person, since) = (self.next, deed.person.clone(), turn.now);
             self.next = self.next.wrapping_add(1);
             // Its time begins once the statement before it is done.
@@ -402,7 +402,7 @@ impl Gateway {
     fn send(&self, way: &Way, turn: Out<'_, '_>) {
         for (node, asked) in way.open() {
             if let Some(node) = self.setting.nodes.get(node as usize) {
-                turn.send(*node, Message::Ask(Arc::new(asked)));
+                turn.send(*node, Message::Ask(Rc::new(asked)));
             }
         }
         turn.arm(Timer::Again(way.wish.number), Span(self.setting.timeout.0 / 4));
@@ -446,7 +446,7 @@ impl Gateway {
             hedged: way.map(|way| way.hedged.clone()).unwrap_or_default(),
             plan: way.and_then(|way| way.plan.clone()),
         };
-        turn.note(Note::Ended(Arc::new(outcome)));
+        turn.note(Note::Ended(Rc::new(outcome)));
     }
 
     /// A shard answers.

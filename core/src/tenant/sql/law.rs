@@ -24,8 +24,8 @@ use crate::sql::{Cluster, Problem, Reply, Settings, Value};
 use crate::tenant::{Known, Moment, Seen, Site, Watched};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What is watched of one party.
@@ -42,7 +42,7 @@ pub struct Laws {
     /// The first wrong answer: its event, and what it was.
     first: Option<(u32, String)>,
     /// Those who have had a transaction: their places are the numbers of their sessions.
-    pub(super) people: Vec<Arc<str>>,
+    pub(super) people: Vec<Rc<str>>,
     /// The place of what the gateway tells next, and what came before that.
     next: u64,
     early: VecMap<u64, Note>,

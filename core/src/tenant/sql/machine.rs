@@ -10,7 +10,7 @@ use crate::client::{Noted, Reply};
 use crate::machine::{Input, Machine, Turn};
 use crate::sql::shard::{Open, Request as Wanted};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What runs on a node.
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ pub enum Process {
 #[derive(Clone, Debug)]
 pub enum Config {
     /// For a gateway.
-    Gateway(Arc<Setting>),
+    Gateway(Rc<Setting>),
     /// For a shard.
     Shard {
         /// The mistake: it confirms changes before they are on its disk.
@@ -41,7 +41,7 @@ pub enum Config {
 #[derive(Clone, Debug)]
 pub struct Setting {
     /// All nodes with rows: the first replica of each shard, then the second ones.
-    pub nodes: Arc<[NodeId]>,
+    pub nodes: Rc<[NodeId]>,
     /// On how many of them each shard is.
     pub replicas: u32,
     /// When a question goes to another replica, too.
@@ -71,11 +71,11 @@ pub enum Kept {
     /// What a gateway knows now.
     Books(Box<Books>),
     /// A change of a shard's rows, by its number, and who waits while the disk makes it.
-    Change(u64, Arc<Wanted>, Watch),
+    Change(u64, Rc<Wanted>, Watch),
     /// What a transaction that is prepared has changed on a shard.
     Promise(Box<Open>),
     /// It is committed.
-    Commit(Arc<Wanted>),
+    Commit(Rc<Wanted>),
 }
 
 impl Setting {

@@ -6,7 +6,7 @@ use crate::base::{NodeId, Span, Time};
 use crate::metric::{Common, Histogram};
 use crate::sql::Value;
 use crate::tenant::{Measure, Tried};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// So many of the last statements are kept as a whole.
@@ -20,13 +20,13 @@ pub struct Ended {
     /// The event.
     pub seq: u32,
     /// What it came to.
-    pub outcome: Arc<Outcome>,
+    pub outcome: Rc<Outcome>,
 }
 
 /// It is the same if it is the same event of the same run.
 impl PartialEq for Ended {
     fn eq(&self, other: &Self) -> bool {
-        self.seq == other.seq && Arc::ptr_eq(&self.outcome, &other.outcome)
+        self.seq == other.seq && Rc::ptr_eq(&self.outcome, &other.outcome)
     }
 }
 
@@ -36,7 +36,7 @@ pub struct Measures {
     /// The last statements, the newest last.
     pub ended: Vec<Ended>,
     /// What each person had.
-    people: Vec<(Arc<str>, Had)>,
+    people: Vec<(Rc<str>, Had)>,
     /// What all had together.
     all: Had,
     /// The first statement without an answer.

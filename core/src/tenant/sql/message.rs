@@ -7,7 +7,7 @@ use crate::base::{Form, Span};
 use crate::sql::shard::{Answer, Request as Wanted};
 use crate::sql::spread::Note as Plan;
 use crate::sql::{Problem, Reply};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -15,9 +15,9 @@ use core::hash::{Hash, Hasher};
 #[derive(Clone, Debug)]
 pub enum Message {
     /// The gateway asks a shard.
-    Ask(Arc<Asked>),
+    Ask(Rc<Asked>),
     /// A shard answers.
-    Tell(Arc<Told>),
+    Tell(Rc<Told>),
     /// A shard has to go through rows before it answers: it gives itself this work.
     Read(Work),
     /// The gateway needs no answer any more: another replica was faster.
@@ -45,7 +45,7 @@ pub struct Asked {
     /// The number of the change, if it changes anything: each is done once, in their order.
     pub change: Option<u64>,
     /// What is wanted.
-    pub wanted: Arc<Wanted>,
+    pub wanted: Rc<Wanted>,
 }
 
 impl Hash for Asked {
@@ -60,7 +60,7 @@ pub struct Told {
     /// Which request it is about.
     pub place: Place,
     /// The answer.
-    pub answer: Arc<Answer>,
+    pub answer: Rc<Answer>,
     /// How many rows the shard went through for it.
     pub work: u64,
 }
@@ -142,16 +142,16 @@ tagged!(Timer { 0 Timeout(a), 1 Again(a), 2 Hedge(a) });
 #[derive(Clone, Debug)]
 pub enum Note {
     /// The gateway works on a statement.
-    Began(Arc<str>, Arc<str>),
+    Began(Rc<str>, Rc<str>),
     /// A statement has come to its end, or to that of its time.
-    Ended(Arc<Outcome>),
+    Ended(Rc<Outcome>),
     /// The gateway works on a statement of a transaction; true if that has no other. The number is its place in the order of
     /// what the gateway tells.
-    Within(Arc<str>, Arc<str>, bool, u64),
+    Within(Rc<str>, Rc<str>, bool, u64),
     /// Somebody's statement waits for the transactions of others.
-    Waits(Arc<str>, Arc<str>, Arc<[Arc<str>]>),
+    Waits(Rc<str>, Rc<str>, Rc<[Rc<str>]>),
     /// The gateway was off: all transactions are gone but for those of these people, which it commits.
-    Back(Arc<[Arc<str>]>),
+    Back(Rc<[Rc<str>]>),
 }
 
 tagged!(Note { 0 Began(a, b), 1 Ended(a), 2 Within(a, b, c, d), 3 Waits(a, b, c), 4 Back(a) });
@@ -160,9 +160,9 @@ tagged!(Note { 0 Began(a, b), 1 Ended(a), 2 Within(a, b, c, d), 3 Waits(a, b, c)
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// Who asked.
-    pub person: Arc<str>,
+    pub person: Rc<str>,
     /// The statement.
-    pub text: Arc<str>,
+    pub text: Rc<str>,
     /// How long it took, from when it was asked.
     pub took: Span,
     /// What it came to.
@@ -178,7 +178,7 @@ pub struct Outcome {
     /// Which questions went to another replica, too.
     pub hedged: Hedged,
     /// Its plan, if it reads.
-    pub plan: Option<Arc<Plan>>,
+    pub plan: Option<Rc<Plan>>,
 }
 
 impl Hash for Outcome {

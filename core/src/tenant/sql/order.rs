@@ -8,17 +8,17 @@ use crate::sql::plan::Function;
 use crate::text::reader::{Read, Reader};
 use crate::text::token::TokenKind;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Somebody runs SQL.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Deed {
     /// Who.
-    pub person: Arc<str>,
+    pub person: Rc<str>,
     /// What: statements with semicolons between them.
-    pub text: Arc<str>,
+    pub text: Rc<str>,
 }
 
 /// Whether it is worth asking [`is_foreign`], which a page has to fetch first.
@@ -109,7 +109,7 @@ pub fn read(reader: &mut Reader<'_, '_>) -> Read<Deed> {
         Ok(statements) if statements.is_empty() => {
             return reader.refuse(String::from("There is no statement in this text."));
         }
-        Ok(_) => return Ok(Deed { person: Arc::default(), text: text.into() }),
+        Ok(_) => return Ok(Deed { person: Rc::default(), text: text.into() }),
         Err(problem) => problem,
     };
     let place = |at: u32| {

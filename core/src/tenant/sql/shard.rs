@@ -7,7 +7,7 @@ use crate::machine::Turn;
 use crate::sql::shard::{Answer, Request as Wanted, Store};
 use crate::sql::{Dialect, limit};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Tables with the last change that was made to them: what is in memory, and what is on the disk.
@@ -16,13 +16,13 @@ pub struct Shelf {
     /// The shard's part of the tables.
     pub store: Store,
     /// The number of the last change, and what came of it.
-    last: (u64, Arc<Answer>),
+    last: (u64, Rc<Answer>),
 }
 
 impl Default for Shelf {
     fn default() -> Self {
         let store = Store::new(Dialect::Postgres, limit::WORK);
-        Self { store, last: (0, Arc::new(Answer::Done)) }
+        Self { store, last: (0, Rc::new(Answer::Done)) }
     }
 }
 
@@ -30,7 +30,7 @@ impl Shelf {
     /// Makes a change.
     pub(super) fn change(&mut self, number: u64, wanted: &Wanted) -> u64 {
         let (answer, work) = self.store.measured(wanted);
-        self.last = (number, Arc::new(answer));
+        self.last = (number, Rc::new(answer));
         work
     }
 }
@@ -44,7 +44,7 @@ pub struct Shard {
     /// Whether it may be told to stop.
     stops: bool,
     /// Answers that it has to read rows for, each with how many are left.
-    reads: Vec<(NodeId, Arc<Told>, u64)>,
+    reads: Vec<(NodeId, Rc<Told>, u64)>,
 }
 
 /// So many rows a shard goes through before it looks whether it is to stop.
@@ -83,16 +83,16 @@ impl Shard {
     /// Remembers what a transaction changes. Nothing is written to the disk before it is prepared.
     fn write(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
         let (answer, work) = self.shelf.store.measured(&asked.wanted);
-        let (place, answer) = (asked.place, Arc::new(answer));
-        turn.send(from, Message::Tell(Arc::new(Told { place, answer, work })));
+        let (place, answer) = (asked.place, Rc::new(answer));
+        turn.send(from, Message::Tell(Rc::new(Told { place, answer, work })));
     }
 
     /// Prepares a transaction or commits it: the answer comes once that is on the disk. Each may be asked again.
     fn end(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
         let (answer, work) = self.shelf.store.measured(&asked.wanted);
         let is_done = matches!(answer, Answer::Done);
-        let (place, answer) = (asked.place, Arc::new(answer));
-        let told = Message::Tell(Arc::new(Told { place, answer, work }));
+        let (place, answer) = (asked.place, Rc::new(answer));
+        let told = Message::Tell(Rc::new(Told { place, answer, work }));
         if self.early {
             turn.send(from, told.clone());
         }
@@ -119,7 +119,7 @@ impl Shard {
         let is_new = number > last;
         let work = if is_new { self.shelf.change(number, &asked.wanted) } else { 0 };
         let answer = self.shelf.last.1.clone();
-        let told = Message::Tell(Arc::new(Told { place: asked.place, answer, work }));
+        let told = Message::Tell(Rc::new(Told { place: asked.place, answer, work }));
         if self.early {
             turn.send(from, told.clone());
         }
@@ -141,7 +141,7 @@ impl Shard {
             return;
         }
         let (answer, work) = self.shelf.store.measured(&asked.wanted);
-        self.reads.push((from, Arc::new(Told { place, answer: Arc::new(answer), work }), work));
+        self.reads.push((from, Rc::new(Told { place, answer: Rc::new(answer), work }), work));
         self.go_on(self.reads.len() - 1, turn);
     }
 

@@ -7,8 +7,8 @@ use crate::base::told::{Lane, Mark, Told};
 use crate::base::{NodeId, NodeTable};
 use crate::sql::shard::{Answer, Request as Wanted};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// The longest text of a statement that is told as a whole.
@@ -133,7 +133,7 @@ pub fn came(outcome: &Outcome) -> String {
     }
 }
 
-fn listed(people: &[Arc<str>]) -> String {
+fn listed(people: &[Rc<str>]) -> String {
     people.join(" and ")
 }
 

@@ -9,7 +9,7 @@ use crate::sql::parse::statement::{Control, Statement};
 use crate::sql::shard::{Answer, Request as Wanted};
 use crate::sql::spread::Note as Plan;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A statement that somebody wants done.
@@ -19,9 +19,9 @@ pub(super) struct Wish {
     pub number: u64,
     /// The number of the text that it is from.
     pub batch: u64,
-    pub person: Arc<str>,
-    pub text: Arc<str>,
-    pub statement: Arc<Statement>,
+    pub person: Rc<str>,
+    pub text: Rc<str>,
+    pub statement: Rc<Statement>,
     pub since: Time,
     /// The number of the person's session.
     pub session: u32,
@@ -67,16 +67,16 @@ pub(super) struct Slot {
     pub shard: u32,
     /// The stage of the plan.
     pub stage: Option<u32>,
-    pub wanted: Arc<Wanted>,
+    pub wanted: Rc<Wanted>,
     /// The replica that was asked first, and how many have been asked.
     first: u32,
     asks: u32,
     /// The replicas that have confirmed a change, a bit each.
     confirmed: u32,
     /// What the first of them said that could not make it: a replica may have forgotten what a transaction did before.
-    refused: Option<Arc<Answer>>,
+    refused: Option<Rc<Answer>>,
     /// The answer, how many rows were gone through for it, and how long it took.
-    pub answer: Option<(Arc<Answer>, u64, Span)>,
+    pub answer: Option<(Rc<Answer>, u64, Span)>,
 }
 
 impl Slot {
@@ -117,7 +117,7 @@ fn changes(wanted: &Wanted) -> bool {
 pub(super) struct Way {
     pub wish: Wish,
     pub job: Job,
-    pub plan: Option<Arc<Plan>>,
+    pub plan: Option<Rc<Plan>>,
     /// What the gateway knew before, if this may change it.
     pub before: Option<Box<Gateway>>,
     pub slots: Vec<Slot>,
@@ -159,7 +159,7 @@ impl Way {
         before: Option<Box<Gateway>>,
         (shards, replicas): (usize, u32),
     ) -> Self {
-        let plan = job.plan().map(|plan| Arc::new(plan.clone()));
+        let plan = job.plan().map(|plan| Rc::new(plan.clone()));
         Self {
             wish,
             job,
@@ -185,11 +185,11 @@ impl Way {
         let (stages, replicas) = (self.job.stages(), self.hedged.replicas);
         let slot = |(at, (shard, wanted)): (usize, (usize, Wanted))| {
             let is_missing = self.missing.iter().any(|node| node % self.cost.all == shard as u32);
-            let nothing = || (Arc::new(Answer::Rows(Vec::new())), 0, Span::ZERO);
+            let nothing = || (Rc::new(Answer::Rows(Vec::new())), 0, Span::ZERO);
             Slot {
                 shard: shard as u32,
                 stage: stages.get(at).map(|stage| *stage as u32),
-                wanted: Arc::new(wanted),
+                wanted: Rc::new(wanted),
                 // Statements take turns, so that replicas share the work.
                 first: (self.wish.number.wrapping_add(shard as u64) % u64::from(replicas)) as u32,
                 asks: 1,
@@ -308,7 +308,7 @@ impl Way {
         self.cost.add(&self.slots, now.since(self.began));
         let slots = core::mem::take(&mut self.slots);
         let answer = |slot: Slot| match slot.answer {
-            Some((answer, ..)) => Arc::unwrap_or_clone(answer),
+            Some((answer, ..)) => Rc::unwrap_or_clone(answer),
             None => Answer::Rows(Vec::new()),
         };
         slots.into_iter().map(answer).collect()

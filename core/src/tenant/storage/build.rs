@@ -9,7 +9,7 @@ use crate::tenant::setup::{Builder, Head, NoOrder, NoWay, Setup};
 use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The machine of an engine; what is kept of a party has a type of its own in each tenant.
@@ -83,7 +83,7 @@ impl Setup for Spec {
         let own: Vec<Bug> = builder.bugs().iter().filter_map(|bug| bug.storage()).collect();
         let config =
             Config { engine: self.engine, mistakes: bugs::mistakes(&own), load: self.load };
-        builder.install(node, Arc::new(config).into());
+        builder.install(node, Rc::new(config).into());
         Machine(node)
     }
 

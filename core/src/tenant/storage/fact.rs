@@ -10,8 +10,8 @@ use crate::store::disk::files::{Block, PAGES, Place};
 use crate::store::disk::{Btree, Engine, Files, Lsm};
 use crate::tenant::{Measure, View};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 fn bytes(count: u64) -> String {
@@ -42,7 +42,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
 
 /// What the disk of a node that is off holds, in words.
 #[must_use]
-pub fn on_disk(_: &Arc<Config>, held: &Held) -> Option<String> {
+pub fn on_disk(_: &Rc<Config>, held: &Held) -> Option<String> {
     Some(bytes(held.files.bytes()))
 }
 

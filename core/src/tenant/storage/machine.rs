@@ -12,7 +12,7 @@ use crate::store::disk::files::{Change, Files, Read, stretches};
 use crate::store::disk::{Engine, Mistakes, Op, Out, Setting};
 use crate::store::mvcc::{Mvcc, Timestamp};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What the machine is told at first.
@@ -45,7 +45,7 @@ type Open = Option<(Op, Time)>;
 /// The machine.
 #[derive(Clone, Debug)]
 pub struct Process {
-    config: Arc<Config>,
+    config: Rc<Config>,
     engine: Engine,
     /// The versions in it, if it keeps any.
     mvcc: Option<Box<Mvcc>>,
@@ -165,7 +165,7 @@ impl Process {
             };
             let did =
                 Did { worker, key: op.key(), took, answer, cost, wrote, read, files, versions };
-            turn.note(Note::Did(Arc::new(did)));
+            turn.note(Note::Did(Rc::new(did)));
             turn.arm(Timer::Next(worker), self.config.load.think);
         }
         for read in reads {
@@ -203,7 +203,7 @@ impl Process {
 }
 
 impl Machine for Process {
-    type Config = Arc<Config>;
+    type Config = Rc<Config>;
     type Durable = Held;
     type Write = Batch;
     type Message = Message;
@@ -212,7 +212,7 @@ impl Machine for Process {
     type Reply = Reply;
     type Note = Noted<Note>;
 
-    fn boot(config: &Arc<Config>, held: &Held, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Rc<Config>, held: &Held, turn: &mut Turn<'_, Self>) -> Self {
         let (engine, mut read) = Engine::open(config.engine, config.mistakes, &held.files);
         let mut found = if held.ran { contents(config.engine, &held.files) } else { Vec::new() };
         let mvcc = config.load.mvcc.then(|| {
@@ -221,7 +221,7 @@ impl Machine for Process {
             (found, read) = (newest, read.max(held.files.bytes()));
             Box::new(mvcc)
         });
-        turn.note(Note::Opened(Arc::new(Opened { again: held.ran, read, found: found.into() })));
+        turn.note(Note::Opened(Rc::new(Opened { again: held.ran, read, found: found.into() })));
         turn.fetch(Timer::Open, read);
         let Load { workers, keys, choice, snapshot, .. } = config.load;
         Self {

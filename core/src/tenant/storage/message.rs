@@ -5,7 +5,7 @@ use crate::base::Span;
 use crate::base::hash::tagged;
 use crate::store::disk::{Answer, Cost, Entry, Key, Work};
 use crate::store::mvcc::Timestamp;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
 
 /// What travels between nodes: nothing.
@@ -61,9 +61,9 @@ tagged!(Timer { 0 Open, 1 Next(a), 2 Fetched(a), 3 Landed });
 #[derive(Clone, Debug)]
 pub enum Note {
     /// The engine is open.
-    Opened(Arc<Opened>),
+    Opened(Rc<Opened>),
     /// An operation has ended.
-    Did(Arc<Did>),
+    Did(Rc<Did>),
     /// Something goes on behind the operations; levels are too large by so many bytes then.
     Works(Work, u64),
     /// The reader has opened a snapshot at that timestamp, or closed it.
@@ -80,7 +80,7 @@ pub struct Opened {
     /// So many bytes were read for it.
     pub read: u64,
     /// What is on the disk: the newest entry of each key.
-    pub found: Arc<[Entry]>,
+    pub found: Rc<[Entry]>,
 }
 
 /// An operation that has ended.

@@ -519,7 +519,7 @@ macro_rules! setups {
             }
 
             /// Lays items on the disk of one of its nodes before the start.
-            pub fn lay(&self, durable: &mut Durable, batch: &Arc<Batch>) {
+            pub fn lay(&self, durable: &mut Durable, batch: &Rc<Batch>) {
                 match self { $(Self::$Name(_) => <$folder::Spec as Setup>::lay(durable, batch),)* }
             }
         }

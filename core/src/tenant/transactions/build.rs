@@ -17,8 +17,8 @@ use crate::tenant::setup::{Builder, Deeds, Head, NoWay, Setup};
 use crate::text::reader::{Read, Reader};
 use crate::text::{Chapter, Entry};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 impl Setup for Spec {
@@ -70,7 +70,7 @@ impl Setup for Spec {
 
     fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {
         let step = step::read(word, reader)?;
-        Ok((Vec::new(), Deed { session: Arc::default(), step }))
+        Ok((Vec::new(), Deed { session: Rc::default(), step }))
     }
 
     fn doer(deed: &Deed) -> Option<&str> {
@@ -159,14 +159,14 @@ impl Setup for Spec {
 
     fn build(&self, builder: &mut impl Builder) -> NodeId {
         let role = if self.replicas > 1 { Role::Replica } else { Role::Storage };
-        let nodes: Arc<[NodeId]> =
+        let nodes: Rc<[NodeId]> =
             (1..=self.replicas).map(|number| builder.enroll(&format!("n{number}"), role)).collect();
         let Self { book, level, deadlocks, hybrid, .. } = *self;
         let own: Vec<Bug> = builder.bugs().iter().filter_map(|bug| bug.transactions()).collect();
         let (bugs, early) = (bugs::of_engine(&own), own.contains(&Bug::EarlyCommit));
         let (rows, is_busy) = (self.rows.as_slice().into(), self.load.is_some());
         let confirms = self.replicas > 1;
-        let setting = Arc::new(Setting {
+        let setting = Rc::new(Setting {
             book,
             level,
             bugs,
@@ -181,22 +181,19 @@ impl Setup for Spec {
         let load = self.load.map(|load| {
             let rows = self.rows.iter().map(|(name, _)| name.clone()).collect();
             let of = builder.enroll("c", Role::Client);
-            (
-                of,
-                Config::Clients(Arc::new(clients::Config { databases: nodes.clone(), load, rows })),
-            )
+            (of, Config::Clients(Rc::new(clients::Config { databases: nodes.clone(), load, rows })))
         });
         match terminals {
             None => builder.install(nodes[0], Config::Database(setting).into()),
             Some(terminals) => {
-                let members = Arc::new(Membership::of(nodes.to_vec()));
-                let raft = Arc::new(raft::Config {
+                let members = Rc::new(Membership::of(nodes.to_vec()));
+                let raft = Rc::new(raft::Config {
                     members,
                     election: self.election,
                     heartbeat: Span(self.election.0.0 / 5),
                     ..raft::Config::default()
                 });
-                let config = Arc::new(replica::Config { raft, setting });
+                let config = Rc::new(replica::Config { raft, setting });
                 for node in nodes.iter() {
                     builder.install(*node, Config::Replica(config.clone()).into());
                 }

@@ -18,18 +18,18 @@ use crate::client::workload::Keys;
 use crate::machine::Turn;
 use crate::txn::Change;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What clients are told at first.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The machines that hold the database.
-    pub databases: Arc<[NodeId]>,
+    pub databases: Rc<[NodeId]>,
     /// What they do.
     pub load: Load,
     /// The rows.
-    pub rows: Arc<[Arc<str>]>,
+    pub rows: Rc<[Rc<str>]>,
 }
 
 /// Who hears nothing for so long gives a try up.
@@ -75,7 +75,7 @@ impl Client {
 /// All clients of a database.
 #[derive(Clone, Debug)]
 pub struct Clients {
-    config: Arc<Config>,
+    config: Rc<Config>,
     keys: Keys,
     all: Vec<Client>,
     /// The place of the machine that they ask.
@@ -90,7 +90,7 @@ type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Clients {
     /// Starts.
-    pub(super) fn boot(config: &Arc<Config>, turn: Out<'_, '_>) -> Self {
+    pub(super) fn boot(config: &Rc<Config>, turn: Out<'_, '_>) -> Self {
         let Load { clients, choice, .. } = config.load;
         let keys = Keys::new("", config.rows.len() as u32, choice);
         // Numbers of tries go on where those of an earlier start have ended.

@@ -12,15 +12,15 @@ use super::{Dependence, Link};
 use crate::base::number::many;
 use crate::txn::{Filter, Holding, Key, Mode, On, Statement, TransactionId};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A lock that a session holds or waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockFact {
     /// The session.
-    pub session: Arc<str>,
+    pub session: Rc<str>,
     /// A row, or a gap.
     pub on: String,
     /// `shared`, `update` or `exclusive`.

@@ -15,11 +15,11 @@ use crate::check::isolation::weakest;
 pub use crate::raft::Role;
 use crate::tenant::{Site, View};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-fn listed<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
+fn listed<'r>(rows: impl Iterator<Item = (&'r Rc<str>, i64)>) -> String {
     let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
     if rows.is_empty() { String::from("no row") } else { rows.join(", ") }
 }
@@ -80,7 +80,7 @@ pub struct DatabaseFact {
     /// Whose rules hold, and the level: `mysql repeatable-read`.
     pub rules: (&'static str, &'static str),
     /// The sessions, in the order in which they came.
-    pub sessions: Vec<Arc<str>>,
+    pub sessions: Vec<Rc<str>>,
     /// The steps, in the order in which they were tried.
     pub steps: Vec<StepFact>,
     /// The transactions.
@@ -103,7 +103,7 @@ pub struct DatabaseFact {
     pub locks: Vec<LockFact>,
     /// The session with the oldest snapshot, and the first step whose commit that does not see. Versions that were replaced before
     /// this step can be collected.
-    pub watermark: Option<(Arc<str>, u32)>,
+    pub watermark: Option<(Rc<str>, u32)>,
 }
 
 /// One of several machines that hold the same database.
@@ -165,7 +165,7 @@ pub struct StepFact {
     /// What came of it so far.
     pub came: Came,
     /// Whom it waited for.
-    pub waited: Vec<Arc<str>>,
+    pub waited: Vec<Rc<str>>,
     /// The step with which it went on, if it waited.
     pub until: Option<u32>,
     /// The versions of rows that it read, by the places of the rows, and of the versions there.
@@ -182,7 +182,7 @@ pub struct StepFact {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChainFact {
     /// Its name.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// The versions, the first one first.
     pub versions: Vec<VersionFact>,
 }
@@ -209,8 +209,8 @@ pub struct VersionFact {
 pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
     let (spec, counts) = (view.spec.kind.transactions()?, view.counts()?);
     let (history, verdict) = (&counts.history, &counts.verdict);
-    let mut sessions: Vec<Arc<str>> = Vec::new();
-    let mut place = |name: &Arc<str>| {
+    let mut sessions: Vec<Rc<str>> = Vec::new();
+    let mut place = |name: &Rc<str>| {
         sessions.iter().position(|known| known == name).unwrap_or_else(|| {
             sessions.push(name.clone());
             sessions.len() - 1
@@ -279,7 +279,7 @@ pub fn zipf(view: View<'_, Process>) -> Option<u32> {
     view.spec.kind.transactions()?.load?.zipf
 }
 
-fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
+fn watermark(database: &Database, history: &History) -> Option<(Rc<str>, u32)> {
     let (holder, above) = database.engine.watermark()?;
     let first = above.iter().filter_map(|id| history.numbered(id.0)?.until).min();
     Some((database.of(holder), first.unwrap_or(history.steps.len() as u32)))
@@ -350,7 +350,7 @@ impl Chains {
 #[derive(Clone, Debug, PartialEq)]
 pub struct LineFact {
     /// The session.
-    pub session: Arc<str>,
+    pub session: Rc<str>,
     /// What was to be done.
     pub step: Step,
     /// Its place among the steps of each database; nothing where it was not tried.

@@ -4,7 +4,7 @@ use super::message::{Back, Came, Note, Outcome, Written};
 use crate::base::Time;
 use crate::base::paged::PagedMap;
 use crate::txn::{Level, VersionId};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What has become of a transaction.
@@ -22,7 +22,7 @@ pub enum Fate {
 #[derive(Clone, Debug)]
 pub struct Transaction {
     /// The session.
-    pub session: Arc<str>,
+    pub session: Rc<str>,
     /// The how manieth of its session it is, from one.
     pub turn: u32,
     /// Its number since the database was opened, and how often that was.
@@ -47,18 +47,18 @@ pub struct Done {
     /// The place of the last step that was tried when it was through; nothing while it waits.
     pub until: Option<u32>,
     /// Whom it waited for, one after the other.
-    pub waited: Vec<Arc<str>>,
+    pub waited: Vec<Rc<str>>,
     /// The number of the event that tells it.
     pub seq: u32,
     /// What came of it, with all that it saw and wrote.
-    pub outcome: Arc<Outcome>,
+    pub outcome: Rc<Outcome>,
 }
 
 /// One version of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Version {
     /// The row.
-    pub row: Arc<str>,
+    pub row: Rc<str>,
     /// How often the database had been opened, and the number of the version since: once for each time.
     numbers: Vec<(u32, VersionId)>,
     /// What it holds; nothing if the row was deleted.
@@ -81,7 +81,7 @@ pub struct History {
     /// The versions of all rows, in the order in which they were written.
     pub versions: Vec<Version>,
     /// Rows that did not hold what was committed when the database was opened again.
-    pub lost: Vec<Arc<str>>,
+    pub lost: Vec<Rc<str>>,
     /// Rows that had been deleted when the database was opened for that time, by the places of their last versions.
     gone: Vec<(u32, usize)>,
     /// How often the database was opened.
@@ -126,7 +126,7 @@ impl History {
     }
 
     /// What clients do by themselves is too much to keep: of each row the version that is there holds what they left.
-    fn keep(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
+    fn keep(&mut self, rows: &[(Rc<str>, Option<i64>)]) {
         for (row, value) in rows {
             if let Some(last) = self.committed(row) {
                 let known = &mut self.versions[last].value;
@@ -147,7 +147,7 @@ impl History {
     fn take_back(&mut self, back: &Back) {
         let now = self.last();
         for version in &mut self.versions {
-            let is_it = |(row, number): &(Arc<str>, VersionId)| {
+            let is_it = |(row, number): &(Rc<str>, VersionId)| {
                 *row == version.row && version.numbers.contains(&(self.epoch, *number))
             };
             if back.versions.iter().any(is_it) {
@@ -235,7 +235,7 @@ impl History {
         &mut self,
         (at, seq): (Time, u32),
         epoch: u32,
-        outcome: &Arc<Outcome>,
+        outcome: &Rc<Outcome>,
     ) {
         // The next leader has found such a commit in the log, and is asked again for a step that waits.
         if matches!(outcome.came, Came::Ended(true) | Came::Waits(_)) {
@@ -280,7 +280,7 @@ impl History {
         self.steps.len().saturating_sub(1) as u32
     }
 
-    fn step(&mut self, at: Time, seq: u32, outcome: &Arc<Outcome>) -> bool {
+    fn step(&mut self, at: Time, seq: u32, outcome: &Rc<Outcome>) -> bool {
         // A step that waited goes on where it stands; others are new.
         let is_here = |of: u32| self.transactions[of as usize].number.0 == self.epoch;
         let waits = |step: &Done| {

@@ -5,11 +5,11 @@ use crate::base::hash::Fold;
 use crate::base::paged::PagedMap;
 use crate::raft::app::App;
 use crate::raft::{Index, entry::Payload};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a transaction has left: its rows, each with what it holds now.
-pub type Left = Vec<(Arc<str>, Option<i64>)>;
+pub type Left = Vec<(Rc<str>, Option<i64>)>;
 
 /// A transaction that is committed once this stands in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -17,16 +17,16 @@ pub struct Commit {
     /// Its rows.
     pub rows: Left,
     /// If it is that of a session: what is told of it, and the number of the step there.
-    pub told: Option<(Arc<Outcome>, u32)>,
+    pub told: Option<(Rc<Outcome>, u32)>,
 }
 
 /// What all transactions have led to.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     /// The rows.
-    pub rows: PagedMap<Arc<str>, i64>,
+    pub rows: PagedMap<Rc<str>, i64>,
     /// The last step of each session that has committed something: who asks again is told the same.
-    pub steps: PagedMap<Arc<str>, u32>,
+    pub steps: PagedMap<Rc<str>, u32>,
     /// Somebody has opened the database before.
     pub ran: bool,
 }
@@ -36,34 +36,34 @@ pub struct Table {
 pub struct Rows;
 
 impl Payload for Rows {
-    type Command = Arc<Commit>;
-    type State = Arc<Table>;
+    type Command = Rc<Commit>;
+    type State = Rc<Table>;
 
-    fn command_bytes(commit: &Arc<Commit>) -> u64 {
+    fn command_bytes(commit: &Rc<Commit>) -> u64 {
         8 + commit.rows.iter().map(|(name, _)| name.len() as u64 + 8).sum::<u64>()
     }
 
-    fn state_bytes(table: &Arc<Table>) -> u64 {
+    fn state_bytes(table: &Rc<Table>) -> u64 {
         let names = table.rows.keys().chain(table.steps.keys());
         names.map(|name| name.len() as u64 + 8).sum()
     }
 
-    fn state_digest(table: &Arc<Table>) -> u64 {
-        let rows: Vec<(&Arc<str>, &i64)> = table.rows.iter().collect();
+    fn state_digest(table: &Rc<Table>) -> u64 {
+        let rows: Vec<(&Rc<str>, &i64)> = table.rows.iter().collect();
         Fold::of(&rows)
     }
 }
 
 impl App for Rows {
-    type Output = Arc<Commit>;
+    type Output = Rc<Commit>;
     type Rules = ();
 
-    fn fresh() -> Arc<Table> {
-        Arc::default()
+    fn fresh() -> Rc<Table> {
+        Rc::default()
     }
 
-    fn apply(table: &mut Arc<Table>, _: Index, commit: &Arc<Commit>, (): &()) -> Arc<Commit> {
-        let table = Arc::make_mut(table);
+    fn apply(table: &mut Rc<Table>, _: Index, commit: &Rc<Commit>, (): &()) -> Rc<Commit> {
+        let table = Rc::make_mut(table);
         table.ran = true;
         for (name, value) in &commit.rows {
             match value {

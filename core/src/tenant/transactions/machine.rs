@@ -14,7 +14,7 @@ use crate::machine::{Effect, Input, Machine, Turn};
 use crate::raft;
 use crate::txn::{self, Level};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What runs on a node.
@@ -34,13 +34,13 @@ pub enum Process {
 #[derive(Clone, Debug)]
 pub enum Config {
     /// For a database.
-    Database(Arc<Setting>),
+    Database(Rc<Setting>),
     /// For clients.
-    Clients(Arc<clients::Config>),
+    Clients(Rc<clients::Config>),
     /// For one of several machines with the same database.
-    Replica(Arc<replica::Config>),
+    Replica(Rc<replica::Config>),
     /// For people at work on those.
-    Terminals(Arc<[NodeId]>),
+    Terminals(Rc<[NodeId]>),
 }
 
 /// How a database is set up.
@@ -55,7 +55,7 @@ pub struct Setting {
     /// The mistake: commits are told before they are on the disk.
     pub early: bool,
     /// The rows that a new database has.
-    pub rows: Arc<[(Arc<str>, i64)]>,
+    pub rows: Rc<[(Rc<str>, i64)]>,
     /// Clients work on it by themselves: too much happens to keep all that transactions see.
     pub is_busy: bool,
     /// Who has only read commits through the log, too: the machine might lead no more.
@@ -70,7 +70,7 @@ pub struct Setting {
 #[derive(Clone, Debug, Default)]
 pub struct Held {
     /// The committed rows.
-    pub rows: PagedMap<Arc<str>, i64>,
+    pub rows: PagedMap<Rc<str>, i64>,
     /// It has run before, or its disk was wiped: it is no new database.
     pub ran: bool,
     /// What a machine keeps that shares a log with others. It has no rows beside that.
@@ -79,7 +79,7 @@ pub struct Held {
 
 /// What a transaction leaves on the disk.
 #[derive(Clone, Debug)]
-pub struct Kept(pub(super) Vec<(Arc<str>, Option<i64>)>);
+pub struct Kept(pub(super) Vec<(Rc<str>, Option<i64>)>);
 
 /// What goes to a disk.
 #[derive(Clone, Debug)]

@@ -14,7 +14,7 @@ use crate::check::isolation::LEVELS;
 use crate::metric::Common;
 use crate::raft::{self, Index, Term};
 use crate::tenant::{Measure, Tried};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The numbers of one database.
@@ -27,7 +27,7 @@ pub struct Measures {
     /// What clients' transactions saw, for the judge.
     pub watch: Watch,
     /// What the judge says of it so far.
-    pub verdict: Arc<Verdict>,
+    pub verdict: Rc<Verdict>,
     /// The levels that the transactions did not have, each with the event that showed it.
     pub broken: Vec<(&'static str, u32)>,
     last: Option<u32>,
@@ -155,7 +155,7 @@ impl Measure for Measures {
                 self.broken.push((level, seq));
             }
         }
-        self.verdict = Arc::new(verdict);
+        self.verdict = Rc::new(verdict);
     }
 
     fn number<'m>(

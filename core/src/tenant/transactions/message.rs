@@ -8,7 +8,7 @@ use crate::base::{NodeId, Span};
 use crate::raft::{self, Index};
 use crate::txn::{Access, Change, Level, TransactionId, VersionId};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -20,11 +20,11 @@ pub enum Message {
     /// What it came to.
     Tell(Box<Heard>),
     /// Between machines that hold the same database: what their log says.
-    Raft(Arc<raft::Message<Rows>>),
+    Raft(Rc<raft::Message<Rows>>),
     /// Somebody has typed the next step of a session.
-    Type(Arc<Typed>),
+    Type(Rc<Typed>),
     /// The step of that number of a session is through: its terminal shows what came of it.
-    Answered(Arc<str>, u32),
+    Answered(Rc<str>, u32),
     /// To terminals: who leads, if that is known.
     Elsewhere(Option<NodeId>),
 }
@@ -35,7 +35,7 @@ tagged!(Message { 0 Ask(a), 1 Tell(a), 2 Raft(a), 3 Type(a), 4 Answered(a, b), 5
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Typed {
     /// The session.
-    pub session: Arc<str>,
+    pub session: Rc<str>,
     /// The how manieth of its steps it is.
     pub number: u32,
     /// What is to be done.
@@ -59,17 +59,17 @@ pub struct Asked {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ask {
     /// What a row holds; it may be locked with that.
-    Read(Arc<str>, bool),
+    Read(Rc<str>, bool),
     /// A row is to change.
-    Write(Arc<str>, Change),
+    Write(Rc<str>, Change),
     /// The end of the transaction, which has made the sum of all rows so much larger if nothing got lost.
     Commit(i64),
     /// So many rows from one on, in the order of the table.
-    Scan(Arc<str>, u32),
+    Scan(Rc<str>, u32),
     /// The least value of all rows.
     Least,
     /// A row is to be added.
-    Insert(Arc<str>, i64),
+    Insert(Rc<str>, i64),
 }
 
 tagged!(Ask { 0 Read(a, b), 1 Write(a, b), 2 Commit(a), 3 Scan(a, b), 4 Least, 5 Insert(a, b) });
@@ -186,19 +186,19 @@ tagged!(Timer { 0 Next(a), 1 Again(a), 2 Timeout(a), 3 Raft(a), 4 Type });
 #[derive(Clone, Debug)]
 pub enum Note {
     /// It is open, with these rows.
-    Opened(Arc<[Written]>),
+    Opened(Rc<[Written]>),
     /// A step of a session came to this, so far.
-    Did(Arc<Outcome>),
+    Did(Rc<Outcome>),
     /// A client's transaction is committed.
-    Kept(Arc<Left>),
+    Kept(Rc<Left>),
     /// A client's try has ended.
     Tried(Box<Tried>),
     /// A session's transaction has taken back what it did since a savepoint.
-    TookBack(Arc<Back>),
+    TookBack(Rc<Back>),
     /// Something about the log that several machines share.
     Raft(raft::Note<Rows>),
     /// Who leads now has found at that place of the log that this was committed, and perhaps nobody was told so.
-    Found(Index, Arc<Commit>),
+    Found(Index, Rc<Commit>),
 }
 
 tagged!(Note { 0 Opened(a), 1 Did(a), 2 Kept(a), 3 Tried(a), 4 TookBack(a), 5 Raft(a), 6 Found(a, b) });
@@ -207,16 +207,16 @@ tagged!(Note { 0 Opened(a), 1 Did(a), 2 Kept(a), 3 Tried(a), 4 TookBack(a), 5 Ra
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Back {
     /// The session.
-    pub session: Arc<str>,
+    pub session: Rc<str>,
     /// The rows, each with the number of the version.
-    pub versions: Vec<(Arc<str>, VersionId)>,
+    pub versions: Vec<(Rc<str>, VersionId)>,
 }
 
 /// What a client's transaction has left behind.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Left {
     /// The rows that it has written, as they are now.
-    pub rows: Vec<(Arc<str>, Option<i64>)>,
+    pub rows: Vec<(Rc<str>, Option<i64>)>,
     /// So much larger it was to make the sum of all rows.
     pub by: i64,
     /// What happened in the database since the last one.
@@ -260,7 +260,7 @@ pub struct Tried {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Written {
     /// The row.
-    pub row: Arc<str>,
+    pub row: Rc<str>,
     /// The number of the version, since the database was opened.
     pub version: VersionId,
     /// What it holds; nothing if the row was deleted.
@@ -271,7 +271,7 @@ pub struct Written {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Outcome {
     /// The session.
-    pub session: Arc<str>,
+    pub session: Rc<str>,
     /// Its transaction, by its number since the database was opened; nothing if it has none.
     pub transaction: Option<u32>,
     /// The level of the transaction, if it began with this step.
@@ -283,7 +283,7 @@ pub struct Outcome {
     /// The database has ended the transaction by itself.
     pub ends: bool,
     /// The versions that it saw while it looked for its rows, whether they fitted or not; nothing if it did not look.
-    pub seen: Option<Vec<(Arc<str>, VersionId)>>,
+    pub seen: Option<Vec<(Rc<str>, VersionId)>>,
     /// The versions that it wrote.
     pub wrote: Vec<Written>,
     /// The conflict for which it was refused.
@@ -294,9 +294,9 @@ pub struct Outcome {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Met {
     /// Which two statements met on which row; nothing if there was no conflict.
-    pub text: Option<Arc<str>>,
+    pub text: Option<Rc<str>>,
     /// Of a deadlock: the sessions, each with the row on which it waits for the next.
-    pub cycle: Vec<(Arc<str>, Arc<str>)>,
+    pub cycle: Vec<(Rc<str>, Rc<str>)>,
 }
 
 /// It follows from the steps, which are in the digest of a trace.
@@ -308,7 +308,7 @@ impl Hash for Met {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Row {
     /// Its name.
-    pub name: Arc<str>,
+    pub name: Rc<str>,
     /// What it holds.
     pub value: i64,
 }
@@ -323,7 +323,7 @@ pub enum Came {
     /// So many rows were changed.
     Changed(u32),
     /// It waits for the end of that session's transaction.
-    Waits(Arc<str>),
+    Waits(Rc<str>),
     /// It failed.
     Failed(Trouble),
     /// The transaction has ended; false if nothing of it was kept.
@@ -338,7 +338,7 @@ tagged!(Came { 0 Begun, 1 Rows(a), 2 Changed(a), 3 Waits(a), 4 Failed(a), 5 Ende
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trouble {
     /// That session has changed the row since the snapshot was taken.
-    Updated(Arc<str>),
+    Updated(Rc<str>),
     /// With these reads and writes among others, no order of transactions explains what all have seen.
     Dependencies,
     /// It waited for whom waits for it.
@@ -346,7 +346,7 @@ pub enum Trouble {
     /// There is a row of that name.
     Exists,
     /// That session holds the row, and it was not to wait.
-    Locked(Arc<str>),
+    Locked(Rc<str>),
     /// There is no savepoint of that name.
     NoSavepoint,
     /// The transaction has failed before, and has to be ended.
@@ -362,9 +362,9 @@ pub enum Trouble {
     /// The database was off meanwhile: the session has to connect anew.
     Gone,
     /// Wound-wait: the older transaction of that session needed its lock.
-    Wounded(Arc<str>),
+    Wounded(Rc<str>),
     /// Wait-die: it would have had to wait for the older transaction of that session.
-    Died(Arc<str>),
+    Died(Rc<str>),
     /// The transaction is read-only.
     ReadOnly,
     /// The snapshot is below the watermark, or in the future.

@@ -24,16 +24,16 @@ use crate::client::Noted;
 use crate::machine::{Effect, Input, Turn};
 use crate::raft::{self, EntryId, Index, Role, Term};
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What a replica is told at first.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// How its Raft node is set up.
-    pub raft: Arc<raft::Config>,
+    pub raft: Rc<raft::Config>,
     /// How the database is set up.
-    pub setting: Arc<Setting>,
+    pub setting: Rc<Setting>,
 }
 
 /// A log that has grown to so many bytes becomes a snapshot.
@@ -42,7 +42,7 @@ const LOG_BYTES: u64 = 256 << 10;
 /// One of the machines.
 #[derive(Clone, Debug)]
 pub struct Replica {
-    setting: Arc<Setting>,
+    setting: Rc<Setting>,
     log: raft::Replica<Rows>,
     open: Option<Open>,
     /// The term of the last entry that was applied.
@@ -59,14 +59,14 @@ struct Open {
     /// What is told once an entry is committed.
     held: VecDeque<(Index, Effect<Process>)>,
     /// The step of each session that came last, and whether it was answered.
-    steps: VecMap<Arc<str>, (NodeId, u32, bool)>,
+    steps: VecMap<Rc<str>, (NodeId, u32, bool)>,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl From<raft::Message<Rows>> for Message {
     fn from(message: raft::Message<Rows>) -> Self {
-        Self::Raft(Arc::new(message))
+        Self::Raft(Rc::new(message))
     }
 }
 
@@ -92,7 +92,7 @@ impl Replica {
     /// Starts from what survived.
     pub(super) fn boot(config: &Config, held: &Held, turn: Out<'_, '_>) -> Self {
         let node = turn.within(|inner| raft::Node::start(&config.raft, &held.log, inner));
-        let log = raft::Replica::new(node, Arc::<Table>::default(), ());
+        let log = raft::Replica::new(node, Rc::<Table>::default(), ());
         let mut replica =
             Self { setting: config.setting.clone(), log, open: None, latest: Term(0) };
         replica.settle(turn);
@@ -199,7 +199,7 @@ impl Replica {
             match effect {
                 Effect::Save(Write::Rows(Kept(rows))) => {
                     let told = rest.iter().find_map(|effect| open.committed(effect));
-                    let commit = Arc::new(Commit { rows, told });
+                    let commit = Rc::new(Commit { rows, told });
                     let proposed = turn
                         .within(|inner| self.log.node_mut().propose(Vec::from([commit]), inner));
                     // What the engine holds for committed will not be: it is opened anew.
@@ -269,7 +269,7 @@ impl Replica {
 
 impl Open {
     /// What an effect tells of a session that has committed, and the number of that step.
-    fn committed(&self, effect: &Effect<Process>) -> Option<(Arc<Outcome>, u32)> {
+    fn committed(&self, effect: &Effect<Process>) -> Option<(Rc<Outcome>, u32)> {
         let Effect::Note(Noted::Own(Note::Did(outcome))) = effect else { return None };
         let (_, number, _) = self.steps.get(&outcome.session)?;
         (outcome.came == Came::Ended(true)).then(|| (outcome.clone(), *number))

@@ -5,7 +5,7 @@ use super::machine::{Kept, Write};
 use super::message::{Ask, Asked, End, Heard, Left, Met, Note, Said};
 use crate::base::NodeId;
 use crate::txn::{Answer, Busy, Failure, Filter, Statement, Step, TransactionId};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// How far the database is with a client.
@@ -132,7 +132,7 @@ impl Database {
         self.askers.forget_before(&self.engine.first_known());
         self.ended(id, true);
         let story = self.story.as_mut().map(core::mem::take).unwrap_or_default();
-        let note = Note::Kept(Arc::new(Left { rows: kept.clone(), by, story }));
+        let note = Note::Kept(Rc::new(Left { rows: kept.clone(), by, story }));
         if self.early {
             turn.note(note);
             self.say(who, at, Said::Ended(End::Committed), turn);

@@ -17,8 +17,8 @@ use crate::text::reader::{Read, Reader};
 use crate::text::token::TokenKind;
 use crate::txn::{Busy, Change};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Which rows a step is about.
@@ -27,7 +27,7 @@ pub enum Rows {
     /// All.
     All,
     /// Those of these names.
-    Named(Vec<Arc<str>>),
+    Named(Vec<Rc<str>>),
     /// Those that hold that value.
     Value(i64),
     /// Those whose value leaves no rest when it is divided by that number.
@@ -63,7 +63,7 @@ pub enum Step {
     /// It changes rows.
     Write(Rows, Change),
     /// It adds a row.
-    Insert(Arc<str>, i64),
+    Insert(Rc<str>, i64),
     /// It deletes rows.
     Remove(Rows),
     /// It ends its transaction, and keeps what it did.
@@ -71,11 +71,11 @@ pub enum Step {
     /// It ends its transaction, and takes back what it did.
     Abort,
     /// It sets a savepoint.
-    Savepoint(Arc<str>),
+    Savepoint(Rc<str>),
     /// It takes back what it did since a savepoint.
-    RollbackTo(Arc<str>),
+    RollbackTo(Rc<str>),
     /// It forgets a savepoint, and keeps what it did since.
-    Release(Arc<str>),
+    Release(Rc<str>),
 }
 
 tagged!(Step {
@@ -96,7 +96,7 @@ tagged!(Step {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Deed {
     /// Whose.
-    pub session: Arc<str>,
+    pub session: Rc<str>,
     /// What.
     pub step: Step,
 }
@@ -151,7 +151,7 @@ fn begin(reader: &mut Reader<'_, '_>) -> Read<Step> {
 }
 
 /// Reads the name of a savepoint.
-fn point(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
+fn point(reader: &mut Reader<'_, '_>) -> Read<Rc<str>> {
     let name = reader.text("the name of a savepoint, such as a")?;
     if name.is_empty() || name.len() > 24 {
         return reader.refuse(String::from("The name of a savepoint has 1 to 24 letters."));
@@ -224,7 +224,7 @@ fn write(reader: &mut Reader<'_, '_>) -> Read<Step> {
     const SUCH: &str = "write x = 11, or write x = x + 5";
     let all = reader.accept("value");
     let (mut rows, word) = match all {
-        true => (Rows::All, Arc::from("value")),
+        true => (Rows::All, Rc::from("value")),
         false => {
             let name = name(reader)?;
             (Rows::Named(Vec::from([name.clone()])), name)

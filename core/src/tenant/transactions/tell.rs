@@ -11,8 +11,8 @@ use crate::base::{NodeId, NodeTable};
 use crate::raft;
 use crate::txn::Change;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What a message says.
@@ -200,7 +200,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
             Told::new(Lane::Wire, "kept", String::from("a client commits without a change"))
         }
         Note::Kept(left) => {
-            let row = |(name, value): &(Arc<str>, Option<i64>)| match value {
+            let row = |(name, value): &(Rc<str>, Option<i64>)| match value {
                 Some(value) => format!("{name} = {value}"),
                 None => format!("no {name}"),
             };

@@ -8,7 +8,7 @@ use crate::base::vec_map::VecMap;
 use crate::base::{NodeId, Span};
 use crate::machine::Turn;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What is not answered for so long is sent again.
 const AGAIN: Span = Span::millis(250);
@@ -27,19 +27,19 @@ struct Terminal {
 /// All of them.
 #[derive(Clone, Debug)]
 pub struct Terminals {
-    replicas: Arc<[NodeId]>,
+    replicas: Rc<[NodeId]>,
     /// The place of the machine that is asked.
     to: usize,
     /// That one has said something since it was asked.
     heard: bool,
-    all: VecMap<Arc<str>, Terminal>,
+    all: VecMap<Rc<str>, Terminal>,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Terminals {
     /// Those of a database on these machines.
-    pub(super) fn new(replicas: Arc<[NodeId]>) -> Self {
+    pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
         Self { replicas, to: 0, heard: false, all: VecMap::new() }
     }
 
@@ -61,11 +61,11 @@ impl Terminals {
     }
 
     /// Sends the step that is to be done in a session.
-    fn send(&self, session: &Arc<str>, turn: Out<'_, '_>) {
+    fn send(&self, session: &Rc<str>, turn: Out<'_, '_>) {
         let Some(terminal) = self.all.get(session) else { return };
         if let (Some(to), Some(step)) = (self.replicas.get(self.to), terminal.line.front()) {
             let (session, number, step) = (session.clone(), terminal.number, step.clone());
-            turn.send(*to, Message::Type(Arc::new(Typed { session, number, step })));
+            turn.send(*to, Message::Type(Rc::new(Typed { session, number, step })));
         }
     }
 
@@ -92,7 +92,7 @@ impl Terminals {
     }
 
     /// A step was answered.
-    pub(super) fn answered(&mut self, session: &Arc<str>, number: u32, turn: Out<'_, '_>) {
+    pub(super) fn answered(&mut self, session: &Rc<str>, number: u32, turn: Out<'_, '_>) {
         let Some(terminal) = self.all.get_mut(session).filter(|it| it.number == number) else {
             return;
         };

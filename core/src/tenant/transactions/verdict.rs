@@ -7,8 +7,8 @@ use crate::base::paged::PagedMap;
 use crate::check::isolation::{self, Anomaly, Dependence, Link, Look, Transactions, judge_exact};
 use crate::check::{ABSENT, OPEN, Symbol, Symbols};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// What no order of transactions explains, by the names that people have for it.
@@ -122,7 +122,7 @@ pub fn judge(history: &History) -> Verdict {
         place,
     });
     let all: Vec<isolation::Transaction> = all.collect();
-    let mut meant: PagedMap<Symbol, (Arc<str>, i64)> = PagedMap::new();
+    let mut meant: PagedMap<Symbol, (Rc<str>, i64)> = PagedMap::new();
     let mut versions = Vec::new();
     for (number, version) in (0..).zip(&history.versions) {
         let key = words.take(&version.row);
@@ -136,15 +136,15 @@ pub fn judge(history: &History) -> Verdict {
     for step in &history.steps {
         let (Some(by), Some(seen)) = (step.transaction, &step.outcome.seen) else { continue };
         let Some(rows) = looked_for(&step.outcome.step) else { continue };
-        let place = |(row, number): &(Arc<str>, u64)| {
+        let place = |(row, number): &(Rc<str>, u64)| {
             Some((words.take(row), history.seen(by, *number)? as u64))
         };
         let gone = history.unseen(by).map(|at| (&history.versions[at].row, at as u64));
-        let is_looked_for = |row: &Arc<str>| match &rows {
+        let is_looked_for = |row: &Rc<str>| match &rows {
             Rows::Named(names) => names.contains(row),
             Rows::All | Rows::Value(_) | Rows::Multiple(_) => true,
         };
-        let gone: Vec<(&Arc<str>, u64)> = gone
+        let gone: Vec<(&Rc<str>, u64)> = gone
             .filter(|(row, _)| is_looked_for(row) && !seen.iter().any(|(other, _)| other == *row))
             .collect();
         let mut seen: Vec<_> = seen.iter().filter_map(place).collect();
@@ -201,7 +201,7 @@ pub(super) fn looked_for(step: &Step) -> Option<Rows> {
 /// Whether a row of that name and value fits.
 fn fitting(
     rows: Rows,
-    meant: &PagedMap<Symbol, (Arc<str>, i64)>,
+    meant: &PagedMap<Symbol, (Rc<str>, i64)>,
 ) -> impl Fn(Symbol, Symbol) -> bool + '_ {
     move |key, value| {
         let (name, number) = (meant.get(&key), meant.get(&value));

@@ -19,8 +19,8 @@ use crate::check::isolation::{Fate, Level, Look, Transaction, Transactions, Vers
 use crate::check::{ABSENT, OPEN, Symbol, Symbols};
 use crate::txn::{Key, Touch, TransactionId, VersionId};
 use alloc::collections::VecDeque;
+use alloc::rc::Rc;
 use alloc::string::ToString;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A transaction is judged beside so many that ended before it.
@@ -72,13 +72,13 @@ impl Ended {
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
     /// The names of rows, by their keys.
-    names: Arc<[Arc<str>]>,
+    names: Rc<[Rc<str>]>,
     /// The newest committed version of each row.
     newest: PagedMap<Key, VersionId>,
     /// Versions that somebody has seen and committed on before their writer had ended.
     early: PagedSet<VersionId>,
     open: VecMap<TransactionId, Vec<Touch>>,
-    recent: VecDeque<Arc<Ended>>,
+    recent: VecDeque<Rc<Ended>>,
     judged: u32,
     findings: Vec<Finding>,
     missed: Vec<Level>,
@@ -132,7 +132,7 @@ impl Watch {
             let touches = self.open.remove(id).unwrap_or_default();
             let ended = Ended { is_kept: *is_kept, touches };
             let is_met = self.meets(&ended);
-            self.recent.push_back(Arc::new(ended));
+            self.recent.push_back(Rc::new(ended));
             if self.recent.len() > BESIDE {
                 self.recent.pop_front();
             }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::rc::Rc;
 
 use shardlab::store::disk::btree::page::{Kind, Page};
 use shardlab::store::disk::files::PAGES;
@@ -212,5 +212,5 @@ fn decode(file: u32, bytes: &[u8]) -> Block {
     let [id, height, low, high, room] = [0, 4, 8, 12, 16].map(|at| number(bytes, at));
     let [low, high] = [low, high].map(|key| if key == u32::MAX { u64::MAX } else { key.into() });
     let kind = Kind::Leaf(decode_entries(&bytes[PAGE_HEAD..]));
-    Block::Page(Arc::new(Page { id, height, low, high, room, kind }))
+    Block::Page(Rc::new(Page { id, height, low, high, room, kind }))
 }

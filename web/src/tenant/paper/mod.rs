@@ -12,7 +12,7 @@ pub mod plan;
 pub mod walk;
 
 use shardlab_view::prelude::*;
-use std::sync::Arc;
+use std::rc::Rc;
 use std::time::Duration;
 use web_sys::{KeyboardEvent, MouseEvent, PointerEvent};
 
@@ -164,7 +164,7 @@ pub fn SurveyView(
 ) -> View {
     let all = surveys(desk.player);
     let own = Signal::memo(move || {
-        all.with(|all| all.iter().find(|one| one.0 == cluster).map(|one| Arc::new(one.1.clone())))
+        all.with(|all| all.iter().find(|one| one.0 == cluster).map(|one| Rc::new(one.1.clone())))
     });
     // Many surveys that change at once are drawn in a task each, so that the page hears in between.
     let is_late = Signal::memo(move || all.with(Vec::len) > AT_ONCE_MAX);
@@ -180,7 +180,7 @@ pub fn SurveyView(
     });
     let planned = move || {
         let fact = if is_late.get() { late.get() } else { own.get() };
-        let fact: Arc<SurveyFact> = fact.filter(|_| own.with_untracked(Option::is_some))?;
+        let fact: Rc<SurveyFact> = fact.filter(|_| own.with_untracked(Option::is_some))?;
         let plan = Plan::of(&fact, frame.get(), desk.small, desk.lens.get());
         Some((fact, plan))
     };

@@ -3,7 +3,6 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use shardlab_view::prelude::*;
 
@@ -30,7 +29,7 @@ struct Found {
     /// What became of them in each database, by its name.
     databases: Vec<(String, Tally)>,
     /// The link to each order, and the ink of its outcome in each database.
-    map: Vec<Arc<(String, Vec<&'static str>)>>,
+    map: Vec<Rc<(String, Vec<&'static str>)>>,
 }
 
 impl Found {
@@ -52,7 +51,7 @@ impl Found {
             inks.push(ink(&outcome));
             self.databases[at].1.add(outcome, self.run);
         }
-        self.map.push(Arc::new((format!("#{}", link_of(&text)), inks)));
+        self.map.push(Rc::new((format!("#{}", link_of(&text)), inks)));
         self.run += 1;
     }
 }

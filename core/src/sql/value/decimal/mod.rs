@@ -15,7 +15,7 @@ use crate::sql::operator::Infix;
 use crate::sql::problem::{Outcome, Problem};
 use alloc::borrow::Cow;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use core::cmp::Ordering;
 use digits::Digits;
 
@@ -25,7 +25,7 @@ pub enum Decimal {
     /// So many parts, and the scale.
     Short(i64, u16),
     /// What does not fit there.
-    Long(Arc<Long>),
+    Long(Rc<Long>),
 }
 
 /// A number that takes more than 64 bits.
@@ -72,7 +72,7 @@ impl Decimal {
         let parts = size.and_then(|it| i64::try_from(if negative { -it } else { it }).ok());
         Ok(match parts {
             Some(parts) => Self::Short(parts, scale as u16),
-            None => Self::Long(Arc::new(Long { negative, digits, scale: scale as u16 })),
+            None => Self::Long(Rc::new(Long { negative, digits, scale: scale as u16 })),
         })
     }
 
@@ -124,7 +124,7 @@ impl Decimal {
             Self::Short(parts, scale) if *parts != i64::MIN => Self::Short(-parts, *scale),
             _ => {
                 let (negative, digits) = (!self.is_negative(), self.digits().into_owned());
-                Self::Long(Arc::new(Long { negative, digits, scale: self.scale() as u16 }))
+                Self::Long(Rc::new(Long { negative, digits, scale: self.scale() as u16 }))
             }
         }
     }

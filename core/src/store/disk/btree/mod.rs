@@ -23,7 +23,7 @@ use super::files::{Block, Change, FIRST, Files, PAGES, Place, ROOTS};
 use super::log::Log;
 use super::wait::{Task, Waiting};
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use checkpoint::{Checkpoint, Step};
 use page::{Kind, Page, PageId, TreeRoot};
@@ -93,7 +93,7 @@ impl Btree {
         let root = newest.unwrap_or(TreeRoot { next: 1, ..TreeRoot::default() });
         let mut pool = Pool::new((setting.cache / u64::from(setting.page.max(1))) as usize);
         if newest.is_none() {
-            pool.put(Arc::new(Page::leaf(0, (0, Key::MAX), setting.page)), true);
+            pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), setting.page)), true);
         }
         let mut read = 32;
         // The journal may have pages that did not come to their places.
@@ -141,7 +141,7 @@ impl Btree {
     }
 
     /// The leaf of a key with the highest key that may be in it, or the page that has to be read to find it.
-    fn leaf(&mut self, key: Key, looked: &mut u32) -> Result<(Arc<Page>, Key), PageId> {
+    fn leaf(&mut self, key: Key, looked: &mut u32) -> Result<(Rc<Page>, Key), PageId> {
         let (mut id, mut keys, mut under) = (self.top, (0, Key::MAX), u32::MAX);
         loop {
             let Some(page) = self.pool.get(id) else {
@@ -152,7 +152,7 @@ impl Btree {
             };
             if page.height >= under {
                 // Only a damaged disk leads to a page that stands elsewhere; the way down must end all the same.
-                self.pool.put(Arc::new(Page::leaf(id, keys, self.setting.page)), true);
+                self.pool.put(Rc::new(Page::leaf(id, keys, self.setting.page)), true);
                 continue;
             }
             *looked += 1;
@@ -172,10 +172,10 @@ impl Btree {
             Some(Block::Page(page)) => Some(page.clone()),
             _ => None,
         };
-        let fits = |page: &Arc<Page>| page.height < under && (page.low, page.high) == keys;
+        let fits = |page: &Rc<Page>| page.height < under && (page.low, page.high) == keys;
         let is_top = id == self.top;
         let page = whole.filter(|page| is_top || fits(page));
-        let page = page.unwrap_or_else(|| Arc::new(Page::leaf(id, keys, self.setting.page)));
+        let page = page.unwrap_or_else(|| Rc::new(Page::leaf(id, keys, self.setting.page)));
         self.pool.put(page, false);
     }
 
@@ -205,13 +205,13 @@ impl Btree {
             let (low, height) = (page.low, page.height);
             self.next_page += 1;
             let born = (upper.low, upper.id);
-            self.pool.put(Arc::new(upper), true);
+            self.pool.put(Rc::new(upper), true);
             let Some(parent) = path.pop() else {
                 let (top, room) = (self.next_page, self.setting.page);
                 self.next_page += 1;
                 let kind = Kind::Inner(Vec::from([(low, id), born]));
                 let page = Page { id: top, height: height + 1, low: 0, high: Key::MAX, room, kind };
-                self.pool.put(Arc::new(page), true);
+                self.pool.put(Rc::new(page), true);
                 self.top = top;
                 return;
             };

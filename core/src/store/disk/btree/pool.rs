@@ -6,12 +6,12 @@
 use super::super::files::{Block, Change, PAGES, Place};
 use super::page::{Page, PageId};
 use crate::base::paged::PagedMap;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
 struct Slot {
-    page: Arc<Page>,
+    page: Rc<Page>,
     /// It was changed since the last checkpoint began.
     dirty: bool,
     /// The checkpoint under way writes it.
@@ -65,7 +65,7 @@ impl Pool {
     }
 
     /// A page, if it is here.
-    pub fn get(&mut self, id: PageId) -> Option<&Arc<Page>> {
+    pub fn get(&mut self, id: PageId) -> Option<&Rc<Page>> {
         let slot = self.slots.get_mut(&id)?;
         slot.used = true;
         Some(&slot.page)
@@ -75,11 +75,11 @@ impl Pool {
     pub fn change(&mut self, id: PageId) -> Option<&mut Page> {
         let slot = self.slots.get_mut(&id)?;
         self.dirty += usize::from(!core::mem::replace(&mut slot.dirty, true));
-        Some(Arc::make_mut(&mut slot.page))
+        Some(Rc::make_mut(&mut slot.page))
     }
 
     /// Keeps a page as it is on the disk, or one that is to get there.
-    pub fn put(&mut self, page: Arc<Page>, dirty: bool) {
+    pub fn put(&mut self, page: Rc<Page>, dirty: bool) {
         let id = page.id;
         let slot = Slot { page, dirty, writing: false, used: true };
         let before = self.slots.insert(id, slot);

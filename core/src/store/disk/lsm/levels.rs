@@ -8,11 +8,11 @@ use super::super::entry::Key;
 use super::table::Table;
 use super::{Compaction, Setting};
 use crate::base::order::sort_by_key;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Tables that have no key in common, in the order of their keys.
-pub type Run = Vec<Arc<Table>>;
+pub type Run = Vec<Rc<Table>>;
 
 /// How many runs of level 0 are merged at once if levels are single runs.
 pub const GATHER: usize = 4;
@@ -28,7 +28,7 @@ pub struct Levels {
 #[derive(Clone, Debug)]
 pub struct Pick {
     /// The tables.
-    pub inputs: Vec<Arc<Table>>,
+    pub inputs: Vec<Rc<Table>>,
     /// From which level the newest of them are.
     pub from: usize,
 }
@@ -39,7 +39,7 @@ fn bytes(run: &Run) -> u64 {
 
 impl Levels {
     /// All tables.
-    pub fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+    pub fn tables(&self) -> impl Iterator<Item = &Rc<Table>> {
         self.runs.iter().flatten().flatten()
     }
 

@@ -26,7 +26,7 @@ use super::log::Log;
 use super::wait::{Task, Waiting};
 use crate::base::paged::PagedMap;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use job::Job;
 pub use levels::Levels;
@@ -68,7 +68,7 @@ pub struct Lsm {
     log: Log,
     memtable: Memtable,
     /// The memtable before, while it is written.
-    frozen: Option<Arc<Memtable>>,
+    frozen: Option<Rc<Memtable>>,
     levels: Levels,
     /// The job that writes a memtable, and the one that merges.
     jobs: [Option<Job>; 2],
@@ -80,7 +80,7 @@ pub struct Lsm {
     /// Levels as the manifest under way has them.
     next_levels: Option<Levels>,
     next_file: u32,
-    cache: Cache<Arc<[Entry]>>,
+    cache: Cache<Rc<[Entry]>>,
     waiting: Waiting,
     saves: VecDeque<Saved>,
     /// What the changes of this call are.
@@ -199,7 +199,7 @@ impl Lsm {
         let set = (&self.setting, self.mistakes);
         self.jobs[FLUSH] = Some(Job::flush(&entries, file, set, &mut number));
         self.next_file = next;
-        self.frozen = Some(Arc::new(full));
+        self.frozen = Some(Rc::new(full));
         true
     }
 
@@ -215,7 +215,7 @@ impl Lsm {
                     entries.clone()
                 }
                 // Its file is gone, and nobody looks there again; or it was never written.
-                _ => Arc::default(),
+                _ => Rc::default(),
             };
             for mut task in tasks {
                 task.held.push((place, block.clone()));
@@ -353,7 +353,7 @@ impl Lsm {
             levels: levels.runs.iter().map(places).collect(),
         };
         let place = Place { file: ROOTS, block: self.manifest.number % 2 };
-        out.changes.push(Change::Write(place, Block::Manifest(Arc::new(self.manifest.clone()))));
+        out.changes.push(Change::Write(place, Block::Manifest(Rc::new(self.manifest.clone()))));
         self.next_levels = Some(levels);
         self.saved.jobs[at] = true;
         self.saved.lists = Some(at);

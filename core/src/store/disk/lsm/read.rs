@@ -5,13 +5,13 @@ use super::super::entry::{Entry, Key, newest};
 use super::super::files::Place;
 use super::super::wait::Task;
 use super::{Lsm, Memtable};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A scan takes so many entries from memory at once.
 const PART: usize = 64;
 
-type Held = [(Place, Arc<[Entry]>)];
+type Held = [(Place, Rc<[Entry]>)];
 
 impl Lsm {
     /// Goes on with a read; it waits if a block is missing.
@@ -45,7 +45,7 @@ impl Lsm {
         self.waiting.wait(task, missing, u64::from(self.setting.block), &mut out.reads);
     }
 
-    fn block(&mut self, place: Place, held: &Held) -> Result<Arc<[Entry]>, Place> {
+    fn block(&mut self, place: Place, held: &Held) -> Result<Rc<[Entry]>, Place> {
         if let Some((_, block)) = held.iter().find(|(known, _)| *known == place) {
             return Ok(block.clone());
         }
@@ -60,7 +60,7 @@ impl Lsm {
             return Ok(Some(entry));
         }
         let may_have =
-            |table: &&Arc<super::table::Table>| table.meets(key, key) && table.filter.may_have(key);
+            |table: &&Rc<super::table::Table>| table.meets(key, key) && table.filter.may_have(key);
         let places = self.levels.tables().filter(may_have).map(|table| table.block(key));
         let places: Vec<Place> = places.collect();
         for place in places {

@@ -3,7 +3,7 @@
 use super::super::entry::{self, Entry, Key};
 use super::super::files::{Block, Change, Place};
 use super::bloom::Bloom;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// What is known of a table without reading its entries.
@@ -31,7 +31,7 @@ pub struct Table {
 #[derive(Clone, Debug)]
 pub struct Built {
     /// What is known of it.
-    pub table: Arc<Table>,
+    pub table: Rc<Table>,
     /// Its blocks, with their places; the last one is the table's own.
     pub changes: Vec<Change>,
 }
@@ -61,7 +61,7 @@ impl Table {
             .filter(|entry| !blind || entry.len.is_some())
             .map(|entry| entry.key)
             .collect();
-        let table = Arc::new(Self {
+        let table = Rc::new(Self {
             file,
             first: entries.first().map_or(0, |entry| entry.key),
             last: entries.last().map_or(0, |entry| entry.key),

@@ -4,13 +4,13 @@ use crate::base::NodeId;
 use crate::quorum::Dot;
 use crate::quorum::level::overlaps;
 use crate::tenant::quorum::record::Cells;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// The copies of a write: of all homes, and of those of one region if its client asked for these.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Copies {
     all: Count,
-    near: Option<(Arc<[NodeId]>, Count)>,
+    near: Option<(Rc<[NodeId]>, Count)>,
 }
 
 /// How many of some homes have it.
@@ -50,7 +50,7 @@ pub(super) struct OnDisks {
 
 impl Copies {
     /// So many homes have it, and so many of the homes of one region.
-    pub(super) fn new(had: u32, near: Option<(Arc<[NodeId]>, u32)>) -> Self {
+    pub(super) fn new(had: u32, near: Option<(Rc<[NodeId]>, u32)>) -> Self {
         Self { all: Count::new(had), near: near.map(|(homes, had)| (homes, Count::new(had))) }
     }
 
@@ -60,7 +60,7 @@ impl Copies {
     }
 
     /// How many disks know a write now.
-    pub(super) fn on(&self, holders: &[(NodeId, Arc<Cells>)], dot: Dot) -> OnDisks {
+    pub(super) fn on(&self, holders: &[(NodeId, Rc<Cells>)], dot: Dot) -> OnDisks {
         let known = || holders.iter().filter(|(_, cells)| cells.context().covers(dot));
         let near = self.near.as_ref().map_or(0, |(homes, _)| {
             known().filter(|(holder, _)| homes.contains(holder)).count() as u32
@@ -78,9 +78,9 @@ impl Copies {
 
     /// True if a read of so many of all homes surely meets a copy. If only homes of one region have answered,
     /// it does so too where the write has asked for enough of the same ones.
-    pub(super) fn meet(&self, read: u32, near: Option<&Arc<[NodeId]>>, all: usize) -> bool {
+    pub(super) fn meet(&self, read: u32, near: Option<&Rc<[NodeId]>>, all: usize) -> bool {
         let read = read as usize;
-        let of_near = |(homes, count): &(Arc<[NodeId]>, Count)| {
+        let of_near = |(homes, count): &(Rc<[NodeId]>, Count)| {
             near == Some(homes) && overlaps(read, count.sure() as usize, homes.len())
         };
         overlaps(read, self.all.sure() as usize, all) || self.near.as_ref().is_some_and(of_near)

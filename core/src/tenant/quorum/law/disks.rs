@@ -8,7 +8,7 @@ use crate::base::{NodeId, Span, Time};
 use crate::store::{Key, Version};
 use crate::tenant::quorum::record::{Cells, Record, newest};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Homes that differ for less long are just being written to.
@@ -92,7 +92,7 @@ impl Watch {
     }
 
     /// Learns the homes of what a node finds on its disk, and takes what nobody has written for loaded.
-    pub(super) fn load(&mut self, records: &[Record], homes: &[Arc<[NodeId]>]) {
+    pub(super) fn load(&mut self, records: &[Record], homes: &[Rc<[NodeId]>]) {
         for (record, homes) in records.iter().zip(homes) {
             let state = self.state(&record.key);
             state.homes = homes.clone();
@@ -111,7 +111,7 @@ impl Watch {
         at: Time,
         seq: u32,
     ) {
-        let found: VecMap<(u64, &str), &Arc<Cells>> = records
+        let found: VecMap<(u64, &str), &Rc<Cells>> = records
             .iter()
             .map(|record| ((record.key.position(), record.key.text()), &record.cells))
             .collect();

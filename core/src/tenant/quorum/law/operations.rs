@@ -9,7 +9,7 @@ use crate::store::{Key, Version};
 use crate::tenant::quorum::message::Coordinated;
 use crate::tenant::quorum::record::Cells;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Watch {
@@ -100,7 +100,7 @@ impl Watch {
         let is_enough = needs <= if open.hints { promised } else { copies };
         let asked = if open.hints { 0 } else { needs };
         let lost_near =
-            |homes: &Arc<[NodeId]>| lost.iter().filter(|node| homes.contains(node)).count() as u32;
+            |homes: &Rc<[NodeId]>| lost.iter().filter(|node| homes.contains(node)).count() as u32;
         let asked_near = near.clone().map(|homes| {
             let left = needs.saturating_sub(lost_near(&homes));
             (homes, left)

@@ -5,7 +5,7 @@ use crate::base::{NodeId, Time, order};
 use crate::quorum::{Context, Dot, Level};
 use crate::store::{Key, Keyed, Version};
 use crate::tenant::quorum::record::{Cells, LOADER, is_dead, newest};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The last acknowledged write of a key that no write overlapped.
@@ -50,10 +50,10 @@ pub(super) struct Taking {
 #[derive(Clone, Debug)]
 pub(super) struct State {
     pub(super) key: Key,
-    pub(super) homes: Arc<[NodeId]>,
+    pub(super) homes: Rc<[NodeId]>,
     /// What is on the disks.
-    pub(super) holders: Vec<(NodeId, Arc<Cells>)>,
-    pub(super) hints: Vec<(NodeId, u64, Arc<Cells>)>,
+    pub(super) holders: Vec<(NodeId, Rc<Cells>)>,
+    pub(super) hints: Vec<(NodeId, u64, Rc<Cells>)>,
     pub(super) acked: Vec<Acked>,
     /// Writes that have not ended.
     pub(super) open: u32,
@@ -99,7 +99,7 @@ pub(super) struct Open {
     pub(super) deleted: Vec<Deleted>,
     pub(super) taken: Vec<Taking>,
     /// The homes whose answers counted, if not all did: those of one region.
-    pub(super) near: Option<Arc<[NodeId]>>,
+    pub(super) near: Option<Rc<[NodeId]>>,
     /// Whose disks had it and have lost it before it was acknowledged.
     pub(super) lost: Vec<NodeId>,
 }
@@ -119,7 +119,7 @@ impl State {
     pub(super) fn new(key: &Key) -> Self {
         Self {
             key: key.clone(),
-            homes: Arc::from([]),
+            homes: Rc::from([]),
             holders: Vec::new(),
             hints: Vec::new(),
             acked: Vec::new(),
@@ -137,7 +137,7 @@ impl State {
         }
     }
 
-    pub(super) fn held_by(&self, node: NodeId) -> Option<&Arc<Cells>> {
+    pub(super) fn held_by(&self, node: NodeId) -> Option<&Rc<Cells>> {
         self.holders.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
     }
 
@@ -160,7 +160,7 @@ impl State {
     }
 
     /// What was there before the start counts as written to all homes.
-    pub(super) fn load(&mut self, homes: &Arc<[NodeId]>, cells: &Cells) {
+    pub(super) fn load(&mut self, homes: &Rc<[NodeId]>, cells: &Cells) {
         let [(dot, cell)] = cells.values() else { return };
         if dot.actor != LOADER || is_dead(cells) {
             return;

@@ -18,7 +18,7 @@ use crate::tenant::quorum::machine::ProcessTurn;
 use crate::tenant::quorum::message::{Coordinated, Message, NOBODY, Note, Put, Timer, Why};
 use crate::tenant::quorum::record::{Cell, Cells, Record, is_dead, settle};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// An operation that is closed so many waits after it began repairs nothing and leaves no hints: its node
@@ -36,7 +36,7 @@ pub(super) struct Getting {
     needed: u32,
     /// How many have answered, and what the first of them said.
     answers: u32,
-    first: Option<Arc<Cells>>,
+    first: Option<Rc<Cells>>,
     told: bool,
 }
 
@@ -151,7 +151,7 @@ impl Node {
         &mut self,
         from: NodeId,
         token: u32,
-        cells: &Arc<Cells>,
+        cells: &Rc<Cells>,
         turn: &mut ProcessTurn<'_>,
     ) {
         let lww = self.config.spec.lww;
@@ -183,7 +183,7 @@ impl Node {
             let count = count as u32;
             turn.note(Note::Siblings { key, count });
         }
-        turn.send(client, Message::Found { op, cells: Arc::new(cells), copies });
+        turn.send(client, Message::Found { op, cells: Rc::new(cells), copies });
     }
 
     /// A read is over: who lacked something is told.
@@ -210,7 +210,7 @@ impl Node {
         if spec.lww {
             settle(&mut cells);
         }
-        let record = Record { key: getting.key.clone(), cells: Arc::new(cells) };
+        let record = Record { key: getting.key.clone(), cells: Rc::new(cells) };
         let past = record.is_past(spec.grace, turn.wall);
         let behind: Vec<NodeId> = match blind {
             true => {
@@ -230,7 +230,7 @@ impl Node {
         if behind.is_empty() {
             return;
         }
-        turn.note(Note::Repairs { key: getting.key, behind: Arc::new(behind.clone()) });
+        turn.note(Note::Repairs { key: getting.key, behind: Rc::new(behind.clone()) });
         let (token, me) = (self.next_token(), turn.id);
         for &node in behind.iter().filter(|node| **node != me) {
             let (record, why, home) = (record.clone(), Why::Repair, NOBODY);
@@ -258,13 +258,13 @@ impl Node {
         }
         let token = self.next_token();
         let is_home = preference.homes.contains(&turn.id);
-        let mut cells = if is_home { self.cells(&key) } else { Arc::default() };
+        let mut cells = if is_home { self.cells(&key) } else { Rc::default() };
         // It may be here already, or a later one of its client: then it is only copied again.
         let again = cells.context().covers(dot);
         if !again {
             let (version, gone) = (cell.version, cell.value == Value::Gone);
             let (written, seen) = self.written(&cells, cell, dot, seen);
-            cells = Arc::new(written);
+            cells = Rc::new(written);
             turn.note(Note::Coordinated(Box::new(Coordinated {
                 client,
                 op,

@@ -17,7 +17,7 @@ use crate::tenant::quorum::machine::ProcessTurn;
 use crate::tenant::quorum::message::{Differs, Message, Note, Timer, Why};
 use crate::tenant::quorum::record::{Record, digest};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A tree has two to so many leaves.
@@ -71,7 +71,7 @@ impl Node {
         let others: Vec<NodeId> =
             self.config.layout.nodes().filter(|node| *node != turn.id).collect();
         for other in others {
-            let tree = Arc::new(self.tree(other, turn));
+            let tree = Rc::new(self.tree(other, turn));
             turn.send(other, Message::Compare { tree });
         }
     }
@@ -82,7 +82,7 @@ impl Node {
             self.config.layout.nodes().filter(|node| *node != turn.id).collect();
         if let Some(other) = others.get(self.partner % others.len().max(1)) {
             self.partner = self.partner.wrapping_add(1);
-            let tree = Arc::new(self.tree(*other, turn));
+            let tree = Rc::new(self.tree(*other, turn));
             turn.send(*other, Message::Compare { tree });
         }
         self.arm_entropy(false, turn);
@@ -97,7 +97,7 @@ impl Node {
         if differ > 0 {
             let after = self.cursors.remove(&from).unwrap_or(0);
             let places = (after, u64::MAX);
-            let records: Arc<[Record]> =
+            let records: Rc<[Record]> =
                 self.among(from, &found.leaves, places, turn).take(RECORDS_MAX).cloned().collect();
             let until = match records.last() {
                 Some(last) if records.len() == RECORDS_MAX => last.key.position(),

@@ -15,7 +15,7 @@ use crate::tenant::quorum::machine::ProcessTurn;
 use crate::tenant::quorum::message::{Message, NOBODY, Note, Timer, Why, Write};
 use crate::tenant::quorum::record::{Record, is_dead, settle};
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// How often a node tries to hand its hints over.
@@ -50,7 +50,7 @@ impl Node {
         };
         let hint = Hint { home, since, what: record.clone(), number };
         self.save(Write::Hint(Box::new(hint)), turn);
-        turn.note(Note::Kept { number, home, record: Arc::new(record) });
+        turn.note(Note::Kept { number, home, record: Rc::new(record) });
         if idle {
             turn.arm(Timer::Handoff, HANDOFF);
         }
@@ -99,9 +99,9 @@ impl Node {
             if cells.values() != tombstone.cells.values() || cells == *hint.what.cells {
                 continue;
             }
-            hint.what.cells = Arc::new(cells);
+            hint.what.cells = Rc::new(cells);
             self.hints.replace(hint.number, hint.what.clone());
-            let (number, home, record) = (hint.number, hint.home, Arc::new(hint.what.clone()));
+            let (number, home, record) = (hint.number, hint.home, Rc::new(hint.what.clone()));
             self.save(Write::Hint(Box::new(hint)), turn);
             turn.note(Note::Kept { number, home, record });
         }

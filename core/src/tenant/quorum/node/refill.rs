@@ -24,7 +24,7 @@ use crate::tenant::quorum::machine::{Durable, ProcessTurn};
 use crate::tenant::quorum::message::{Message, Refilled, Timer, Why, Write};
 use crate::tenant::quorum::record::Record;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// Who has not answered is asked again after so long.
 const AGAIN: Span = Span::millis(250);
@@ -80,7 +80,7 @@ impl Node {
         turn: &mut ProcessTurn<'_>,
     ) {
         let is_behind = |record: &&Record| after == 0 || record.key.position() > after;
-        let records: Arc<[Record]> =
+        let records: Rc<[Record]> =
             self.with_past(from, turn).filter(is_behind).take(RECORDS_MAX).cloned().collect();
         let until = match records.last() {
             Some(last) if records.len() == RECORDS_MAX => last.key.position(),

@@ -13,7 +13,7 @@ use crate::tenant::quorum::machine::ProcessTurn;
 use crate::tenant::quorum::message::{Message, Timer};
 use crate::tenant::quorum::record::Record;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A scan under way.
@@ -24,7 +24,7 @@ pub(super) struct Scanning {
     from: Key,
     count: u16,
     needed: u32,
-    answers: VecMap<NodeId, Arc<[Record]>>,
+    answers: VecMap<NodeId, Rc<[Record]>>,
 }
 
 impl Node {
@@ -52,7 +52,7 @@ impl Node {
     }
 
     /// Its first records from a key on; nothing while it does not know what it holds.
-    pub(super) fn range(&mut self, from: &Key, count: u16) -> Option<Arc<[Record]>> {
+    pub(super) fn range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
         let is_whole = !self.is_refilling();
         is_whole.then(|| self.records.by_text(from.text()).take(count.into()).cloned().collect())
     }
@@ -62,7 +62,7 @@ impl Node {
         &mut self,
         node: NodeId,
         token: u32,
-        records: Arc<[Record]>,
+        records: Rc<[Record]>,
         turn: &mut ProcessTurn<'_>,
     ) {
         let Some(scan) = self.scans.get_mut(&token) else { return };
@@ -86,7 +86,7 @@ impl Node {
 
 impl Scanning {
     /// What the answers come to, as far as all of them reach.
-    fn rows(&self) -> Arc<Rows> {
+    fn rows(&self) -> Rc<Rows> {
         let count = usize::from(self.count);
         let full = self.answers.values().filter(|records| records.len() == count);
         let last = full.filter_map(|records| Some(records.last()?.key.text())).min();
@@ -95,7 +95,7 @@ impl Scanning {
         for record in all.filter(|it| last.is_none_or(|last| it.key.text() <= last)) {
             let known = merged.at(record.key.text(), || record.clone());
             if known.cells != record.cells {
-                Arc::make_mut(&mut known.cells).merge(&record.cells);
+                Rc::make_mut(&mut known.cells).merge(&record.cells);
             }
         }
         let alive = merged.values().filter_map(Record::item).filter(|it| it.value != Value::Gone);

@@ -14,9 +14,9 @@ fn a_law_that_nothing_puts_to_the_test_says_so() {
 /// Laws that are told of a write of client 9 by hand: what is on disks is what notes say.
 struct ByHand {
     laws: Watch,
-    cells: Arc<Cells>,
+    cells: Rc<Cells>,
     dot: Dot,
-    homes: Arc<[NodeId]>,
+    homes: Rc<[NodeId]>,
     seq: u32,
 }
 
@@ -32,7 +32,7 @@ impl ByHand {
         let cell = Cell { version: Version::at(7), value: Value::Text("v".into()) };
         let dot = cells.write(&Context::default(), actor, cell).expect("numbers are left");
         let homes = (0..3).map(NodeId).collect();
-        let mut hand = Self { laws: Watch::default(), cells: Arc::new(cells), dot, homes, seq: 0 };
+        let mut hand = Self { laws: Watch::default(), cells: Rc::new(cells), dot, homes, seq: 0 };
         hand.begin((needs, hints));
         hand
     }
@@ -72,7 +72,7 @@ impl ByHand {
     }
 
     fn keeps_hint(&mut self, node: u32) {
-        let record = Arc::new(Record { key: Key::new("x"), cells: self.cells.clone() });
+        let record = Rc::new(Record { key: Key::new("x"), cells: self.cells.clone() });
         self.note(node, &Note::Kept { number: 0, home: NodeId(2), record });
     }
 
@@ -82,7 +82,7 @@ impl ByHand {
     }
 
     fn emptied(&mut self, node: u32) {
-        let (records, hints, homes) = (Arc::from([]), Arc::from([]), Arc::from([]));
+        let (records, hints, homes) = (Rc::from([]), Rc::from([]), Rc::from([]));
         self.note(node, &Note::Booted(Box::new(Booted { records, hints, homes, emptied: true })));
     }
 
@@ -139,7 +139,7 @@ fn only_disks_that_are_lost_and_not_made_good_excuse_a_lost_write() {
     let mut hand = ByHand::new();
     hand.keeps_hint(4);
     hand.acked(0, 1);
-    hand.note(4, &Note::Expired { numbers: Arc::from([0]) });
+    hand.note(4, &Note::Expired { numbers: Rc::from([0]) });
     assert!(!hand.kept(), "who gives a hint up has lost no disk");
     for healed in [false, true] {
         let mut hand = ByHand::new();
@@ -168,11 +168,11 @@ fn only_disks_that_are_lost_and_not_made_good_excuse_a_lost_write() {
 fn what_was_loaded_has_homes_that_can_differ_and_lose_it() {
     let item = Item { key: Key::new("x"), version: Version::at(1), value: Value::Text("v".into()) };
     let record = Record::loaded(item);
-    let homes: Arc<[NodeId]> = Arc::from([NodeId(0), NodeId(1)]);
+    let homes: Rc<[NodeId]> = Rc::from([NodeId(0), NodeId(1)]);
     let boot = |laws: &mut Watch, node: u32, at: u64, has: bool| {
         let records: Vec<Record> = has.then(|| record.clone()).into_iter().collect();
-        let homes: Vec<Arc<[NodeId]>> = has.then(|| homes.clone()).into_iter().collect();
-        let (records, homes, hints) = (records.into(), homes.into(), Arc::from([]));
+        let homes: Vec<Rc<[NodeId]>> = has.then(|| homes.clone()).into_iter().collect();
+        let (records, homes, hints) = (records.into(), homes.into(), Rc::from([]));
         let emptied = !has;
         laws.fold(
             NodeId(node),
@@ -214,7 +214,7 @@ fn what_was_asked_counts_and_not_what_a_coordinator_says_of_it() {
         hand.stores(1);
         hand.acked(2, 0);
         hand.note(8, &Note::Reads { op: 1, key: Key::new("x"), needs });
-        hand.note(8, &Note::Saw { op: 1, versions: Arc::from([]), alive: 0, copies: 1 });
+        hand.note(8, &Note::Saw { op: 1, versions: Rc::from([]), alive: 0, copies: 1 });
         assert_eq!(hand.laws.holds(Law::SeesLast), needs == 1);
     }
 }
@@ -242,7 +242,7 @@ fn a_client_that_falls_leaves_no_write_open_for_good() {
         (0..2).for_each(|node| hand.stores(node));
         hand.acked(2, 0);
         hand.note(7, &Note::Reads { op: 1, key, needs: 2 });
-        let versions = Arc::from([Version::at(7)]);
+        let versions = Rc::from([Version::at(7)]);
         hand.note(7, &Note::Saw { op: 1, versions, alive: 1, copies: 2 });
         assert_eq!(hand.laws.idle(Law::SeesLast).is_none(), falls);
     }
@@ -257,7 +257,7 @@ fn who_knows_a_sibling_and_holds_neither_it_nor_what_replaced_it_has_lost_it() {
     let cell = Cell { version: Version::at(9), value: Value::Text("w".into()) };
     other.take(hand.cells.context(), Dot { actor: Actor(6), count: 1 }, cell);
     // Nobody has written that over it.
-    hand.cells = Arc::new(other);
+    hand.cells = Rc::new(other);
     (0..2).for_each(|node| hand.stores(node));
     assert!(!hand.kept());
 }
@@ -273,7 +273,7 @@ fn acknowledged() -> ByHand {
 /// Client 8 reads two copies, and sees nothing.
 fn sees_nothing(hand: &mut ByHand) {
     hand.note(8, &Note::Reads { op: 5, key: Key::new("x"), needs: 2 });
-    hand.note(8, &Note::Saw { op: 5, versions: Arc::from([]), alive: 0, copies: 2 });
+    hand.note(8, &Note::Saw { op: 5, versions: Rc::from([]), alive: 0, copies: 2 });
 }
 
 #[test]
@@ -315,17 +315,17 @@ fn reads_and_writes_that_one_region_answers_overlap_there() {
             let homes = region.map(NodeId).collect();
             hand.note(8, &Note::Near { op: 5, homes });
         }
-        hand.note(8, &Note::Saw { op: 5, versions: Arc::from([]), alive: 0, copies: 2 });
+        hand.note(8, &Note::Saw { op: 5, versions: Rc::from([]), alive: 0, copies: 2 });
         assert_eq!((hand.laws.tested().reads, hand.laws.tested().missed), (missed, missed));
     }
     // Who has lost its copy unnoticed is not met any more.
     let mut hand = near(3..5);
-    let (records, hints, homes) = (Arc::from([]), Arc::from([]), Arc::from([]));
+    let (records, hints, homes) = (Rc::from([]), Rc::from([]), Rc::from([]));
     hand.note(3, &Note::Booted(Box::new(Booted { records, hints, homes, emptied: false })));
     hand.note(8, &Note::Reads { op: 5, key: Key::new("x"), needs: 2 });
     let homes = (3..6).map(NodeId).collect();
     hand.note(8, &Note::Near { op: 5, homes });
-    hand.note(8, &Note::Saw { op: 5, versions: Arc::from([]), alive: 0, copies: 2 });
+    hand.note(8, &Note::Saw { op: 5, versions: Rc::from([]), alive: 0, copies: 2 });
     assert_eq!(hand.laws.tested().reads, 0);
 }
 

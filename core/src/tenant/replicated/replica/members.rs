@@ -5,7 +5,7 @@ use crate::base::{NodeId, Span, Time};
 use crate::raft::Refusal;
 use crate::tenant::replicated::machine::ProcessTurn;
 use crate::tenant::replicated::message::{Message, Note, Timer};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// How often a node that wants to belong, or to go, says so.
 const KNOCK: Span = Span::millis(100);
@@ -68,7 +68,7 @@ impl super::Replica {
             Some(voter) => self.guests.push((node, voter)),
             None => {
                 let members = self.raft().members();
-                let without = |list: &[NodeId]| -> Arc<[NodeId]> {
+                let without = |list: &[NodeId]| -> Rc<[NodeId]> {
                     list.iter().copied().filter(|other| *other != node).collect()
                 };
                 let order = Order::Members(without(&members.voters), without(&members.learners));

@@ -10,7 +10,7 @@ use crate::tenant::ring::bugs::Bug;
 use crate::tenant::ring::machine::ProcessTurn;
 use crate::tenant::ring::map::{Standing, Step, Task};
 use crate::tenant::ring::message::{Batch, Message, Note, Timer, Write};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A batch holds about so many bytes, and at most so many items.
@@ -71,8 +71,8 @@ impl Storage {
             self.finish(token, turn);
         }
         if !renewed.is_empty() {
-            let notes: Vec<Arc<Item>> = renewed.iter().cloned().map(Arc::new).collect();
-            self.save(Write::Batch(Arc::new(Batch::new(me, renewed))), turn);
+            let notes: Vec<Rc<Item>> = renewed.iter().cloned().map(Rc::new).collect();
+            self.save(Write::Batch(Rc::new(Batch::new(me, renewed))), turn);
             for item in notes {
                 turn.note(Note::Stored(item));
             }
@@ -138,7 +138,7 @@ impl Storage {
             if early {
                 gone.extend(items.iter().map(|item| item.key.clone()));
             }
-            let batch = Arc::new(Batch::new(me, items));
+            let batch = Rc::new(Batch::new(me, items));
             self.token = self.token.wrapping_add(1);
             let number = self.token;
             let flying = Flying { batch: batch.clone(), sent: turn.now, timeout: BATCH_AGAIN };
@@ -183,7 +183,7 @@ impl Storage {
                 self.bytes -= item.bytes();
             }
         }
-        let gone = Arc::new(gone);
+        let gone = Rc::new(gone);
         self.save(Write::Drop(gone.clone()), turn);
         turn.note(Note::Dropped(gone));
     }

@@ -21,7 +21,7 @@ use crate::tenant::ring::machine::ProcessTurn;
 use crate::tenant::ring::map::Step;
 use crate::tenant::ring::message::{Batch, Message, Timer};
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// One offer has at most so many keys.
@@ -39,7 +39,7 @@ type Held = Vec<(Key, Version)>;
 /// Keys with the same owners that this node would let go of.
 #[derive(Clone, Debug)]
 struct Offer {
-    keys: Arc<Held>,
+    keys: Rc<Held>,
     /// The owners that have not said yet that they hold them all.
     waiting: Vec<NodeId>,
     sent: Time,
@@ -114,7 +114,7 @@ impl Storage {
                 return;
             };
             self.token = self.token.wrapping_add(1);
-            let (number, keys) = (self.token, Arc::new(keys));
+            let (number, keys) = (self.token, Rc::new(keys));
             for &owner in &owners {
                 turn.send(owner, Message::Offer { number, epoch, keys: keys.clone() });
             }
@@ -161,7 +161,7 @@ impl Storage {
             let known = self.shelf.get(key);
             known.is_none_or(|known| known.version < version && !blind)
         };
-        let missing: Arc<[u32]> =
+        let missing: Rc<[u32]> =
             (0..).zip(keys).filter(|(_, (k, v))| lacks(k, *v)).map(|(at, _)| at).collect();
         if keys.iter().any(|(key, _)| self.under_way.concerns(key.position())) {
             turn.fence();
@@ -202,7 +202,7 @@ impl Storage {
             self.releases.open.remove(&number);
             return;
         }
-        let (epoch, batch) = (self.plan.epoch, Arc::new(Batch::new(turn.id, items)));
+        let (epoch, batch) = (self.plan.epoch, Rc::new(Batch::new(turn.id, items)));
         turn.send(from, Message::Batch { number, epoch, batch });
     }
 

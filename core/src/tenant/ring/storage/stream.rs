@@ -4,14 +4,14 @@ use crate::base::vec_map::VecMap;
 use crate::base::{Span, Time};
 use crate::store::Item;
 use crate::tenant::ring::message::Batch;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Keys on their way to another node. What is written meanwhile is none of the stream's concern: it
 /// is copied to the next owner like to every other one.
 #[derive(Clone, Debug)]
 pub(super) struct Stream {
-    pub(super) items: Arc<Vec<Item>>,
+    pub(super) items: Rc<Vec<Item>>,
     pub(super) done: usize,
     pub(super) flying: VecMap<u32, Flying>,
     pub(super) arrived_keys: u64,
@@ -22,7 +22,7 @@ pub(super) struct Stream {
 /// A batch that has not been answered.
 #[derive(Clone, Debug)]
 pub(super) struct Flying {
-    pub(super) batch: Arc<Batch>,
+    pub(super) batch: Rc<Batch>,
     pub(super) sent: Time,
     pub(super) timeout: Span,
 }
@@ -30,7 +30,7 @@ pub(super) struct Flying {
 impl Stream {
     pub(super) fn new(items: Vec<Item>, began: Time) -> Self {
         Self {
-            items: Arc::new(items),
+            items: Rc::new(items),
             done: 0,
             flying: VecMap::new(),
             arrived_keys: 0,

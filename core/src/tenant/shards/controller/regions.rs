@@ -6,16 +6,16 @@ use crate::store::Key;
 use crate::tenant::shards::configuration::{Configuration, Reason, SHARDS_MAX, ShardId};
 use crate::tenant::shards::region::plan::Cause;
 use crate::tenant::shards::region::table::Table;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What changes of a configuration.
-type Changed = (Reason, Arc<[Option<GroupId>]>, Option<Arc<Table>>);
+type Changed = (Reason, Rc<[Option<GroupId>]>, Option<Rc<Table>>);
 
 impl Configuration {
     /// An order with the region that it is about. Regions are cut as time goes on, so only the controller knows which one a
     /// key lies in.
     pub(super) fn meant(&self, order: &Order) -> Order {
-        let shard = |key: &Arc<str>| self.shard(&Key::new(key));
+        let shard = |key: &Rc<str>| self.shard(&Key::new(key));
         match order {
             Order::Lay(key, to) => Order::Move(shard(key), *to),
             Order::Of(key, order) => match &**order {
@@ -54,7 +54,7 @@ impl Configuration {
         let (regions, old) = table.cut(key, new).ok_or(Refusal::Edge)?;
         let mut owners = self.owners.to_vec();
         owners.push(self.owner(old));
-        Ok((Reason::Split(old, new, cause), owners.into(), Some(Arc::new(regions))))
+        Ok((Reason::Split(old, new, cause), owners.into(), Some(Rc::new(regions))))
     }
 
     /// The region of a key joins the one before it, if one group owns both.
@@ -66,7 +66,7 @@ impl Configuration {
         }
         let mut owners = self.owners.to_vec();
         owners[gone.index()] = None;
-        Ok((Reason::Merge(before, gone), owners.into(), Some(Arc::new(regions))))
+        Ok((Reason::Merge(before, gone), owners.into(), Some(Rc::new(regions))))
     }
 
     /// A shard goes to a group, because the controller finds that better.
@@ -100,13 +100,13 @@ mod tests {
 
     fn first() -> Configuration {
         let group =
-            |id| Group { id: GroupId(id), capacity: 100, machines: Arc::default(), home: None };
+            |id| Group { id: GroupId(id), capacity: 100, machines: Rc::default(), home: None };
         Configuration {
             number: 1,
             reason: Reason::Founded,
-            owners: Arc::new([Some(GroupId(1))]),
-            groups: Arc::new([group(1), group(2)]),
-            regions: Some(Arc::new(Table::even(Vec::new(), 1))),
+            owners: Rc::new([Some(GroupId(1))]),
+            groups: Rc::new([group(1), group(2)]),
+            regions: Some(Rc::new(Table::even(Vec::new(), 1))),
             estate: crate::tenant::shards::estate::Estate::default(),
         }
     }
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn a_region_that_is_cut_and_joined_has_one_owner_all_the_time() {
         let mut controller = Controller::default();
-        controller.found(&Arc::new(first())).expect("it is the first");
+        controller.found(&Rc::new(first())).expect("it is the first");
         let cut = controller.order(1, &Order::Split("m".into(), Cause::Wanted)).expect("it is cut");
         assert_eq!((cut.owner(ShardId(1)), cut.shards().count()), (Some(GroupId(1)), 2));
         assert_eq!(
@@ -127,7 +127,7 @@ mod tests {
         let joined = controller.order(6, &Order::Merge("m".into())).expect("one group has both");
         assert_eq!((joined.owner(ShardId(1)), joined.in_order()), (None, Vec::from([ShardId(0)])));
         // What was decided by an older configuration is not done.
-        let late = Order::If(4, Arc::new(Order::Split("c".into(), Cause::Wanted)));
+        let late = Order::If(4, Rc::new(Order::Split("c".into(), Cause::Wanted)));
         assert_eq!(controller.order(9, &late), Err(Refusal::Changed));
         // Its last move is of a region that is no more.
         assert_eq!(controller.order(7, &Order::Cancel(ShardId(1))), Err(Refusal::Unmoved));
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn a_cut_that_was_held_up_does_not_undo_a_later_join() {
         let mut controller = Controller::default();
-        controller.found(&Arc::new(first())).expect("it is the first");
+        controller.found(&Rc::new(first())).expect("it is the first");
         let cut = Order::Split("m".into(), Cause::Wanted);
         assert_eq!(controller.order(20, &Order::Merge("m".into())), Err(Refusal::Edge));
         assert_eq!(controller.order(10, &cut), Err(Refusal::Late));
@@ -148,7 +148,7 @@ mod tests {
         controller.order(50, &away(2)).expect("it moves");
         assert_eq!(controller.order(40, &away(1)), Err(Refusal::Late));
         // What the controller finds out by itself comes at no time.
-        let own = Order::If(3, Arc::new(Order::Split("t".into(), Cause::Size(9))));
+        let own = Order::If(3, Rc::new(Order::Split("t".into(), Cause::Size(9))));
         controller.order(u64::MAX, &own).expect("it is cut");
         controller.order(60, &Order::Merge("t".into())).expect("it is joined");
     }
@@ -156,9 +156,9 @@ mod tests {
     #[test]
     fn an_order_by_a_key_is_about_the_region_that_has_it_by_then() {
         let mut controller = Controller::default();
-        controller.found(&Arc::new(first())).expect("it is the first");
+        controller.found(&Rc::new(first())).expect("it is the first");
         controller.order(1, &Order::Split("m".into(), Cause::Wanted)).expect("it is cut");
-        let pause = Order::Of("x".into(), Arc::new(Order::Pause(ShardId(0))));
+        let pause = Order::Of("x".into(), Rc::new(Order::Pause(ShardId(0))));
         let paused = controller.order(2, &pause).map(|it| it.reason);
         assert_eq!(paused, Ok(Reason::Pause(ShardId(1))));
     }

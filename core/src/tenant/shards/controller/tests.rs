@@ -10,16 +10,16 @@ fn founded(groups: u32, shards: usize) -> Controller {
     let group = |id| Group {
         id: GroupId(id),
         capacity: 100,
-        machines: Arc::new([NodeId(id), NodeId(id + 1)]),
+        machines: Rc::new([NodeId(id), NodeId(id + 1)]),
         home: None,
     };
-    let groups: Arc<[Group]> = (1..=groups).map(group).collect();
+    let groups: Rc<[Group]> = (1..=groups).map(group).collect();
     let owners = rebalance(&vec![None; shards], &Configuration::members(&groups)).into();
     let mut controller = Controller::default();
     let (number, reason, regions) = (1, Reason::Founded, None);
     let first =
         Configuration { number, reason, owners, groups, regions, estate: Estate::default() };
-    controller.found(&Arc::new(first)).expect("it is the first");
+    controller.found(&Rc::new(first)).expect("it is the first");
     controller
 }
 

@@ -26,7 +26,7 @@ use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::vec_map::VecMap;
 use crate::store::{Key, Value, Version};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A pair goes by its client, and by that one's number for it.
@@ -36,7 +36,7 @@ pub type PairId = (ClientId, u32);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// The client locks it (prewrite). It names the primary, and the numbers of its pairs that are unsettled.
-    Lock(Key, Arc<[u32]>),
+    Lock(Key, Rc<[u32]>),
     /// The client commits it as of that moment.
     Commit(Stamp),
     /// A leader asks what became of the primary, or the client what became of the secondary.
@@ -131,7 +131,7 @@ carried!(struct Writer { newest, records });
 /// The locks of a shard, and the records of those that have ended.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Locks {
-    held: Vec<Arc<Lock>>,
+    held: Vec<Rc<Lock>>,
     writers: VecMap<ClientId, Writer>,
 }
 
@@ -156,13 +156,13 @@ impl Locks {
 impl Data {
     /// The locks that stand.
     #[must_use]
-    pub fn locks(&self) -> &[Arc<Lock>] {
+    pub fn locks(&self) -> &[Rc<Lock>] {
         self.locks.as_ref().map_or(&[], |it| &it.held)
     }
 
     /// The lock on a key.
     #[must_use]
-    pub fn lock(&self, key: &Key) -> Option<&Arc<Lock>> {
+    pub fn lock(&self, key: &Key) -> Option<&Rc<Lock>> {
         self.locks().iter().find(|it| it.key == *key)
     }
 
@@ -170,13 +170,13 @@ impl Data {
     #[must_use]
     pub fn unlocked(mut self) -> Self {
         if let Some(locks) = &mut self.locks {
-            Arc::make_mut(locks).held.clear();
+            Rc::make_mut(locks).held.clear();
         }
         self
     }
 
     fn locks_mut(&mut self) -> &mut Locks {
-        Arc::make_mut(self.locks.get_or_insert_default())
+        Rc::make_mut(self.locks.get_or_insert_default())
     }
 
     /// Takes the locks and records of some keys of another one.
@@ -195,15 +195,11 @@ impl Data {
     ///
     /// # Errors
     /// The lock of another pair, if that is in the way.
-    pub fn step(
-        &mut self,
-        call: &Call,
-        step: &Step,
-    ) -> Result<(Fate, Option<Arc<Lock>>), Arc<Lock>> {
+    pub fn step(&mut self, call: &Call, step: &Step) -> Result<(Fate, Option<Rc<Lock>>), Rc<Lock>> {
         let (pair, key) = ((call.client, call.op), &call.what.key);
         let held = self.lock(key).cloned();
         let own = held.clone().filter(|it| it.pair == pair);
-        let ended = |it: &Arc<Locks>| it.ended(pair, key);
+        let ended = |it: &Rc<Locks>| it.ended(pair, key);
         if let Some(fate) = self.locks.as_ref().filter(|_| own.is_none()).and_then(ended) {
             return Ok((fate, None));
         }
@@ -235,9 +231,9 @@ impl Data {
         call: &Call,
         primary: &Key,
         unsettled: &[u32],
-    ) -> (Fate, Option<Arc<Lock>>) {
+    ) -> (Fate, Option<Rc<Lock>>) {
         let at = call.at.map_or(Stamp(0), |now| Stamp::of(Version(self.next_version(now))));
-        let lock = Arc::new(Lock {
+        let lock = Rc::new(Lock {
             pair: (call.client, call.op),
             key: call.what.key.clone(),
             primary: primary.clone(),

@@ -6,7 +6,7 @@
 use super::Data;
 use crate::base::hash::Fold;
 use crate::store::{Item, Value};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Data {
@@ -51,7 +51,7 @@ impl Data {
 
     /// Its keys in order, each with its bytes.
     #[must_use]
-    pub fn sizes(&self) -> Vec<(Arc<str>, u64)> {
+    pub fn sizes(&self) -> Vec<(Rc<str>, u64)> {
         let mut all: Vec<&Item> = self.items().collect();
         crate::base::order::sort_by_key(&mut all, |item| item.key.text());
         let bytes = |item| self.versions(item).map(Item::bytes).sum();

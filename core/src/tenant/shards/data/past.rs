@@ -19,7 +19,7 @@ use crate::base::hash::Fold;
 use crate::base::{Span, Time};
 use crate::client::Outcome;
 use crate::store::{CowMap, Item, Key, Keyed, Value, Version};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A version counts writes up to this, and then from nought again.
@@ -148,7 +148,7 @@ impl Data {
         if Stamp::of(new.version) <= new.at.max(self.window.horizon) {
             return;
         }
-        let past = Arc::make_mut(self.past.get_or_insert_default());
+        let past = Rc::make_mut(self.past.get_or_insert_default());
         let all = &mut past.older.at(&new.key, || Older::of(&new.key)).backdated;
         if let Err(at) = all.binary_search_by_key(&new.version, |it| it.version) {
             past.bytes += Backdated::BYTES;
@@ -198,7 +198,7 @@ impl Data {
 
     /// Keeps a version that is not the newest of its key.
     pub(super) fn keep(&mut self, item: Item) {
-        let past = Arc::make_mut(self.past.get_or_insert_default());
+        let past = Rc::make_mut(self.past.get_or_insert_default());
         let older = past.older.at(&item.key, || Older::of(&item.key));
         if let Err(at) = older.items.binary_search_by_key(&item.version, |it| it.version) {
             (past.count, past.bytes) = (past.count + 1, past.bytes + item.bytes());
@@ -213,7 +213,7 @@ impl Data {
         let gone =
             self.versions(newest).take_while(|it| is_behind(it.version)).count().saturating_sub(1);
         let passed = self.backdated_of(key).partition_point(|it| is_behind(it.version));
-        let Some(past) = self.past.as_mut().filter(|_| gone + passed > 0).map(Arc::make_mut) else {
+        let Some(past) = self.past.as_mut().filter(|_| gone + passed > 0).map(Rc::make_mut) else {
             return;
         };
         let Some(older) = past.older.get_mut(key) else { return };
@@ -250,7 +250,7 @@ impl Data {
     pub fn get_at(&mut self, key: &Key, at: Stamp) -> Option<Outcome> {
         self.seal(at)?;
         let found = self.item(key).and_then(|newest| held(self.past.as_deref(), newest, at));
-        Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Arc::new(item.clone()))))
+        Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone()))))
     }
 
     /// The first so many keys from one on that had a value at a moment.

@@ -11,7 +11,7 @@ use crate::tenant::shards::Process;
 use crate::tenant::shards::configuration::Configuration;
 use crate::tenant::{Note as AnyNote, Past, Step, View};
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
@@ -24,7 +24,7 @@ pub enum Part {
     /// These shards.
     Shards(Range<usize>),
     /// The keys from one on, and before another.
-    Keys(Arc<str>, Option<Arc<str>>),
+    Keys(Rc<str>, Option<Rc<str>>),
 }
 
 impl Part {

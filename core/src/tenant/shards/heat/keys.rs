@@ -7,8 +7,8 @@ use super::{Heat, Map, Part};
 use crate::base::Time;
 use crate::base::vec_map::VecMap;
 use crate::tenant::shards::measure::Measures;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
@@ -24,8 +24,8 @@ pub struct Edge {
 }
 
 /// All keys that were ever read or written, in order. What clients did not find is none of them.
-fn all(heat: &Heat<Arc<str>>) -> Vec<&Arc<str>> {
-    let mut keys: Vec<&Arc<str>> = heat
+fn all(heat: &Heat<Rc<str>>) -> Vec<&Rc<str>> {
+    let mut keys: Vec<&Rc<str>> = heat
         .within(&(0..usize::MAX))
         .filter(|(_, _, count)| count.reads + count.writes > 0)
         .map(|(_, key, _)| key)
@@ -36,8 +36,8 @@ fn all(heat: &Heat<Arc<str>>) -> Vec<&Arc<str>> {
 }
 
 /// The edges of regions: first keys, with the times between which a region began there.
-fn edges(measures: &Measures) -> Vec<(Arc<str>, Time, Option<Time>)> {
-    let mut open: VecMap<Arc<str>, Time> = VecMap::new();
+fn edges(measures: &Measures) -> Vec<(Rc<str>, Time, Option<Time>)> {
+    let mut open: VecMap<Rc<str>, Time> = VecMap::new();
     let mut edges = Vec::new();
     let mut before = None;
     for (at, next) in &measures.configurations {
@@ -45,7 +45,7 @@ fn edges(measures: &Measures) -> Vec<(Arc<str>, Time, Option<Time>)> {
         if before.replace(table) == Some(table) {
             continue;
         }
-        let firsts: Vec<&Arc<str>> = table.firsts().skip(1).collect();
+        let firsts: Vec<&Rc<str>> = table.firsts().skip(1).collect();
         open.retain(|key, since| {
             let stays = firsts.contains(&key);
             if !stays {
@@ -66,13 +66,13 @@ impl Map {
     pub(super) fn fill_keys(
         &mut self,
         measures: &Measures,
-        (heat, some): (&Heat<Arc<str>>, &Range<usize>),
+        (heat, some): (&Heat<Rc<str>>, &Range<usize>),
         rows: usize,
         part: Option<&Part>,
     ) {
         let (first, last) = match part {
             Some(Part::Keys(first, next)) => (first.clone(), next.clone()),
-            _ => (Arc::default(), None),
+            _ => (Rc::default(), None),
         };
         let is_in = |key: &str| *key >= *first && last.as_ref().is_none_or(|last| *key < **last);
         let mut keys = all(heat);
@@ -101,7 +101,7 @@ impl Map {
             let rows = self.rows.iter_mut().take(upto.div_ceil(high)).skip(from / high);
             rows.filter(|_| from < upto).for_each(|row| row.moves.push(at));
         }
-        let edge = |(key, from, upto): (Arc<str>, Time, Option<Time>)| {
+        let edge = |(key, from, upto): (Rc<str>, Time, Option<Time>)| {
             is_in(&key).then(|| Edge { place: (place(&key) * 1_000 / high) as u32, from, upto })
         };
         self.edges = edges(measures).into_iter().filter_map(edge).collect();

@@ -9,7 +9,7 @@ use crate::tenant::shards::app::Happened;
 use crate::tenant::shards::data::{Fate, Lock, Stamp};
 use crate::tenant::shards::store::Stepped;
 use alloc::format;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The moment and the event of the commit of a primary.
@@ -19,9 +19,9 @@ type Due = (Stamp, u32);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pairs {
     /// The locks of secondaries.
-    open: Vec<(Arc<Lock>, Option<Due>)>,
+    open: Vec<(Rc<Lock>, Option<Due>)>,
     /// The first thing that was wrong, and its events.
-    pub(super) wrong: Option<(Arc<str>, [u32; 2])>,
+    pub(super) wrong: Option<(Rc<str>, [u32; 2])>,
 }
 
 impl Pairs {

@@ -7,8 +7,8 @@ use crate::store::{CowMap, Item, Key, Keyed, Value};
 use crate::tenant::shards::data::Stamp;
 use crate::tenant::shards::store::Snapshot;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// The writes of a key, in the order in which they were committed, each with the moment from which it counts.
@@ -36,9 +36,9 @@ impl Writes {
 pub(super) struct Snapshots {
     writes: CowMap<Writes>,
     /// Reads that were answered: each with its event, and the latest moment of it and of all before it.
-    pub(super) reads: Shelf<(Arc<Snapshot>, u32, Stamp)>,
+    pub(super) reads: Shelf<(Rc<Snapshot>, u32, Stamp)>,
     /// The first thing that was wrong, and its events.
-    pub(super) wrong: Option<(Arc<str>, [u32; 2])>,
+    pub(super) wrong: Option<(Rc<str>, [u32; 2])>,
 }
 
 fn shown(item: Option<&Item>) -> String {
@@ -64,7 +64,7 @@ impl Snapshots {
         }
     }
 
-    pub(super) fn read(&mut self, read: &Arc<Snapshot>, seq: u32) {
+    pub(super) fn read(&mut self, read: &Rc<Snapshot>, seq: u32) {
         let key = &read.what.key;
         let differs = |writes: &Writes, found: Option<&Item>| {
             let (key, at, held) = (writes.key.text(), read.at.span(), writes.at(read.at));

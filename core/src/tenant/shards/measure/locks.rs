@@ -4,7 +4,7 @@ use crate::base::number::Number;
 use crate::tenant::shards::app::Happened;
 use crate::tenant::shards::configuration::Reason;
 use crate::tenant::shards::data::{Fate, Lock};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The names of the counts.
@@ -15,7 +15,7 @@ const WORDS: [&str; 6] =
 #[derive(Clone, Debug, Default)]
 pub struct Locks {
     /// Those that were set, and neither committed nor rolled back.
-    pub open: Vec<Arc<Lock>>,
+    pub open: Vec<Rc<Lock>>,
     /// How many were set.
     pub set: u64,
     counts: [u64; WORDS.len()],
@@ -49,7 +49,7 @@ impl Locks {
                 if let Reason::Split(_, new, _) = it.configuration.reason
                     && it.started.contains(&new)
                 {
-                    let is_behind = |lock: &&Arc<Lock>| it.configuration.shard(&lock.key) == new;
+                    let is_behind = |lock: &&Rc<Lock>| it.configuration.shard(&lock.key) == new;
                     *cut += self.open.iter().filter(is_behind).count() as u64;
                 }
             }

@@ -119,7 +119,7 @@ mod tests {
     use crate::tenant::shards::configuration::Configuration;
     use crate::tenant::shards::region::plan::Cause;
     use crate::tenant::shards::region::table::Table;
-    use alloc::sync::Arc;
+    use alloc::rc::Rc;
 
     /// A region goes from the first group to the second one, is cut there, and its right half comes back.
     fn came_back() -> Measures {
@@ -135,8 +135,8 @@ mod tests {
         ];
         let mut measures = Measures::default();
         for (number, (reason, owners, table)) in (1..).zip(steps) {
-            let (owners, groups) = (Arc::from(owners), Arc::default());
-            let regions = Some(Arc::new(table.clone()));
+            let (owners, groups) = (Rc::from(owners), Rc::default());
+            let regions = Some(Rc::new(table.clone()));
             let next = Configuration {
                 number,
                 reason,
@@ -145,7 +145,7 @@ mod tests {
                 regions,
                 estate: crate::tenant::shards::estate::Estate::default(),
             };
-            measures.configurations.push((Time(0), Arc::new(next)));
+            measures.configurations.push((Time(0), Rc::new(next)));
         }
         measures.standing(GroupId(1)).number = 4;
         measures.standing(GroupId(1)).has.insert(new, ());
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn a_group_has_again_what_came_back_in_another_region() {
         let measures = came_back();
-        let (from, to, data) = (GroupId(1), GroupId(2), Arc::default());
+        let (from, to, data) = (GroupId(1), GroupId(2), Rc::default());
         let parcel = Parcel { shard: ShardId(0), number: 2, from, to, data };
         let has = |key| measures.has_again(&parcel, &Key::new(key));
         assert_eq!((has("a"), has("x")), (false, true));

@@ -15,7 +15,7 @@ use crate::tenant::shards::data::{Call, Fate, Stamp, Step};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::store::Stepped;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What is asked together, or how that ended.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ impl<T> AsRef<[T]> for Few<T> {
 #[derive(Clone, Debug)]
 pub(super) struct Unsettled {
     /// The question about the secondary.
-    check: Arc<Call>,
+    check: Rc<Call>,
     asked: Time,
 }
 
@@ -67,13 +67,13 @@ impl ByConfiguration {
         &mut self,
         ops: &Few<Op>,
         turn: &mut ProcessTurn<'_>,
-    ) -> (Op, Option<Arc<Step>>) {
+    ) -> (Op, Option<Rc<Step>>) {
         match ops {
             Few::One([op]) => (op.clone(), None),
             Few::Two(ops) => {
                 self.check_unsettled(turn);
                 let [primary, _] = sorted(ops);
-                (primary.clone(), Some(Arc::new(self.lock(primary))))
+                (primary.clone(), Some(Rc::new(self.lock(primary))))
             }
         }
     }
@@ -92,7 +92,7 @@ impl ByConfiguration {
             {
                 it.asked = turn.now;
                 let check = Call { region: self.region(key), ..(*it.check).clone() };
-                self.call(group, Arc::new(check), turn);
+                self.call(group, Rc::new(check), turn);
             }
         }
         self.unsettled = unsettled;
@@ -125,7 +125,7 @@ impl ByConfiguration {
         let [primary, secondary] = sorted(ops);
         let next = |what: Op, step| {
             let region = self.region(&what.key);
-            Arc::new(Call { what, region, step: Some(Arc::new(step)), ..(*last).clone() })
+            Rc::new(Call { what, region, step: Some(Rc::new(step)), ..(*last).clone() })
         };
         // The value is in the lock.
         let commit = |op: &Op, at: Stamp| next(Op { value: None, ..op.clone() }, Step::Commit(at));
@@ -156,7 +156,7 @@ impl ByConfiguration {
                 }
                 let value = primary.written(None).unwrap_or(Value::Gone);
                 let item = Item { key: primary.key.clone(), version, value };
-                let mut both = [Outcome::Written(Arc::new(item)), Outcome::Committed];
+                let mut both = [Outcome::Written(Rc::new(item)), Outcome::Committed];
                 both.swap(0, usize::from(ops[0].key != primary.key));
                 return Some(Heard::Ended(Few::Two(Box::new(both))));
             }

@@ -9,7 +9,7 @@ use crate::base::hash::tagged;
 use crate::raft::host::GroupId;
 use crate::tenant::shards::configuration::{Configuration, ShardId};
 use crate::tenant::shards::controller::Order;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
@@ -77,9 +77,9 @@ pub struct Said {
     /// Operations a second: the mean of late, and the most. Nothing if the group has not counted for long enough.
     pub load: Option<(u64, u64)>,
     /// Where it can be cut by its load.
-    pub verdict: Verdict<Arc<str>>,
+    pub verdict: Verdict<Rc<str>>,
     /// Where it should be cut by its size.
-    pub middle: Option<Arc<str>>,
+    pub middle: Option<Rc<str>>,
 }
 
 carried!(struct Said { shard, bytes, load, verdict, middle });
@@ -277,14 +277,14 @@ mod tests {
     /// A store of two groups that has a region for each of these, which begin at a, b and so on.
     fn store(owners: &[u32]) -> Configuration {
         let group =
-            |id| Group { id: GroupId(id), capacity: 100, machines: Arc::default(), home: None };
+            |id| Group { id: GroupId(id), capacity: 100, machines: Rc::default(), home: None };
         let keys = ["a", "b", "c"][..owners.len()].to_vec();
         Configuration {
             number: 1,
             reason: Reason::Founded,
             owners: owners.iter().map(|id| Some(GroupId(*id))).collect(),
-            groups: Arc::new([group(1), group(2)]),
-            regions: Some(Arc::new(Table::even(keys, owners.len()))),
+            groups: Rc::new([group(1), group(2)]),
+            regions: Some(Rc::new(Table::even(keys, owners.len()))),
             estate: crate::tenant::shards::estate::Estate::default(),
         }
     }

@@ -2,12 +2,12 @@
 
 use crate::base::carry::carried;
 use crate::tenant::shards::configuration::ShardId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The regions of a store. The first one begins before every key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Table(Vec<(Arc<str>, ShardId)>);
+pub struct Table(Vec<(Rc<str>, ShardId)>);
 
 carried!(struct Table { 0 });
 
@@ -17,7 +17,7 @@ impl Table {
     pub fn even(mut keys: Vec<&str>, count: usize) -> Self {
         crate::base::order::sort(&mut keys);
         keys.dedup();
-        let mut all = Vec::from([(Arc::from(""), ShardId(0))]);
+        let mut all = Vec::from([(Rc::from(""), ShardId(0))]);
         for at in 1..count.min(keys.len()) {
             all.push((keys[at * keys.len() / count].into(), ShardId(at as u16)));
         }
@@ -36,7 +36,7 @@ impl Table {
 
     /// The first key of a region, and the first one behind it.
     #[must_use]
-    pub fn stretch(&self, region: ShardId) -> Option<(&Arc<str>, Option<&Arc<str>>)> {
+    pub fn stretch(&self, region: ShardId) -> Option<(&Rc<str>, Option<&Rc<str>>)> {
         let at = self.0.iter().position(|(_, id)| *id == region)?;
         Some((&self.0[at].0, self.0.get(at + 1).map(|(next, _)| next)))
     }
@@ -47,7 +47,7 @@ impl Table {
     }
 
     /// The first keys of all regions, in order.
-    pub fn firsts(&self) -> impl Iterator<Item = &Arc<str>> {
+    pub fn firsts(&self) -> impl Iterator<Item = &Rc<str>> {
         self.0.iter().map(|(first, _)| first)
     }
 

@@ -2,7 +2,7 @@
 
 use super::split::{Sample, Verdict};
 use crate::base::{Rng, Span, Time};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// Operations are counted for so long together.
 const SECOND: Span = Span::seconds(1);
@@ -19,7 +19,7 @@ pub struct Tally {
     count: u64,
     /// The seconds before it, the last one first, as far as it has counted.
     before: [Option<u64>; SECONDS],
-    sample: Option<(Time, Sample<Arc<str>>)>,
+    sample: Option<(Time, Sample<Rc<str>>)>,
 }
 
 impl Tally {
@@ -48,7 +48,7 @@ impl Tally {
     }
 
     /// An operation is about this key.
-    pub fn count(&mut self, key: &Arc<str>, now: Time, busy: u64, rng: &mut Rng) {
+    pub fn count(&mut self, key: &Rc<str>, now: Time, busy: u64, rng: &mut Rng) {
         self.roll(now, busy);
         self.count += 1;
         if let Some((_, sample)) = &mut self.sample {
@@ -66,7 +66,7 @@ impl Tally {
 
     /// Where the region should be cut, if it is busy and its sample is old enough.
     #[must_use]
-    pub fn verdict(&self, now: Time) -> Verdict<Arc<str>> {
+    pub fn verdict(&self, now: Time) -> Verdict<Rc<str>> {
         match &self.sample {
             Some((since, sample)) if now.since(*since) >= RECORDED => sample.verdict(),
             _ => Verdict::Early,
@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn a_busy_region_says_where_to_cut_after_two_seconds() {
         let (mut tally, mut rng) = (Tally::new(Time(0)), Rng::derive(1, 1));
-        let keys: [Arc<str>; 4] = ["a", "b", "c", "d"].map(Arc::from);
+        let keys: [Rc<str>; 4] = ["a", "b", "c", "d"].map(Rc::from);
         let mut work = |tally: &mut Tally, from: u64, upto: u64| {
             for at in from * 100..upto * 100 {
                 let key = &keys[rng.below(4) as usize];

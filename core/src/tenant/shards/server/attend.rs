@@ -14,7 +14,7 @@ use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Timer};
 use crate::tenant::shards::pace::last_move;
 use crate::tenant::shards::store::{Founding, Store};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Server {
@@ -92,22 +92,22 @@ impl Server {
             return;
         }
         self.hailed.insert(group, turn.now);
-        self.order(store.number(), &Arc::new(Order::Ready(group)), turn);
+        self.order(store.number(), &Rc::new(Order::Ready(group)), turn);
     }
 
     /// How a group begins. One that joins later begins with nothing, and goes through all numbers.
-    fn founding(&self, group: GroupId) -> Arc<Founding> {
+    fn founding(&self, group: GroupId) -> Rc<Founding> {
         let known = self.config.foundings.iter().find(|it| it.group == group);
         known.cloned().unwrap_or_else(|| {
             let (first, bugs) = (self.config.first.clone(), self.config.bugs);
             let teller = NodeId::WORLD;
             let manner = self.config.manner;
-            Arc::new(Founding { group, first, shards: Vec::new(), teller, bugs, manner })
+            Rc::new(Founding { group, first, shards: Vec::new(), teller, bugs, manner })
         })
     }
 
     /// The configuration that a group goes to from that number.
-    fn next(&self, number: u32) -> Option<Arc<Configuration>> {
+    fn next(&self, number: u32) -> Option<Rc<Configuration>> {
         let next = match self.config.bugs.has(Bug::SkipConfiguration) {
             true => self.known.last(),
             false => self.known.get(number as usize),
@@ -131,7 +131,7 @@ impl Server {
     }
 
     /// Learns of configurations, and gets replicas of groups that are to be here.
-    pub(super) fn learn(&mut self, list: &[Arc<Configuration>], turn: &mut ProcessTurn<'_>) {
+    pub(super) fn learn(&mut self, list: &[Rc<Configuration>], turn: &mut ProcessTurn<'_>) {
         self.asks.1 = true;
         let before = self.known.len();
         for next in list {
@@ -203,8 +203,8 @@ impl Server {
     }
 
     /// The machines of a group, by the last configuration that has it.
-    pub(super) fn machines(&self, group: GroupId) -> Arc<[NodeId]> {
+    pub(super) fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
         let known = self.known.iter().rev().find_map(|it| it.group(group));
-        known.map_or_else(Arc::default, |it| it.machines.clone())
+        known.map_or_else(Rc::default, |it| it.machines.clone())
     }
 }

@@ -18,7 +18,7 @@ use crate::tenant::shards::copy::{Mark, Piece};
 use crate::tenant::shards::data::{Call, Data};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Note};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Writes wait for so long at most. Then they go on, and the shard changes hands later.
@@ -29,7 +29,7 @@ const AGAIN_PAUSED: Span = Span::millis(600);
 /// An answer that waits until the new owner has the write.
 #[derive(Clone, Debug)]
 pub(super) struct Doubled {
-    piece: Arc<Piece>,
+    piece: Rc<Piece>,
     client: Option<(NodeId, u32)>,
     outcome: Outcome,
     sent: Time,
@@ -41,7 +41,7 @@ pub(super) struct Still {
     client: NodeId,
     group: GroupId,
     shard: ShardId,
-    call: Arc<Call>,
+    call: Rc<Call>,
 }
 
 impl Doubled {
@@ -85,13 +85,13 @@ impl Server {
         &mut self,
         (from, shard, number): (GroupId, ShardId, u32),
         client: Option<(NodeId, u32)>,
-        (item, data): (&Arc<Item>, &Data),
+        (item, data): (&Rc<Item>, &Data),
         turn: &mut ProcessTurn<'_>,
     ) -> bool {
         let next = self.known.get(number as usize - 1);
         let Some(to) = next.and_then(|next| next.owner(shard)) else { return false };
         let (after, upto, items) = (Mark::default(), Mark::default(), [(**item).clone()].into());
-        let piece = Arc::new(Piece {
+        let piece = Rc::new(Piece {
             shard,
             number,
             from,
@@ -211,7 +211,7 @@ impl Server {
         &mut self,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
-        call: &Arc<Call>,
+        call: &Rc<Call>,
         turn: &mut ProcessTurn<'_>,
     ) -> bool {
         let since = self.pauses.get(&(group, shard));

@@ -19,7 +19,7 @@ use crate::tenant::shards::message::{Forward, Message, Note};
 use crate::tenant::shards::store::Phase;
 use crate::tenant::shards::whereabouts::Whereabouts;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// The copy of a call that waits goes to so many groups at most.
 const SEEKS: u32 = 3;
@@ -29,7 +29,7 @@ impl Server {
     pub(super) fn not_served(&self, call: &Call, group: GroupId, shard: ShardId) -> Message {
         let number = self.host.member(group).map_or(0, |it| it.state().store.number());
         let holder = self.holder(group, shard, &call.what.key);
-        let whereabouts = Arc::new(Whereabouts { group, shard, holder });
+        let whereabouts = Rc::new(Whereabouts { group, shard, holder });
         Message::NotServed { op: call.op, number, whereabouts }
     }
 
@@ -41,7 +41,7 @@ impl Server {
         // A region may have had another number.
         let owner =
             |it: &Configuration| it.owner(if it.regions.is_some() { it.shard(key) } else { shard });
-        let gave = |pair: &&[Arc<Configuration>]| owner(&pair[0]) == Some(group);
+        let gave = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
         let adopted = self.known.get(..known.number as usize).unwrap_or_default();
         let (id, until) = match store.shard(shard).map(|it| it.phase) {
             Some(Phase::Awaited(from)) => (from, known.number),
@@ -65,7 +65,7 @@ impl Server {
         &mut self,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
-        call: &Arc<Call>,
+        call: &Rc<Call>,
         passed: Option<(GroupId, u32)>,
         turn: &mut ProcessTurn<'_>,
     ) {

@@ -16,7 +16,7 @@ use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Note};
 use crate::tenant::shards::store::{Parcel, Phase, Store};
 use crate::tenant::shards::way::{Load, PIECE, Source, Way};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// So many bytes of shards are under way from a machine, unless one piece has more.
@@ -211,7 +211,7 @@ impl Server {
     }
 
     fn send_piece(&mut self, to: NodeId, piece: Piece, turn: &mut ProcessTurn<'_>) {
-        let piece = Arc::new(piece);
+        let piece = Rc::new(piece);
         if piece.after == Mark::default() {
             turn.note(Note::Sent(piece.clone()));
         }
@@ -309,14 +309,14 @@ impl Server {
             let leader = self.leader(group, turn.id);
             return self.post(to, Message::Elsewhere { group, leader }, turn);
         };
-        let is_it = |it: &&Arc<Parcel>| (it.shard, it.number) == (shard, number);
+        let is_it = |it: &&Rc<Parcel>| (it.shard, it.number) == (shard, number);
         let Some(parcel) = member.state().store.parcels().find(is_it).cloned() else { return };
         let items: Vec<_> =
             parcel.data.older(key).iter().chain(parcel.data.item(key)).cloned().collect();
         let mark = Mark::default();
         let load = Load { items, upto: mark.clone(), ending: None, whole: false };
         let piece = Piece { wanted: Some(key.clone()), ..piece(&parcel, &mark, load) };
-        self.post(to, Message::Piece(Arc::new(piece)), turn);
+        self.post(to, Message::Piece(Rc::new(piece)), turn);
     }
 }
 

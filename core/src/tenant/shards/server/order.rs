@@ -17,12 +17,12 @@ use crate::tenant::shards::configuration::{CONTROLLER, Reason};
 use crate::tenant::shards::controller::{Controller, Order};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::Message;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Server {
     /// An order has come, maybe not for the first time.
-    pub(super) fn ordered(&mut self, number: u64, order: Arc<Order>, turn: &mut ProcessTurn<'_>) {
+    pub(super) fn ordered(&mut self, number: u64, order: Rc<Order>, turn: &mut ProcessTurn<'_>) {
         if !self.orders.iter().any(|(known, _)| *known == number) {
             self.orders.push((number, order));
         }
@@ -49,7 +49,7 @@ impl Server {
     }
 
     /// Orders something of the controller, whoever leads it. `about` tells it from the same order of before.
-    pub(super) fn order(&self, about: u32, order: &Arc<Order>, turn: &mut ProcessTurn<'_>) {
+    pub(super) fn order(&self, about: u32, order: &Rc<Order>, turn: &mut ProcessTurn<'_>) {
         let number = Fold::of(&(about, order));
         for controller in self.config.controllers.iter() {
             turn.send(*controller, Message::Order(number, order.clone()));
@@ -73,7 +73,7 @@ impl Server {
             return;
         }
         self.told_disk = Some(turn.now);
-        self.order(0, &Arc::new(Order::NewDisk(turn.id, name)), turn);
+        self.order(0, &Rc::new(Order::NewDisk(turn.id, name)), turn);
     }
 
     /// The configuration that says that a machine has this disk.

@@ -16,7 +16,7 @@ use crate::tenant::shards::data::{Call, Fate, Lock, Step};
 use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::Message;
 use crate::tenant::shards::store::Stepped;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// However many calls meet a lock, its primary is not asked more often.
@@ -25,22 +25,22 @@ const SOON: Span = Span::millis(50);
 /// A lock of a group that is led here.
 #[derive(Clone, Debug)]
 pub(super) struct Watched {
-    lock: Arc<Lock>,
+    lock: Rc<Lock>,
     since: Time,
     /// When the leader last tried to resolve it.
     tried: Option<Time>,
 }
 
 /// A step of the pair of a lock.
-fn call(lock: &Lock, key: &Key, step: Step) -> Arc<Call> {
+fn call(lock: &Lock, key: &Key, step: Step) -> Rc<Call> {
     let what = Op { verb: Verb::Put, ..Op::get(key.clone()) };
     let (client, op) = lock.pair;
-    Arc::new(Call { client, op, what, region: None, at: None, step: Some(Arc::new(step)) })
+    Rc::new(Call { client, op, what, region: None, at: None, step: Some(Rc::new(step)) })
 }
 
 impl Server {
     /// The locks of the groups that are led here.
-    fn locks(&self) -> Vec<(GroupId, Arc<Lock>)> {
+    fn locks(&self) -> Vec<(GroupId, Rc<Lock>)> {
         let mut all = Vec::new();
         for (group, member) in self.host.members().filter(|(group, _)| self.led(*group).is_some()) {
             all.extend(member.state().store.locks().map(|lock| (group, lock.clone())));
@@ -60,7 +60,7 @@ impl Server {
             (Happened::Stepped(it), _) => {
                 // A shard that is on its way gets it like any write. Nobody waits for that: the record comes with the last piece.
                 if let Some((item, _)) = it.written() {
-                    let outcome = Outcome::Written(Arc::new(item));
+                    let outcome = Outcome::Written(Rc::new(item));
                     let done = Happened::Done { shard: it.shard, again: false, outcome };
                     self.follow_write(group, None, &done, turn);
                 }
@@ -89,7 +89,7 @@ impl Server {
     fn resolve(
         &mut self,
         group: GroupId,
-        lock: &Arc<Lock>,
+        lock: &Rc<Lock>,
         is_met: bool,
         turn: &mut ProcessTurn<'_>,
     ) {

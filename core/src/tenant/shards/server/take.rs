@@ -15,7 +15,7 @@ use crate::tenant::shards::machine::ProcessTurn;
 use crate::tenant::shards::message::{Message, Note};
 use crate::tenant::shards::store::Store;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A client that waits longer has asked again.
@@ -27,7 +27,7 @@ pub(super) struct Held {
     group: GroupId,
     shard: ShardId,
     client: NodeId,
-    call: Arc<Call>,
+    call: Rc<Call>,
     since: Time,
     asked: Time,
     /// It waits for the whole shard, which comes with this configuration.
@@ -36,7 +36,7 @@ pub(super) struct Held {
 
 impl Server {
     /// A piece of a shard has come.
-    pub(super) fn piece(&mut self, from: NodeId, piece: &Arc<Piece>, turn: &mut ProcessTurn<'_>) {
+    pub(super) fn piece(&mut self, from: NodeId, piece: &Rc<Piece>, turn: &mut ProcessTurn<'_>) {
         let group = piece.to;
         let Some(member) = self.led(group) else {
             let leader = self.leader(group, turn.id);
@@ -71,7 +71,7 @@ impl Server {
                     || piece.number == store.number() && store.awaits(piece.shard))
         };
         let come = self.arrived.values().filter(|(_, piece)| is_due(piece));
-        let pieces: Vec<Arc<Piece>> = come.map(|(_, piece)| piece.clone()).collect();
+        let pieces: Vec<Rc<Piece>> = come.map(|(_, piece)| piece.clone()).collect();
         for piece in pieces {
             self.propose(group, Command::Install(piece), now);
         }
@@ -116,11 +116,11 @@ impl Server {
     }
 
     /// A single write of the old owner is in the log here: who sent it may know.
-    fn confirm_double(&mut self, piece: &Arc<Piece>, turn: &mut ProcessTurn<'_>) {
+    fn confirm_double(&mut self, piece: &Rc<Piece>, turn: &mut ProcessTurn<'_>) {
         let Some(member) = self.host.member(piece.to) else { return };
         let mark = member.state().store.mark(piece.shard, piece.number);
         let version = piece.items.first().map_or(0, |item| item.version.0);
-        let is_it = |(_, other): &(NodeId, Arc<Piece>)| Arc::ptr_eq(other, piece) || other == piece;
+        let is_it = |(_, other): &(NodeId, Rc<Piece>)| Rc::ptr_eq(other, piece) || other == piece;
         let (done, kept): (Vec<_>, Vec<_>) =
             core::mem::take(&mut self.doubling).into_iter().partition(is_it);
         self.doubling = kept;
@@ -176,7 +176,7 @@ impl Server {
         &mut self,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
-        call: &Arc<Call>,
+        call: &Rc<Call>,
         turn: &mut ProcessTurn<'_>,
     ) {
         let is_known = |it: &Held| (it.client, it.call.op) == (client, call.op);
@@ -196,7 +196,7 @@ impl Server {
         &mut self,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
-        call: &Arc<Call>,
+        call: &Rc<Call>,
         number: u32,
         turn: &mut ProcessTurn<'_>,
     ) {

@@ -22,7 +22,7 @@ use crate::tenant::shards::region::split::by_size;
 use crate::tenant::shards::region::tally::Tally;
 use crate::tenant::shards::store::Store;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// The controller asks so often.
@@ -40,7 +40,7 @@ const SHUNNED: Span = Span::seconds(20);
 /// What the leader of the controller remembers. A new one begins anew.
 #[derive(Clone, Debug)]
 pub(super) struct Planner {
-    reports: VecMap<GroupId, (Time, Arc<Report>)>,
+    reports: VecMap<GroupId, (Time, Rc<Report>)>,
     /// Who has said that, and when each machine has answered last.
     leaders: VecMap<GroupId, NodeId>,
     heard: VecMap<NodeId, Time>,
@@ -57,14 +57,14 @@ pub(super) struct Planner {
     /// When something was done to any, or the machine began.
     since: Time,
     /// What it said last.
-    opinions: Arc<[Opinion]>,
+    opinions: Rc<[Opinion]>,
     /// It has ordered something by that configuration, and when.
     ordered: (u32, Time),
 }
 
 impl Planner {
     pub(super) fn new(now: Time) -> Self {
-        let (reports, changed, opinions) = (VecMap::new(), VecMap::new(), Arc::default());
+        let (reports, changed, opinions) = (VecMap::new(), VecMap::new(), Rc::default());
         let (asked, ordered) = (Time::ZERO, (0, Time::ZERO));
         let (leaders, heard) = (VecMap::new(), VecMap::new());
         Self {
@@ -84,7 +84,7 @@ impl Planner {
     }
 
     /// A machine has said what a group bears, or that it leads none.
-    pub(super) fn hear(&mut self, from: NodeId, report: Option<&Arc<Report>>, now: Time) {
+    pub(super) fn hear(&mut self, from: NodeId, report: Option<&Rc<Report>>, now: Time) {
         self.heard.insert(from, now);
         let Some(report) = report else { return };
         let known = self.reports.get(&report.group);
@@ -115,7 +115,7 @@ impl Planner {
         }
         if self.number as usize != controller.after(0).len() {
             // What was left as it is may have other reasons now.
-            self.opinions = Arc::default();
+            self.opinions = Rc::default();
         }
         self.number = controller.last().map_or(0, |last| last.number);
     }
@@ -230,7 +230,7 @@ impl Server {
                 (member.state().clone(), self.is_apart() && lacking(group, member).is_some());
             let mut report = self.report(group, &store.store, &policy, turn.now);
             report.is_settled &= !moves;
-            turn.send(from, Message::Weighed(Arc::new(report)));
+            turn.send(from, Message::Weighed(Rc::new(report)));
         }
     }
 
@@ -302,8 +302,8 @@ impl Server {
         if !is_early && !is_underway {
             self.planner.ordered = (last.number, turn.now);
             for (number, order) in (last.number..).zip(plan.orders).take(count) {
-                let order = Order::If(number, Arc::new(order));
-                self.ordered(Fold::of(&(turn.now, &order)), Arc::new(order), turn);
+                let order = Order::If(number, Rc::new(order));
+                self.ordered(Fold::of(&(turn.now, &order)), Rc::new(order), turn);
             }
         }
     }

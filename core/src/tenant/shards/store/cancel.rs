@@ -55,16 +55,16 @@ mod tests {
     use crate::tenant::shards::configuration::{Configuration, Reason};
     use crate::tenant::shards::data::Data;
     use crate::tenant::shards::store::{Founding, Manner};
-    use alloc::sync::Arc;
+    use alloc::rc::Rc;
     use alloc::vec::Vec;
 
     const SHARD: ShardId = ShardId(0);
 
     /// The only shard belongs to that group by that configuration.
-    fn owned(number: u32, owner: u32) -> Arc<Configuration> {
-        let owners = Arc::from([Some(GroupId(owner))]);
-        let (reason, groups) = (Reason::Founded, Arc::default());
-        Arc::new(Configuration {
+    fn owned(number: u32, owner: u32) -> Rc<Configuration> {
+        let owners = Rc::from([Some(GroupId(owner))]);
+        let (reason, groups) = (Reason::Founded, Rc::default());
+        Rc::new(Configuration {
             number,
             reason,
             owners,
@@ -76,7 +76,7 @@ mod tests {
 
     fn founded(group: u32) -> Store {
         let shards = match group {
-            1 => Vec::from([(SHARD, Arc::new(Data::default()))]),
+            1 => Vec::from([(SHARD, Rc::new(Data::default()))]),
             _ => Vec::new(),
         };
         let (first, teller, bugs) = (owned(1, 1), NodeId(0), Bugs::default());

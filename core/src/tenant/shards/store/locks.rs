@@ -6,7 +6,7 @@ use crate::store::{Item, Key};
 use crate::tenant::shards::app::Happened;
 use crate::tenant::shards::configuration::ShardId;
 use crate::tenant::shards::data::{Call, Fate, Lock, Stamp, Step};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 /// What a step of a pair came to.
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -14,11 +14,11 @@ pub struct Stepped {
     /// In which shard.
     pub shard: ShardId,
     /// The step.
-    pub call: Arc<Call>,
+    pub call: Rc<Call>,
     /// What has become of its key.
     pub fate: Fate,
     /// The lock that it has set or ended, if any.
-    pub lock: Option<Arc<Lock>>,
+    pub lock: Option<Rc<Lock>>,
 }
 
 crate::base::carry::carried!(struct Stepped { shard, call, fate, lock });
@@ -63,7 +63,7 @@ impl Snapshot {
 
 impl Store {
     /// The locks of the shards that it serves.
-    pub fn locks(&self) -> impl Iterator<Item = &Arc<Lock>> {
+    pub fn locks(&self) -> impl Iterator<Item = &Rc<Lock>> {
         let locked = self
             .shards()
             .filter(|(id, it)| self.had_lock && !it.data.locks().is_empty() && self.serves(*id));
@@ -71,16 +71,16 @@ impl Store {
     }
 
     /// Does a step of a pair, if its key is here.
-    pub fn step(&mut self, call: &Arc<Call>, step: &Step) -> Happened {
+    pub fn step(&mut self, call: &Rc<Call>, step: &Step) -> Happened {
         let shard = self.meant(call);
         let is_here = self.serves(shard) && self.lacks(shard, &call.what.key).is_none();
         let Some(held) = self.shards.get_mut(&shard).filter(|_| is_here) else {
             return Happened::NotServed(shard);
         };
         self.had_lock = true;
-        match Arc::make_mut(&mut held.data).step(call, step) {
+        match Rc::make_mut(&mut held.data).step(call, step) {
             Ok((fate, lock)) => {
-                Happened::Stepped(Arc::new(Stepped { shard, call: call.clone(), fate, lock }))
+                Happened::Stepped(Rc::new(Stepped { shard, call: call.clone(), fate, lock }))
             }
             Err(lock) => Happened::Locked(lock),
         }

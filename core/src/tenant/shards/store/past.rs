@@ -4,7 +4,7 @@ use super::{Phase, Store};
 use crate::client::{Op, Outcome, Rows, Verb};
 use crate::tenant::shards::configuration::ShardId;
 use crate::tenant::shards::data::{Call, Stamp, Window};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// A read of a moment.
@@ -36,7 +36,7 @@ impl Store {
         let next = self.key_behind(shard);
         let is_here = self.serves(shard) && self.lacks(shard, key).is_none();
         let held = self.shards.get_mut(&shard).filter(|_| is_here).ok_or(shard)?;
-        let data = Arc::make_mut(&mut held.data);
+        let data = Rc::make_mut(&mut held.data);
         let found = match call.what.verb {
             Verb::Scan(_) if matches!(held.phase, Phase::Fetching(_)) => return Err(shard),
             Verb::Scan(count) => data.scan_at(key, count, at).map(|items| {
@@ -58,6 +58,6 @@ impl Store {
     pub fn collect(&mut self, horizon: Stamp) -> u64 {
         let window = Window { horizon, sealed: horizon };
         let old = self.shards.values_mut().filter(|it| it.data.kept().0 > 0);
-        old.map(|it| Arc::make_mut(&mut it.data).collect(window)).sum()
+        old.map(|it| Rc::make_mut(&mut it.data).collect(window)).sum()
     }
 }

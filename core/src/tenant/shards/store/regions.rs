@@ -5,7 +5,7 @@ use super::{Shard, Store};
 use crate::tenant::shards::bugs::Bug;
 use crate::tenant::shards::configuration::{Configuration, Reason, ShardId};
 use crate::tenant::shards::data::Call;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 
 impl Store {
     /// The shard that a call is about.
@@ -34,14 +34,14 @@ impl Store {
         let right = if self.bugs.has(Bug::SplitForgets) { right.without_clients() } else { right };
         let right = if self.bugs.has(Bug::SplitUnseals) { right.unsealed() } else { right };
         let right = if self.bugs.has(Bug::SplitUnlocks) { right.unlocked() } else { right };
-        held.data = Arc::new(left);
-        let part = Shard { phase: held.phase, data: Arc::new(right) };
+        held.data = Rc::new(left);
+        let part = Shard { phase: held.phase, data: Rc::new(right) };
         self.shards.insert(new, part);
     }
 
     fn join(&mut self, left: ShardId, gone: ShardId) {
         let Some(other) = self.shards.remove(&gone) else { return };
         let Some(held) = self.shards.get_mut(&left) else { return };
-        Arc::make_mut(&mut held.data).join(&other.data);
+        Rc::make_mut(&mut held.data).join(&other.data);
     }
 }

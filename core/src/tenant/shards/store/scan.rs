@@ -5,7 +5,7 @@ use super::{Phase, Store};
 use crate::client::{Outcome, Rows, scan};
 use crate::store::Key;
 use crate::tenant::shards::configuration::ShardId;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Store {
@@ -29,7 +29,7 @@ impl Store {
         }
         let mut items = Vec::new();
         for part in &parts {
-            let data = Arc::make_mut(&mut self.shards.get_mut(part)?.data);
+            let data = Rc::make_mut(&mut self.shards.get_mut(part)?.data);
             scan::merge(&mut items, &data.scan(from, count), count);
         }
         let parts = parts.iter().map(|part| part.0.into()).collect();

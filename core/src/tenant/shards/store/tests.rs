@@ -10,8 +10,8 @@ const SHARD: ShardId = ShardId(0);
 /// A new owner that awaits the shard.
 fn awaiting() -> Store {
     let configuration = |number, owner| {
-        let (owners, groups) = (Arc::from([Some(GroupId(owner))]), Arc::default());
-        Arc::new(Configuration {
+        let (owners, groups) = (Rc::from([Some(GroupId(owner))]), Rc::default());
+        Rc::new(Configuration {
             number,
             reason: Reason::Founded,
             owners,
@@ -65,7 +65,7 @@ fn a_copy_that_lacks_a_key_is_made_again() {
                 doubled: false,
                 sum: load.whole.then(|| checksum(data.items())),
             };
-            let taken = store.install(&Arc::new(piece)).expect("it fits");
+            let taken = store.install(&Rc::new(piece)).expect("it fits");
             differed += u32::from(matches!(taken, Taken::Differs));
             assert!(differed < 2, "{way:?} never arrives");
         }

@@ -17,7 +17,7 @@ fn step(data: &mut Data, key: &str, step: &Step, now: u64) -> Fate {
 }
 
 fn lock() -> Step {
-    Step::Lock(Key::new("a"), Arc::default())
+    Step::Lock(Key::new("a"), Rc::default())
 }
 
 /// Both keys are locked, and the primary is committed as of 20.
