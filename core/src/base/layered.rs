@@ -1,10 +1,11 @@
 //! A map by numbers whose copies share all their entries.
 //!
-//! The first change after a copy begins a new layer over the shared ones, and touches none of their values. So a checkpoint
+//! Changes are written into a journal that lies over the sorted entries, and go down to those when it is full. So a checkpoint
 //! costs a thousand shards little, of which each is used once or twice before the next one.
 
 use super::carry::{Bytes, Carry};
 use super::hash::mix;
+use super::journal::Journal;
 use super::vec_map::VecMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -12,23 +13,15 @@ use alloc::vec::Vec;
 /// The map.
 #[derive(Clone, Debug)]
 pub struct Layered<V> {
-    top: Option<Rc<Layer<V>>>,
-    /// A Bloom filter of the keys: most that are not there are not looked for in the layers.
+    recent: Journal<(u64, V), RECENT_MAX>,
+    older: Option<Rc<VecMap<u64, V>>>,
+    /// A Bloom filter of the keys: most that are not there are not looked for.
     filter: [u64; 4],
     len: u32,
-    layers: u32,
 }
 
-#[derive(Debug)]
-struct Layer<V> {
-    /// The entry that it began with. Many layers get no other.
-    first: (u64, V),
-    others: VecMap<u64, V>,
-    below: Option<Rc<Self>>,
-}
-
-/// So many layers are merged at the next change.
-const LAYERS_MAX: u32 = 24;
+/// The journal has room for so many changes.
+const RECENT_MAX: usize = 32;
 
 /// The word and the bit of a key in the filter.
 fn bit(key: u64) -> (usize, u64) {
@@ -38,7 +31,7 @@ fn bit(key: u64) -> (usize, u64) {
 
 impl<V> Default for Layered<V> {
     fn default() -> Self {
-        Self { top: None, filter: [0; 4], len: 0, layers: 0 }
+        Self { recent: Journal::default(), older: None, filter: [0; 4], len: 0 }
     }
 }
 
@@ -65,11 +58,6 @@ impl<V: Clone> Layered<V> {
         self.len == 0
     }
 
-    /// The layers, the newest first.
-    fn layers(&self) -> impl Iterator<Item = &Layer<V>> {
-        core::iter::successors(self.top.as_deref(), |layer| layer.below.as_deref())
-    }
-
     /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &u64) -> Option<&V> {
@@ -77,42 +65,36 @@ impl<V: Clone> Layered<V> {
         if self.filter[word] & bit == 0 {
             return None;
         }
-        self.layers().find_map(
-            |Layer { first, others, .. }| {
-                if first.0 == *key { Some(&first.1) } else { others.seek(key) }
-            },
-        )
+        match self.recent.iter().rfind(|(known, _)| known == key) {
+            Some((_, value)) => Some(value),
+            None => self.older.as_ref()?.seek(key),
+        }
     }
 
     /// Gives a key a value.
     pub fn insert(&mut self, key: u64, value: V) {
-        if self.layers == LAYERS_MAX {
-            *self = self.flat().into();
+        if self.recent.len() == RECENT_MAX {
+            self.merge();
         }
         self.len += u32::from(self.get(&key).is_none());
         let (word, bit) = bit(key);
         self.filter[word] |= bit;
-        match self.top.as_mut().and_then(Rc::get_mut) {
-            Some(own) if own.first.0 == key => own.first.1 = value,
-            Some(own) => drop(own.others.insert(key, value)),
-            None => {
-                let (others, below) = (VecMap::new(), self.top.take());
-                self.top = Some(Rc::new(Layer { first: (key, value), others, below }));
-                self.layers += 1;
-            }
+        self.recent.push((key, value));
+    }
+
+    /// Empties the journal into the sorted entries.
+    fn merge(&mut self) -> &mut VecMap<u64, V> {
+        let older = Rc::make_mut(self.older.get_or_insert_default());
+        for (key, value) in core::mem::take(&mut self.recent).iter() {
+            older.insert(*key, value.clone());
         }
+        older
     }
 
     /// All entries in one row.
     #[must_use]
     pub fn flat(&self) -> VecMap<u64, V> {
-        let mut all = VecMap::new();
-        for Layer { first, others, .. } in self.layers() {
-            for (key, value) in others.iter().chain([(&first.0, &first.1)]) {
-                all.at(*key, || value.clone());
-            }
-        }
-        all
+        core::mem::take(self.clone().merge())
     }
 }
 
@@ -143,10 +125,12 @@ mod tests {
                 copies.push((map.clone(), plain.clone()));
             }
         }
-        assert_eq!(
-            copies.iter().map(|(map, _)| map.layers().count()).max(),
-            Some(LAYERS_MAX as usize)
-        );
+        assert!(copies.iter().any(|(map, _)| map.recent.len() == RECENT_MAX));
+        // Every other copy goes on, as after a seek.
+        for (map, plain) in copies.iter_mut().step_by(2) {
+            map.insert(0, 1_000);
+            plain.insert(0, 1_000);
+        }
         for (map, plain) in copies {
             assert!((0..300).all(|key| map.get(&key) == plain.get(&key)));
             assert_eq!((map.len(), map.flat()), (plain.len(), plain));

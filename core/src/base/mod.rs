@@ -8,6 +8,7 @@ pub mod fixed;
 pub mod form;
 pub mod hash;
 pub mod id;
+pub mod journal;
 pub mod layered;
 pub mod nodes;
 pub mod number;

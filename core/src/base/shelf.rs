@@ -1,7 +1,8 @@
-//! A list that grows at its end and is let go from its beginning, whose copies share all full pages.
+//! A list that grows at its end and is let go from its beginning, whose copies share all pages.
 //!
 //! A checkpoint of a run copies every log of every replica. As rows, the logs of a hundred groups took half of a run's time.
 
+use super::journal::Journal;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
@@ -11,18 +12,18 @@ const PAGE: usize = 16;
 /// The list.
 #[derive(Clone, Debug)]
 pub struct Shelf<T> {
-    pages: Rc<Vec<Rc<[T]>>>,
+    pages: Rc<Vec<Journal<T, PAGE>>>,
     /// How many things they have: the end of the list is found without a look at them.
     paged: usize,
-    /// What does not fill a page.
-    tail: Vec<T>,
-    /// So many things at the beginning were let go: less than a page.
+    /// The page that is being filled.
+    tail: Journal<T, PAGE>,
+    /// So many things at the beginning were let go: a page at most.
     gone: usize,
 }
 
 impl<T> Default for Shelf<T> {
     fn default() -> Self {
-        Self { pages: Rc::default(), paged: 0, tail: Vec::new(), gone: 0 }
+        Self { pages: Rc::default(), paged: 0, tail: Journal::default(), gone: 0 }
     }
 }
 
@@ -65,11 +66,13 @@ impl<T> Shelf<T> {
     pub fn from(&self, at: usize) -> impl DoubleEndedIterator<Item = &T> {
         (at..self.len()).filter_map(|at| self.get(at))
     }
+}
 
+impl<T: Clone> Shelf<T> {
     /// Adds a thing at the end.
     pub fn push(&mut self, thing: T) {
         if self.tail.len() == PAGE {
-            Rc::make_mut(&mut self.pages).push(self.tail.drain(..).collect());
+            Rc::make_mut(&mut self.pages).push(core::mem::take(&mut self.tail));
             self.paged += PAGE;
         }
         self.tail.push(thing);
@@ -82,19 +85,16 @@ impl<T> Shelf<T> {
         Rc::make_mut(&mut self.pages).drain(..whole);
         self.gone -= whole * PAGE;
         self.paged -= whole * PAGE;
-        if self.pages.is_empty() {
-            self.tail.drain(..core::mem::take(&mut self.gone));
+        if self.is_empty() {
+            *self = Self::default();
         }
     }
 
     /// Keeps the first so many.
-    pub fn truncate(&mut self, count: usize)
-    where
-        T: Clone,
-    {
+    pub fn truncate(&mut self, count: usize) {
         let end = count.min(self.len()) + self.gone;
         if let Some(page) = self.pages.get(end / PAGE) {
-            self.tail = page.to_vec();
+            self.tail = page.clone();
             Rc::make_mut(&mut self.pages).truncate(end / PAGE);
             self.paged = self.pages.len() * PAGE;
         }
