@@ -88,7 +88,9 @@ pub enum WriteError {
 }
 
 /// What reaches a machine.
+// Here and in what else is handed on at every event, a tag of its own keeps copies aligned.
 #[derive(Clone, Debug)]
+#[repr(u32)]
 pub enum Input<M: Machine> {
     /// A message has arrived.
     Message {
@@ -112,6 +114,7 @@ pub enum Input<M: Machine> {
 
 /// What a machine says should happen.
 #[derive(Clone, Debug)]
+#[repr(u32)]
 pub enum Effect<M: Machine> {
     /// Send a message.
     Send {

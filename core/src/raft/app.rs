@@ -114,6 +114,7 @@ impl<A: App> Replica<A> {
     }
 
     /// Compacts the log: replaces the applied entries with a snapshot of the state.
+    #[inline(never)]
     pub fn compact(&mut self, turn: &mut NodeTurn<'_, A>) {
         self.compacted = self.applied;
         let state = A::kept(&self.state, &self.rules);

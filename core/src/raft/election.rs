@@ -10,6 +10,7 @@ use crate::base::{NodeId, Span};
 
 impl<P: Payload> Node<P> {
     /// The wait may be over; if a leader was heard meanwhile, it goes on for what is left of it.
+    #[cold]
     pub(super) fn on_election(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Leader {
             return;
@@ -58,6 +59,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// The leader wants this node to lead.
+    #[cold]
     pub(super) fn on_timeout_now(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Follower && self.may_stand() {
             self.wait_again(turn);
@@ -105,6 +107,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    #[cold]
     pub(super) fn on_request_vote(
         &mut self,
         from: NodeId,
@@ -140,6 +143,7 @@ impl<P: Payload> Node<P> {
         self.say(from, Body::Vote { pre, granted: true }, turn);
     }
 
+    #[cold]
     pub(super) fn on_vote(
         &mut self,
         from: NodeId,

@@ -55,10 +55,11 @@ pub struct Entry<P: Payload> {
     pub term: Term,
     /// What it says.
     pub what: What<P>,
+    bytes: u64,
     digest: u64,
 }
 
-carried!(struct Entry<P> where P: Portable { term, what, digest });
+carried!(struct Entry<P> where P: Portable { term, what, bytes, digest });
 
 /// What an entry takes beside its command.
 const OVERHEAD: u64 = 16;
@@ -68,7 +69,12 @@ impl<P: Payload> Entry<P> {
     #[must_use]
     pub fn new(term: Term, what: What<P>) -> Self {
         let digest = Fold::of(&(term, &what));
-        Self { term, what, digest }
+        let bytes = match &what {
+            What::Nothing => 0,
+            What::Command(command) => P::command_bytes(command),
+            What::Members(members) => 4 * members.everybody().count() as u64,
+        };
+        Self { term, what, bytes: OVERHEAD + bytes, digest }
     }
 
     /// A number that tells two entries apart.
@@ -80,12 +86,7 @@ impl<P: Payload> Entry<P> {
     /// How many bytes it takes on a disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        OVERHEAD
-            + match &self.what {
-                What::Nothing => 0,
-                What::Command(command) => P::command_bytes(command),
-                What::Members(members) => 4 * members.everybody().count() as u64,
-            }
+        self.bytes
     }
 }
 

@@ -231,6 +231,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    #[cold]
     pub(super) fn on_rejected(
         &mut self,
         from: NodeId,
@@ -330,6 +331,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// The mistake: as many nodes as a majority of the voters, voters or not.
+    #[cold]
     fn held_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();
         let mut numbers: Vec<u64> = members.everybody().map(matched).collect();

@@ -31,6 +31,7 @@ carried!(struct Message<P> where P: Portable { term, replica, to, body });
 
 /// What a message says.
 #[derive(Clone, Debug, PartialEq)]
+#[repr(u32)]
 pub enum Body<P: Payload> {
     /// Vote for me; or, before that: would you?
     RequestVote {

@@ -309,6 +309,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// A message of a newer term: false if it is to be left alone.
+    #[cold]
     fn meet_newer(
         &mut self,
         from: NodeId,
@@ -331,6 +332,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// A message of an older term: false if that is all.
+    #[cold]
     fn meet_older(&mut self, from: NodeId, body: &Body<P>, turn: &mut NodeTurn<'_, P>) -> bool {
         match body {
             Body::Append { .. } if self.makes(Bug::StaleAppend) && self.role != Role::Leader => {

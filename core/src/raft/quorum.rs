@@ -86,7 +86,10 @@ pub fn joint_reached(
     outgoing: &[NodeId],
     number: impl Fn(NodeId) -> u64,
 ) -> Index {
-    let both = reached(incoming, &number).min(reached(outgoing, &number));
+    let mut both = reached(incoming, &number);
+    if !outgoing.is_empty() {
+        both = both.min(reached(outgoing, &number));
+    }
     Index(if both == u64::MAX { 0 } else { both })
 }
 

@@ -222,6 +222,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// The mistake: a node that has ever answered to that name counts for every read of that name.
+    #[cold]
     pub(super) fn confirm_by_name(&mut self, from: NodeId, name: u64, turn: &mut NodeTurn<'_, P>) {
         let named = &mut self.reading.named;
         if !named.contains(&(name, from)) {

@@ -111,6 +111,7 @@ impl<P: Payload> Node<P> {
     /// also if late messages have brought it meanwhile: what it said in between relied on too little.
     /// Until the new name is on the disk nothing is said in it, so the leader, which hears no other
     /// replica, still knows that this one has forgotten if a fall takes the new name back.
+    #[cold]
     pub(super) fn on_forgotten(&mut self, from: NodeId, turn: &mut NodeTurn<'_, P>) {
         let meant = self.leader == Some(from) && self.role == Role::Follower;
         if !meant || self.makes(Bug::Amnesia) {

@@ -26,6 +26,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Begins to send the snapshot to the node at a place of the list.
+    #[cold]
     pub(super) fn send_snapshot(&mut self, at: usize, turn: &mut NodeTurn<'_, P>) {
         let Some(snapshot) = self.snapshot.clone() else { return };
         let Some((node, progress)) = self.leading.progress.get_mut(at) else { return };
@@ -62,6 +63,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    #[cold]
     pub(super) fn on_taken(
         &mut self,
         from: NodeId,
@@ -86,6 +88,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    #[cold]
     pub(super) fn on_piece(
         &mut self,
         from: NodeId,

@@ -198,6 +198,7 @@ impl Run {
 
     /// When the next thing happens; nothing once the run has ended.
     #[must_use]
+    #[inline]
     pub fn due(&self, script: &Script) -> Option<Time> {
         if self.ended.is_some() {
             return None;
@@ -263,6 +264,7 @@ impl Run {
     }
 
     /// Carries out a statement, and remembers whether it changed anything.
+    #[cold]
     pub(super) fn carry_out(
         &mut self,
         script: &Script,
@@ -394,6 +396,7 @@ impl Run {
     }
 
     /// Lets the next machine go on with what it prepares; once it is ready, it is asked.
+    #[cold]
     fn work_out(&mut self, out: &mut Vec<Event<Process>>) {
         let Some((node, request)) = self.awaited.front() else { return };
         if let Some(machine) = self.world.machine_mut(*node) {
@@ -409,6 +412,7 @@ impl Run {
         }
     }
 
+    #[cold]
     fn finish(&mut self, script: &Script) {
         if self.ended.is_none() {
             let full = self.is_full();

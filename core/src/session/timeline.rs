@@ -241,13 +241,19 @@ impl Timeline {
         }
         self.record();
         if !self.is_one_way && !self.front.is_working() && self.wants_checkpoint(script) {
-            self.checkpoints.push(self.front.clone());
-            let most = if self.front.work() < HEAVY { checkpoints(script) } else { HEAVY_MAX };
-            while self.checkpoints.len() > most {
-                self.forget_a_checkpoint();
-            }
+            self.checkpoint(script);
         }
         running
+    }
+
+    /// Keeps the front as a checkpoint.
+    #[cold]
+    fn checkpoint(&mut self, script: &Script) {
+        self.checkpoints.push(self.front.clone());
+        let most = if self.front.work() < HEAVY { checkpoints(script) } else { HEAVY_MAX };
+        while self.checkpoints.len() > most {
+            self.forget_a_checkpoint();
+        }
     }
 
     /// True if the last checkpoint is far enough behind. They are spread evenly over the run as long as it will be if it goes
@@ -260,10 +266,13 @@ impl Timeline {
         }
         let events = u64::from(front.world.seq().saturating_sub(last.world.seq()));
         let (took, left) = (front.now().since(last.now()), script.end.since(front.now()));
-        let to_come = events.saturating_mul(left.0) / took.0.max(1);
-        let all =
-            front.progress() + to_come.min(EVENTS_MAX.saturating_sub(front.world.seq()).into());
-        gap * (checkpoints(script) as u64 - 1) >= all
+        // So many more events may come if this is the gap. It is asked at every event, and a division is slow.
+        let Some(room) = (gap * (checkpoints(script) as u64 - 1)).checked_sub(front.progress())
+        else {
+            return false;
+        };
+        room >= EVENTS_MAX.saturating_sub(front.world.seq()).into()
+            || events.saturating_mul(left.0) < (room + 1).saturating_mul(took.0.max(1))
     }
 
     /// Gives up the checkpoint that is missed least: the one with the shortest way from the one before it
@@ -387,6 +396,7 @@ impl Timeline {
 }
 
 impl Marks {
+    #[inline(never)]
     fn read(&mut self, event: &Event<Process>, run: &Run) {
         let fell = self.terms.read(event, &run.nodes);
         let network = run.world.network();

@@ -440,6 +440,7 @@ impl Network {
         &mut self.links.as_mut_slice()[place].2
     }
 
+    #[cold]
     fn make(&mut self, from: NodeId, to: NodeId) -> usize {
         let row = &mut self.table[from.index()];
         if row.len() <= to.index() {

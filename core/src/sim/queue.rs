@@ -59,8 +59,14 @@ impl<T> Queue<T> {
             self.heap.push(key);
             return self.rise(self.heap.len() - 1);
         }
-        let later = self.near.iter().rposition(|other| (other >> 64) as u64 > due.0);
-        self.near.insert(later.map_or(0, |at| at + 1), key);
+        let mut at = self.near.len();
+        self.near.push(key);
+        let near = self.near.as_mut_slice();
+        while at > 0 && (near[at - 1] >> 64) as u64 <= due.0 {
+            near[at] = near[at - 1];
+            at -= 1;
+        }
+        near[at] = key;
     }
 
     /// When the next thing is due.
@@ -106,7 +112,7 @@ impl<T> Queue<T> {
 
     /// Everything that is due, in no order.
     pub fn iter(&self) -> impl Iterator<Item = (Time, &T)> {
-        self.heap.iter().chain(&self.near).filter_map(|key| {
+        self.near.iter().chain(&self.heap).filter_map(|key| {
             let thing = self.slab[*key as u32 as usize].as_ref()?;
             Some((Time((key >> 64) as u64), thing))
         })

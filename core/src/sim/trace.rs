@@ -296,6 +296,7 @@ impl<M: Machine> Default for Trace<M> {
 
 impl<M: Machine> Trace<M> {
     /// Adds the next event; its number must be the length so far.
+    #[cold]
     pub fn push(&mut self, event: Event<M>) {
         assert!(event.seq == self.len, "events are numbered in the order of the trace");
         match self.chunks.last_mut() {

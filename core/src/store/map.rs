@@ -7,6 +7,7 @@ use crate::base::carry::{Bytes, Carry, pack_all};
 use crate::base::order;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 use core::ops::Bound;
 
 /// Something that is told apart by its key, and lies where that does.
@@ -78,8 +79,14 @@ impl<T: Keyed> CowMap<T> {
 
     fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
         // A bucket is short and seldom in the cache. Read in a row it waits for memory once, searched at every step.
-        let at = bucket.iter().take_while(|thing| thing.key() < key).count();
-        if bucket.get(at).is_some_and(|thing| thing.key() == key) { Ok(at) } else { Err(at) }
+        for (at, thing) in bucket.iter().enumerate() {
+            match thing.key().cmp(key) {
+                Ordering::Less => {}
+                Ordering::Equal => return Ok(at),
+                Ordering::Greater => return Err(at),
+            }
+        }
+        Err(bucket.len())
     }
 
     /// The thing with that key.

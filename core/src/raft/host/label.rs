@@ -15,7 +15,6 @@ use core::hash::{Hash, Hasher};
 /// The label of an envelope.
 #[derive(Clone, Debug)]
 pub struct Label {
-    /// That of the first Raft message in it, which stands for all.
     subject: Option<Subject>,
     groups: Groups,
     /// Stands for the whole content when traces are compared.
@@ -29,20 +28,32 @@ enum Groups {
     Many(Box<[GroupId]>),
 }
 
+impl<P: Payload> Envelope<P> {
+    /// That of the first Raft message in it, which stands for all.
+    fn subject(&self) -> Option<Subject> {
+        self.items.iter().find_map(|(_, item)| match item {
+            Item::Raft(message) => Some(Subject::of(&message.body)),
+            _ => None,
+        })
+    }
+
+    /// How it is drawn. A stage asks in every frame, so no label is made for it.
+    #[must_use]
+    pub fn form(&self) -> Form {
+        self.subject().map_or(Form::Pulse, Subject::form)
+    }
+}
+
 impl Label {
     /// The label of an envelope that was sent by an event of that digest.
     #[inline]
     #[must_use]
     pub fn of<P: Payload>(envelope: &Envelope<P>, digest: u64) -> Self {
-        let subject = envelope.items.iter().find_map(|(_, item)| match item {
-            Item::Raft(message) => Some(Subject::of(&message.body)),
-            _ => None,
-        });
         let groups = match &*envelope.items {
             [(group, _)] => Groups::One(*group),
             items => Groups::Many(items.iter().map(|(group, _)| *group).collect()),
         };
-        Self { subject, groups, digest }
+        Self { subject: envelope.subject(), groups, digest }
     }
 
     /// A word for its kind.

@@ -305,6 +305,7 @@ impl<A: App> Host<A> {
     // --- Replicas that come and go ---------------------------------------------------------------
 
     /// Makes a replica of a group, if there is none. `returns` if one may have been here that is forgotten.
+    #[cold]
     fn create(
         &mut self,
         group: GroupId,
@@ -330,6 +331,7 @@ impl<A: App> Host<A> {
     }
 
     /// Destroys the replica of a group; false if there is none.
+    #[cold]
     fn destroy(&mut self, group: GroupId, turn: &mut HostTurn<'_, A>) -> bool {
         self.forget_quiet(group);
         let Some(member) = self.members.remove(&group) else { return false };

@@ -180,6 +180,7 @@ impl<A: App> Host<A> {
     }
 
     /// Wakes the quiet groups that rely on a peer.
+    #[cold]
     fn lose(&mut self, peer: NodeId, turn: &mut HostTurn<'_, A>) {
         let relies = |node: &Node<A>| match node.role {
             Role::Leader => node.progress().iter().any(|(other, _)| *other == peer),
@@ -247,6 +248,7 @@ impl<A: App> Host<A> {
     }
 
     /// A peer relies on this host to lead a quiet group.
+    #[cold]
     pub(super) fn on_believes(&mut self, from: NodeId, group: GroupId, term: Term) {
         let leads = |node: &Node<A>| node.role == Role::Leader && node.term == term;
         let member = self.members.get(&group);
@@ -256,6 +258,7 @@ impl<A: App> Host<A> {
     }
 
     /// The leader of a quiet group is not quiet, or does not lead.
+    #[cold]
     pub(super) fn on_awake(
         &mut self,
         from: NodeId,

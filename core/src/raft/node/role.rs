@@ -15,6 +15,7 @@ impl<P: Payload> Node<P> {
         turn.arm(Timer::Election, span);
     }
 
+    #[cold]
     pub(in crate::raft) fn become_follower(
         &mut self,
         term: Term,

@@ -114,7 +114,7 @@ impl<P: Payload> Node<P> {
 
     /// Says something to a node in its own term, which is on the disk before that: who hears a term
     /// relies on it, a leader for its lease for example, and a fall must not take it back.
-    #[inline]
+    #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
     pub(in crate::raft) fn say(&mut self, to: NodeId, body: Body<P>, turn: &mut NodeTurn<'_, P>) {
         self.say_unless(self.hard_is_open(), to, body, turn);
     }
@@ -132,7 +132,7 @@ impl<P: Payload> Node<P> {
     }
 
     /// Says something now, or behind the writes of this turn and those that are under way.
-    #[inline]
+    #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
     fn say_unless(&mut self, open: bool, to: NodeId, body: Body<P>, turn: &mut NodeTurn<'_, P>) {
         let message = self.message(to, body);
         if open {

@@ -21,6 +21,7 @@ impl<M: Machine> World<M> {
     }
 
     /// Turns a node off because its own process stops.
+    #[cold]
     pub(super) fn halt(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         let cause = self.trace.write(out, self.now, node, cause, Kind::Fault(Fault::Halted));
         self.power_off(node, cause, out);
@@ -59,6 +60,7 @@ impl<M: Machine> World<M> {
 
     /// Leaves any subset of some writes on the disk: each is lost, whole or torn by chance of its own,
     /// a later one perhaps without an earlier one.
+    #[cold]
     pub(super) fn scatter(
         &mut self,
         node: NodeId,

@@ -12,10 +12,12 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// Something that is due.
+// Laid out as written, so that the node is at one place in all and is read without a branch.
 #[derive(Clone, Debug)]
+#[repr(u32)]
 pub(super) enum Pending<M: Machine> {
-    Arrival { from: NodeId, to: NodeId, sent: u32, left: Time, bytes: u32, message: M::Message },
-    Alarm { node: NodeId, life: u32, timer: M::Timer, number: u32, armed: u32 },
+    Arrival { to: NodeId, from: NodeId, sent: u32, left: Time, bytes: u32, message: M::Message },
+    Alarm { node: NodeId, life: u32, number: u32, armed: u32, timer: M::Timer },
     Landing { node: NodeId, life: u32 },
     Synced { node: NodeId, life: u32, number: u32 },
     Worked { node: NodeId, number: u32 },
@@ -103,7 +105,7 @@ pub(super) struct TraceWriter {
 }
 
 impl TraceWriter {
-    #[inline]
+    #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
     pub(super) fn write<M: Machine>(
         &mut self,
         out: &mut Vec<Event<M>>,

@@ -251,6 +251,7 @@ impl Controller {
     }
 
     /// Carries out an order.
+    #[cold]
     pub fn order(&mut self, number: u64, order: &Order) -> Result<Rc<Configuration>, Refusal> {
         let last = self.last().cloned().ok_or(Refusal::NoMember)?;
         if self.has_done(number) {

@@ -55,6 +55,7 @@ impl Hash for Forward {
 
 /// What travels between nodes.
 #[derive(Clone, Debug)]
+#[repr(u32)]
 pub enum Message {
     /// Machine to machine: what the logs of groups agree by.
     Groups(Rc<Envelope<Shards>>),
@@ -302,7 +303,7 @@ impl Message {
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
-            Self::Groups(envelope) => Label::of(envelope, 0).form(),
+            Self::Groups(envelope) => envelope.form(),
             Self::Label(label) => label.form(),
             Self::Call(..) | Self::Forward(_) | Self::Fetch { .. } => Form::Ask,
             Self::Answer { .. } | Self::Stepped(_) => Form::Tell,

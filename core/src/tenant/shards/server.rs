@@ -354,6 +354,7 @@ impl Server {
     }
 
     /// Does the next thing in line, with all others that are for the same group.
+    #[cold]
     fn take_up(&mut self, turn: &mut ProcessTurn<'_>) {
         let request = match self.work.pop_front() {
             None => return,
@@ -438,6 +439,7 @@ impl Server {
     }
 
     /// Says who leads a group.
+    #[cold]
     fn turn_away(&self, group: GroupId, client: NodeId, op: u32, turn: &mut ProcessTurn<'_>) {
         let leader = self.leader(group, turn.id).or_else(|| self.successor(group, op, turn.id));
         turn.send(client, Message::NotLeader { op, group, leader });
@@ -515,6 +517,7 @@ impl Server {
 
     // --- Others ----------------------------------------------------------------------------------
 
+    #[cold]
     fn receive(&mut self, from: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
         match message {
             Message::Ask { after, last } => self.tell(from, after, last, turn),

@@ -205,6 +205,7 @@ carried!(struct Store { id, bugs, keeps, had_lock, configuration, shards, parcel
 
 impl Store {
     /// Begins, if it has not begun.
+    #[cold]
     pub fn found(&mut self, founding: &Founding) -> bool {
         if self.configuration.is_some() {
             return false;
@@ -250,7 +251,7 @@ impl Store {
     /// True if it answers calls about a shard.
     #[must_use]
     pub fn serves(&self, shard: ShardId) -> bool {
-        self.shards.get(&shard).is_some_and(|it| match it.phase {
+        self.shards.seek(&shard).is_some_and(|it| match it.phase {
             Phase::Serving | Phase::Left | Phase::Fetching(_) => true,
             Phase::Awaited(_) => self.bugs.has(Bug::ServeEarly),
         })
@@ -312,6 +313,7 @@ impl Store {
     }
 
     /// Goes to the next configuration, if it is the next one and nothing is awaited.
+    #[cold]
     pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<Adoption> {
         let now = self.configuration.clone()?;
         let follows = match self.bugs.has(Bug::SkipConfiguration) {
@@ -363,6 +365,7 @@ impl Store {
     }
 
     /// Takes a piece of a shard, if the copy goes on with it.
+    #[cold]
     pub fn install(&mut self, piece: &Rc<Piece>) -> Option<Taken> {
         let (shard, number) = (piece.shard, piece.number);
         if self.has_taken(shard, number) || self.has_forgone(shard, number) {
@@ -443,6 +446,7 @@ impl Store {
     }
 
     /// Deletes what it gave away, and says what that was, and whether it had served it until now.
+    #[cold]
     pub fn release(&mut self, shard: ShardId, number: u32) -> Option<(Rc<Parcel>, bool)> {
         let parcel = self.parcels.remove(&(shard, number))?;
         let left = self.shards.get(&shard).is_some_and(|it| it.phase == Phase::Left);

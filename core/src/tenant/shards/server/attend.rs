@@ -69,6 +69,7 @@ impl Server {
         last.and_then(|last| last.group(group)).is_some_and(|it| it.capacity == 0)
     }
 
+    #[cold]
     fn attend_store(&mut self, group: GroupId, store: &Store, turn: &mut ProcessTurn<'_>) {
         if store.configuration().is_none() {
             let founding = self.founding(group);
@@ -160,6 +161,7 @@ impl Server {
     }
 
     /// Looks at everything again from time to time: messages get lost, and leaders fall.
+    #[cold]
     pub(super) fn poll(&mut self, turn: &mut ProcessTurn<'_>) {
         turn.arm(Timer::Poll, self.config.poll);
         let now = turn.now;
