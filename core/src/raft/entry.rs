@@ -2,10 +2,11 @@
 
 use super::entry_id::{EntryId, Term};
 use super::membership::Membership;
-use crate::base::carry::{Carry, carried};
+use crate::base::carry::{Bytes, Carry, carried};
 use crate::base::hash::Fold;
 use crate::base::hash::tagged;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::hash::{Hash, Hasher};
 
@@ -59,7 +60,19 @@ pub struct Entry<P: Payload> {
     digest: u64,
 }
 
-carried!(struct Entry<P> where P: Portable { term, what, bytes, digest });
+/// The size does not travel: sizes are added up, and a damaged message could name any.
+impl<P: Portable> Carry for Entry<P> {
+    fn pack(&self, out: &mut Vec<u8>) {
+        self.term.pack(out);
+        self.what.pack(out);
+        self.digest.pack(out);
+    }
+
+    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
+        let entry = Self::new(Term::unpack(bytes)?, What::unpack(bytes)?);
+        Some(Self { digest: u64::unpack(bytes)?, ..entry })
+    }
+}
 
 /// What an entry takes beside its command.
 const OVERHEAD: u64 = 16;
