@@ -128,8 +128,8 @@ mod tests {
         assert!(copies.iter().any(|(map, _)| map.recent.len() == RECENT_MAX));
         // Every other copy goes on, as after a seek.
         for (map, plain) in copies.iter_mut().step_by(2) {
-            map.insert(0, 1_000);
-            plain.insert(0, 1_000);
+            map.insert(299, 1_000);
+            plain.insert(299, 1_000);
         }
         for (map, plain) in copies {
             assert!((0..300).all(|key| map.get(&key) == plain.get(&key)));
