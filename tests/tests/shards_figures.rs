@@ -141,6 +141,18 @@ fn a_copy_in_the_dark_keeps_to_its_limit_and_stands_still_when_told() {
     );
 }
 
+/// In one piece, what they were told would keep the heartbeats of the new owner off the wire at each try.
+#[test]
+fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
+    for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
+        held(&format!(
+            "network latency 5ms, bandwidth 50kB/s\nshards 6 machines, 2 groups, 1 shard, moves {way}\nload 20 keys\n\
+             at 500ms traffic t: 100/s, 100% put, values 10B, 1000 clients\nat 30s quiet t\nat 31s move s0 to g2\nend 50s\n\
+             expect shard-moves = 1\nexpect shard-bytes > 15kB\nexpect settled\n"
+        ));
+    }
+}
+
 #[test]
 fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
     let mut all = 0;

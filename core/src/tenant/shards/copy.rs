@@ -8,7 +8,7 @@
 //! behind `cursor`, of which that holds for the round before.
 
 use super::configuration::ShardId;
-use super::data::{Backdated, Data, Ending};
+use super::data::{Backdated, ClientId, Clients, Data, Ending};
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::raft::host::GroupId;
@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
 /// How far a copy is.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mark {
     /// Rounds that are done.
     pub round: u32,
@@ -28,9 +28,20 @@ pub struct Mark {
     pub upto: u64,
     /// The last key that the round has brought; none between two rounds.
     pub cursor: Option<Key>,
+    /// The clients before this one have come ahead of the ending.
+    pub client: ClientId,
 }
 
-carried!(struct Mark { round, from, upto, cursor });
+carried!(struct Mark { round, from, upto, cursor, client });
+
+impl Hash for Mark {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.round, self.from, self.upto, &self.cursor).hash(state);
+        if self.client > 0 {
+            self.client.hash(state);
+        }
+    }
+}
 
 impl Mark {
     /// True if the copy lacks nothing.
@@ -44,7 +55,7 @@ impl Mark {
     pub fn is_within(&self, piece: &Piece) -> bool {
         let whole_rounds = [self, &piece.after, &piece.upto].iter().all(|it| it.cursor.is_none());
         whole_rounds
-            && self.round == piece.after.round
+            && (self.round, self.client) == (piece.after.round, piece.after.client)
             && (piece.after.from..=piece.upto.from).contains(&self.from)
     }
 
@@ -79,6 +90,8 @@ pub struct Piece {
     pub items: Rc<[Item]>,
     /// Those of them that count from an earlier moment.
     pub backdated: Vec<Backdated>,
+    /// Clients for which the ending has no room.
+    pub clients: Option<Rc<Clients>>,
     /// With this the new owner can serve.
     pub ending: Option<Rc<Ending>>,
     /// With this everything is there.
@@ -94,7 +107,7 @@ pub struct Piece {
 }
 
 carried!(struct Piece {
-    shard, number, from, to, after, upto, items, backdated, ending, whole, wanted, keys, doubled, sum
+    shard, number, from, to, after, upto, items, backdated, clients, ending, whole, wanted, keys, doubled, sum
 });
 
 impl Piece {
@@ -105,7 +118,28 @@ impl Piece {
         16 + items
             + Backdated::BYTES * self.backdated.len() as u64
             + self.sum.map_or(0, |_| 8)
+            + self.clients.as_ref().map_or(0, |clients| clients.bytes())
             + self.ending.as_ref().map_or(0, |ending| ending.bytes())
+    }
+
+    /// The same without the clients that have come. Where the others take more than so many bytes, the next ones go in its place.
+    #[must_use]
+    pub fn within(mut self, room: u64) -> Self {
+        let Some(ending) = &mut self.ending else { return self };
+        let rest = &mut Rc::make_mut(ending).clients;
+        rest.retain(&|client| client >= self.after.client);
+        let Some(next) = rest.beyond(room) else { return self };
+        rest.retain(&|client| client < next);
+        Self {
+            clients: Some(Rc::new(rest.clone())),
+            upto: Mark { client: next, ..self.after.clone() },
+            items: Rc::default(),
+            backdated: Vec::new(),
+            ending: None,
+            whole: false,
+            sum: None,
+            ..self
+        }
     }
 
     /// Of how many keys it has versions.
@@ -117,7 +151,8 @@ impl Piece {
     /// True if it only asks how far the copy is.
     #[must_use]
     pub fn only_asks(&self) -> bool {
-        self.items.is_empty() && self.ending.is_none() && !self.whole && self.wanted.is_none()
+        let is_empty = self.items.is_empty() && self.clients.is_none() && self.ending.is_none();
+        is_empty && !self.whole && self.wanted.is_none()
     }
 }
 

@@ -85,6 +85,7 @@ mod tests {
             upto: Mark::default(),
             items: items.into(),
             backdated: Vec::new(),
+            clients: None,
             ending: None,
             whole: false,
             wanted: None,

@@ -3,10 +3,12 @@
 //! Both travel together. A client that asks again after the shard has moved gets the first answer, and
 //! nothing happens twice.
 
+mod ending;
 mod locks;
 mod parts;
 mod past;
 
+pub use ending::{Clients, Ending};
 pub use locks::{Fate, Lock, PairId, Step};
 pub use past::{Backdated, Stamp, Window, is_next};
 
@@ -15,7 +17,6 @@ use super::copy::Mark;
 use crate::base::carry::carried;
 use crate::base::hash::Fold;
 use crate::base::layered::Layered;
-use crate::base::vec_map::VecMap;
 use crate::client::{Op, Outcome, scan};
 use crate::store::{CowMap, Item, Key, Value, Version};
 use alloc::rc::Rc;
@@ -84,28 +85,6 @@ pub struct Data {
 
 carried!(struct Data { items, past, locks, window, told, version, bytes, digest });
 
-/// What a shard has beside its keys: a new owner that has it can serve.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Ending {
-    told: VecMap<ClientId, (u32, Outcome)>,
-    version: u64,
-    /// Between which moments it can be read.
-    pub window: Window,
-    locks: Option<Rc<locks::Locks>>,
-}
-
-carried!(struct Ending { told, version, window, locks });
-
-impl Ending {
-    /// How many bytes it takes.
-    #[must_use]
-    pub fn bytes(&self) -> u64 {
-        20 * self.told.len() as u64
-            + if self.window == Window::default() { 0 } else { 16 }
-            + self.locks.as_ref().map_or(0, |it| it.bytes())
-    }
-}
-
 /// What a call came to.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Done {
@@ -151,7 +130,7 @@ impl Data {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let locks = self.locks.as_ref().map_or(0, |it| it.bytes());
-        16 + locks + self.bytes + self.kept().1 + 20 * self.told.len() as u64
+        16 + locks + self.bytes + self.kept().1 + ending::TOLD * self.told.len() as u64
     }
 
     /// A number that tells two contents apart.
@@ -178,13 +157,6 @@ impl Data {
         self.items.get(key).map(|item| &**item)
     }
 
-    /// What it has beside its keys.
-    #[must_use]
-    pub fn ending(&self) -> Ending {
-        let locks = self.locks.clone();
-        Ending { told: self.told.flat(), version: self.version, window: self.window, locks }
-    }
-
     /// What a copy lacks next that has come so far, of about so many bytes, and how far it is then. Nothing if
     /// somebody who knew more has made the copy, and this replica has not heard of that yet.
     #[must_use]
@@ -206,7 +178,7 @@ impl Data {
             bytes += size;
             items.extend(versions.cloned());
         }
-        Some((items, Mark { round: copy.round + 1, from: upto + 1, upto, cursor: None }))
+        Some((items, Mark { round: copy.round + 1, from: upto + 1, upto, cursor: None, ..*copy }))
     }
 
     /// Takes what has come from an old owner. What was written here since is newer; what is older stays, too, if it `keeps` versions.
@@ -226,14 +198,6 @@ impl Data {
                 self.trim(&item.key);
             }
         }
-    }
-
-    /// Takes what the old owner had beside its keys.
-    pub fn end(&mut self, ending: &Ending) {
-        self.told = ending.told.clone().into();
-        self.collect(ending.window);
-        self.version = ending.version;
-        self.locks.clone_from(&ending.locks);
     }
 
     /// Its first so many keys from one on.

@@ -402,6 +402,9 @@ impl Store {
             return Some(Taken::Copied);
         }
         copy.data.merge(&piece.items, &piece.backdated, self.keeps);
+        if let Some(clients) = &piece.clients {
+            copy.data.admit(clients);
+        }
         if let Some(ending) = &piece.ending {
             // The old owner may have collected versions that had come before.
             copy.data.collect(ending.window);

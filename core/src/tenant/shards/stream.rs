@@ -57,7 +57,7 @@ impl Stream {
             next.push(item.clone());
         }
         let upto = next.last()?.version.0;
-        Some((next, Mark { round: copy.round, from: upto + 1, upto, cursor: None }))
+        Some((next, Mark { from: upto + 1, upto, cursor: None, ..*copy }))
     }
 }
 
@@ -76,7 +76,7 @@ mod tests {
         for version in 5..9 {
             stream.push(&item(version));
         }
-        let copy = |from| Mark { round: 1, from, upto: from - 1, cursor: None };
+        let copy = |from| Mark { round: 1, from, upto: from - 1, ..Mark::default() };
         let (items, upto) = stream.behind(&copy(6), 1).expect("it has them");
         assert_eq!((items.len(), upto.from), (1, 7));
         assert_eq!(stream.behind(&copy(6), 1_000).map(|(items, _)| items.len()), Some(3));

@@ -134,6 +134,7 @@ fn op(op: &Op) -> String {
 /// What a piece of a shard has.
 fn content(piece: &super::copy::Piece) -> String {
     match (piece.keys_in_it(), piece.items.len() as u64) {
+        _ if piece.clients.is_some() => String::from("a part of what it knows of its clients"),
         (keys, all) if keys == all => many(keys, "key"),
         (keys, all) => format!("{all} versions of {}", many(keys, "key")),
     }

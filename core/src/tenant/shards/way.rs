@@ -50,7 +50,7 @@ impl Load {
     #[must_use]
     pub fn without_keys(data: &Data, copy: &Mark) -> Self {
         let upto = data.version();
-        let upto = Mark { round: copy.round + 1, from: upto + 1, upto, cursor: None };
+        let upto = Mark { round: copy.round + 1, from: upto + 1, upto, cursor: None, ..*copy };
         ended(data, Vec::new(), upto, true)
     }
 }

@@ -140,9 +140,20 @@ carried!(struct Locks { held, writers });
 impl Locks {
     /// How many bytes they take.
     pub(super) fn bytes(&self) -> u64 {
+        self.sizes().map(|(_, bytes)| bytes).sum()
+    }
+
+    /// The bytes of each lock and each writer, and whose they are.
+    pub(super) fn sizes(&self) -> impl Iterator<Item = (ClientId, u64)> {
         let keys = |it: &Lock| (it.key.text().len() + it.primary.text().len()) as u64;
-        let writers = self.writers.values().map(|it| 12 + 28 * it.records.len() as u64);
-        self.held.iter().map(|it| 20 + keys(it) + it.value.bytes()).chain(writers).sum()
+        let held = self.held.iter().map(move |it| (it.pair.0, 20 + keys(it) + it.value.bytes()));
+        held.chain(self.writers.iter().map(|(id, it)| (*id, 12 + 28 * it.records.len() as u64)))
+    }
+
+    /// Forgets those of all other clients.
+    pub(super) fn retain(&mut self, is_kept: &dyn Fn(ClientId) -> bool) {
+        self.held.retain(|it| is_kept(it.pair.0));
+        self.writers.retain(|client, _| is_kept(*client));
     }
 
     /// The fate of a key that a pair has no lock on, unless it may still get one.
@@ -180,8 +191,8 @@ impl Data {
     }
 
     /// Takes the locks and records of some keys of another one.
-    pub(super) fn take_locks(&mut self, other: &Self, is_own: &dyn Fn(&Key) -> bool) {
-        let Some(other) = &other.locks else { return };
+    pub(super) fn take_locks(&mut self, other: Option<&Locks>, is_own: &dyn Fn(&Key) -> bool) {
+        let Some(other) = other else { return };
         let own = self.locks_mut();
         own.held.extend(other.held.iter().filter(|it| is_own(&it.key)).cloned());
         for (client, Writer { newest, records }) in other.writers.iter() {

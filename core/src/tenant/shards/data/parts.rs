@@ -16,7 +16,7 @@ impl Data {
         let part = |behind: bool| {
             let mut data = Self { version: self.version, window: self.window, ..Self::default() };
             data.take(self, |item| (item.key.text() >= key) == behind);
-            data.take_locks(self, &|own| (own.text() >= key) == behind);
+            data.take_locks(self.locks.as_deref(), &|own| (own.text() >= key) == behind);
             data.told = self.told.clone();
             data.digest = Fold::of(&(self.digest, key, behind));
             data
@@ -38,7 +38,7 @@ impl Data {
     /// Takes what a neighbour holds.
     pub fn join(&mut self, other: &Self) {
         self.take(other, |_| true);
-        self.take_locks(other, &|_| true);
+        self.take_locks(other.locks.as_deref(), &|_| true);
         self.collect(other.window);
         for (client, (op, outcome)) in other.told.flat().iter() {
             if self.told.get(client).is_none_or(|(known, _)| known < op) {

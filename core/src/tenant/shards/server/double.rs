@@ -100,6 +100,7 @@ impl Server {
             upto,
             items,
             backdated: data.backdated(core::slice::from_ref(item)),
+            clients: None,
             ending: None,
             whole: false,
             wanted: None,

@@ -172,7 +172,7 @@ impl Server {
             && let Some(to) = self.target(parcel.to, turn.id)
         {
             let sum = (self.config.verifies && load.whole).then(|| checksum(parcel.data.all()));
-            let piece = Piece { sum, ..piece(parcel, &copy.mark, load) };
+            let piece = Piece { sum, ..piece(parcel, &copy.mark, load) }.within(room.max(SMALLEST));
             let (asks, bytes) = (piece.only_asks(), piece.bytes());
             let under_way = self.under_way(turn.now);
             let lately = copy.asked.is_some_and(|at| turn.now.since(at) < self.config.poll);
@@ -335,6 +335,7 @@ fn piece(parcel: &Parcel, after: &Mark, load: Load) -> Piece {
         upto,
         items,
         backdated,
+        clients: None,
         ending,
         whole,
         wanted,
