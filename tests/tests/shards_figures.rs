@@ -154,6 +154,102 @@ fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
 }
 
 #[test]
+fn clients_that_move_in_pieces_do_nothing_twice_on_a_bad_day() {
+    let day = |seed| {
+        format!(
+            "seed {seed}\n\
+             network latency 1ms..3ms, loss 5%\n\
+             shards 5 machines, 2 groups, 1 shard, moves stop-copy, verify, snapshot every 4kB\n\
+             traffic c: 150/s, 40% get 60% append, keys uniform of 100, 200 clients\n\
+             nemesis crash cut duplicate reorder, aim leader, every 500ms..1500ms, lasting 200ms..1s, from 2s, until 9s\n\
+             at 1s throttle-moves 15kB/s\n\
+             at 2s move s0 to g2\n\
+             at 5s move s0 to g1\n\
+             at 8s move s0 to g2\n\
+             at 12s quiet c\n\
+             end 25s\n\
+             expect linearizable\n\
+             expect durable\n\
+             expect one-owner\n\
+             expect settled\n\
+             expect shard-moves = 3\n"
+        )
+    };
+    for seed in 1..=4 {
+        let session = held(&day(seed));
+        assert!(events(&session).iter().any(|it| it.text.contains("knows of its clients")));
+    }
+    assert!((1..=4).any(|seed| !broken(&run(&(day(seed) + "bug lose-dedup"))).is_empty()));
+}
+
+#[test]
+fn a_dual_write_that_comes_late_holds_up_no_piece_of_clients() {
+    for seed in [1, 5] {
+        held(&format!(
+            "seed {seed}\nnetwork latency 1ms..10ms\nshards 3 machines, 2 groups, 1 shard, moves dual-write\n\
+             traffic a: 1000/s, 100% get, 1000 clients\nat 3s quiet a\ntraffic b: 1000/s, 100% get, 1000 clients\nat 3s quiet b\n\
+             at 3s traffic c: 30/s, 100% put, keys uniform of 20, values 10B, 50 clients\nat 4s move s0 to g2\nend 5s\n\
+             expect shard-moves = 1\nexpect dark-time < 100ms"
+        ));
+    }
+}
+
+#[test]
+fn a_piece_that_nobody_answers_does_not_use_up_the_limit() {
+    held(
+        "shards 3 machines, 3 groups, 6 shards, 1 replica\nload 18 keys, values 6kB\nat 500ms throttle-moves 1kB/s\n\
+         at 900ms crash n2\nat 1s move s0 to g2\nat 2s move s1 to g3\nend 90s\nexpect shard-moves = 1",
+    );
+}
+
+/// The last piece of s1 is not answered before s2 has come, so the leader of g2 seems to be away.
+#[test]
+fn a_piece_that_waits_for_the_limit_goes_to_the_leader_that_was_named() {
+    held(
+        "seed 96\nnetwork latency 1ms..30ms, loss 2%\nshards 9 machines, 3 groups, 3 shards\nload 9 keys, values 6kB\n\
+         at 500ms throttle-moves 15kB/s\nat 1s move s0 to g1\nat 1200ms move s1 to g1\nat 1400ms move s2 to g1\nat 1600ms move s0 to g2\n\
+         at 1800ms move s2 to g2\nat 2s move s0 to g2\nat 2200ms move s1 to g2\nat 2400ms move s1 to g1\nend 60s\nexpect settled",
+    );
+}
+
+#[test]
+fn a_leader_that_is_cut_off_is_an_outage() {
+    let load = "load 100 keys\ntraffic c: 50/s, 100% put, 20 clients\nend 6s";
+    let alone =
+        format!("shards 3 machines, 3 groups, 3 shards, 1 replica\n{load}\nat 2s cut n3 | others");
+    held(&format!("{alone}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-hit > 20%"));
+    held(&format!(
+        "{alone}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect hit-directly > 1%"
+    ));
+    for (cut, outage) in [("g1.leader | others", "in 100ms..1s"), ("n4 | others", "= 0ms")] {
+        held(&format!(
+            "shards 3 machines, 1 group\n{load}\nat 2s cut {cut}\nexpect write-outage {outage}\nexpect unserved = 0"
+        ));
+    }
+}
+
+#[test]
+fn keys_that_are_still_dark_count() {
+    let text = "shards 3 machines, 2 groups, 2 shards\nload 400 keys, values 1kB\ntraffic c: 50/s, 100% get\n\
+                at 500ms throttle-moves 10kB/s\nat 1s move s0 to g2\nend 5s\nexpect shard-moves = 0";
+    for (more, dark) in [("", "in 3s..4s"), ("at 2s cancel-move s0", "in 500ms..1500ms")] {
+        let session = held(&format!("{text}\n{more}\nexpect key-dark {dark}"));
+        assert_eq!(session.verdicts()[1].holds, Some(true));
+    }
+}
+
+/// One of three groups has two of four regions, whichever moves.
+#[test]
+fn under_an_even_load_regions_come_to_rest() {
+    let session = held(
+        "shards 3 machines, 3 groups, 4 regions, balance load\nload 400 keys \"u{n4}\"\n\
+         traffic c: 300/s, 100% get, keys uniform of 400, 20 clients\nend 60s\nexpect group-load > 1.3",
+    );
+    let counts = session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
+    assert!(counts.moves.iter().all(|it| it.decided < Time(15_000_000)), "{:?}", counts.moves);
+}
+
+#[test]
 fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
     let mut all = 0;
     for seed in 1..=6 {

@@ -344,6 +344,29 @@ fn laws_see_what_is_half_done_and_locked_whatever_comes_after() {
     found(&waits, "no-lock-left");
 }
 
+const PAYS: &str = "transfers 2 shards, 4 accounts = 100, two-phase\nat 100ms pay 30 from 1 to 2\n";
+
+#[test]
+fn a_promise_that_is_forgotten_leaves_half_a_transfer_and_a_false_answer() {
+    let text = format!("{PAYS}when n2 prepared crash n2\nat 1s restart n2\n");
+    assert_eq!(wrong(&text), Vec::<String>::new());
+    let found = wrong(&format!("{text}bug prepare-unlogged")).concat();
+    assert!(found.contains("all-or-nothing") && found.contains("true-answers"), "{found}");
+}
+
+#[test]
+fn a_shard_is_in_doubt_from_its_vote_on() {
+    let fall = "when n2 prepared crash coordinator\nat 400ms restart coordinator";
+    let session = run(&format!("{PAYS}{fall}\nend 2s\n"));
+    assert_eq!(number(&session, "doubt-time"), number(&session, "longest-lock"));
+}
+
+#[test]
+fn an_operator_is_told_where_nothing_is_to_be_resolved() {
+    let remarks = run(&format!("{PAYS}at 1s resolve n2 abort\nend 2s\n")).remarks();
+    assert!(remarks.iter().any(|it| it.line == 3 && it.message.contains("nothing to resolve")));
+}
+
 /// Account 2 gets 5 and promises 9, and n2 falls while both are on their way to its disk.
 #[test]
 fn a_promise_does_not_outlive_the_record_that_it_rests_on() {

@@ -239,9 +239,8 @@ fn statements(title: &'static str, lines: &[(&'static str, &'static str)]) -> Ch
 }
 
 /// What the meaning of an option gives as an example, behind its last colon; the word alone if it gives none.
-fn said<'w>(word: &'w str, meaning: &'w str) -> &'w str {
-    let example = meaning.rsplit_once(": ").map_or(word, |(_, example)| example);
-    let example = example.split(',').next().unwrap_or_default();
+fn said(word: &'static str, meaning: &'static str) -> &'static str {
+    let example = Chapter::example((word, meaning));
     if example.starts_with(word) { example } else { word }
 }
 

@@ -135,11 +135,13 @@ fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
             let mut meant = scenario.clusters.iter().filter(named).peekable();
             let idle =
                 meant.peek().is_some() && meant.clone().any(grows) && !meant.clone().any(weighs);
+            let has_groups = meant.clone().any(|cluster| !cluster.kind.members().is_empty());
             return idle.then(|| match meant.find(|cluster| cluster.kind.places()) {
                 Some(cluster) => {
                     let word = cluster.head.strategy.word();
                     format!("{word} gives every node as much, whatever it weighs: this changes nothing.")
                 }
+                None if has_groups => String::from("A group keeps the weight with which it has joined: this changes nothing."),
                 None => String::from("Every node weighs the same here, as each holds all keys: this changes nothing."),
             });
         }

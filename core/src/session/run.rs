@@ -470,11 +470,24 @@ impl Run {
                 broken = self.measures.watch(laws, event, (&self.world, &self.nodes, cluster));
             }
         }
+        if matches!(event.kind, Kind::Fault(Fault::Cut { .. } | Fault::Healed)) {
+            self.rewired(event);
+        }
         let has_changed = self.measures.changes() != before;
         // Most events are messages and alarms that nobody waits for.
         let is_plain = !matches!(event.kind, Kind::Noted(_) | Kind::Fault(_));
         if !is_plain || broken || has_changed || !script.triggers.is_empty() {
             self.react(script, (out, *at - 1), (broken, has_changed), cascade);
+        }
+    }
+
+    /// Links were cut or mended: that is of no node, and may count for every party.
+    #[cold]
+    fn rewired(&mut self, event: &Event<Process>) {
+        for (party, laws) in self.laws.iter_mut().enumerate() {
+            if let Some(laws) = laws {
+                self.measures.watch(laws, event, (&self.world, &self.nodes, party));
+            }
         }
     }
 

@@ -430,7 +430,7 @@ pub trait Setup: Sized {
     }
 
     /// Something was done to a node: the counts take in what no note of a machine tells. What one wanted to say of
-    /// its last write is lost with it, and the disk has that write.
+    /// its last write is lost with it, and the disk has that write. Cuts and their end come as done to [`NodeId::WORLD`].
     fn harmed(
         _: &mut <Self::Process as Part>::Counts,
         _: &Site<'_, Self::Process>,

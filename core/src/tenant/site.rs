@@ -130,6 +130,19 @@ impl<'w, P: Part> Site<'w, P> {
         self.world.clock(node).wall(self.now())
     }
 
+    /// True if a cut keeps one node from asking another, or from hearing the answer.
+    #[must_use]
+    pub fn are_parted(&self, one: NodeId, other: NodeId) -> bool {
+        let network = self.world.network();
+        network.is_cut(one, other) || network.is_cut(other, one)
+    }
+
+    /// True if any link is cut.
+    #[must_use]
+    pub fn has_cuts(&self) -> bool {
+        !self.world.network().cuts().is_empty()
+    }
+
     /// How a node's disk behaves.
     #[must_use]
     pub fn disk(&self, node: NodeId) -> DiskProfile {

@@ -25,6 +25,13 @@ pub struct BookEntry {
 }
 
 impl Chapter {
+    /// The first example behind the last colon of an option's meaning; its word if there is none.
+    #[must_use]
+    pub fn example((word, meaning): Entry) -> &'static str {
+        let examples = meaning.rsplit_once(": ").map_or(word, |(_, examples)| examples);
+        examples.split(',').next().filter(|it| it.contains(word)).unwrap_or(word)
+    }
+
     /// These words, each with a line that says it.
     #[must_use]
     pub fn new(title: &'static str, words: &[Entry], line: impl Fn(Entry) -> String) -> Self {

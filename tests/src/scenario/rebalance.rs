@@ -25,7 +25,7 @@ use crate::place;
 #[derive(Debug, Clone, clap::Args)]
 pub struct Rebalance {
     /// The description: a line `group NAME [CAPACITY] [zone ZONE]` each, and lines `shards OWNER*COUNT …` or
-    /// `shard OWNER… [cost COST] [not GROUP…]`, with an owner for each replica.
+    /// `shard OWNER… [cost COST] [not GROUP…]`, with an owner for each replica. A capacity is 100 unless it is given.
     pub file: PathBuf,
 }
 

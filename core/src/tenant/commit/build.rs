@@ -173,9 +173,16 @@ impl Setup for Spec {
 
     fn chapters() -> Vec<Chapter> {
         let entries: Vec<Entry> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
-        Vec::from([Chapter::new("How money is moved across shards", &entries, |(word, _)| {
-            format!("transfers a: 3 shards, 12 accounts, 4 clients, {word}")
-        })])
+        let mut options = words::OPTIONS.to_vec();
+        options.retain(|option| entries.iter().all(|it| it.0 != option.0));
+        Vec::from([
+            Chapter::new("How money is moved across shards", &entries, |(word, _)| {
+                format!("transfers a: 3 shards, 12 accounts, 4 clients, {word}")
+            }),
+            Chapter::new("Options of transfers", &options, |entry| {
+                format!("transfers {}", Chapter::example(entry))
+            }),
+        ])
     }
 
     fn word(&self, _: &Head) -> &'static str {

@@ -5,6 +5,7 @@ use super::ledger::{Keeper, Ledger};
 use super::measure::Measures;
 use super::message::{End, Leg, Note, Txn, What};
 use super::serial::Serial;
+use super::spec::Protocol;
 use super::{Process, words};
 use crate::base::number::many;
 use crate::base::vec_map::VecMap;
@@ -27,8 +28,25 @@ struct Fate {
     applied: usize,
     /// Shards that have given up what they had promised.
     dropped: u32,
+    /// Shards that have promised their part and not done it, and still know of it.
+    bound: Vec<NodeId>,
+    /// Those that have lost such a promise with their memory.
+    forgetful: Vec<NodeId>,
     /// Whether the client was told that it is committed, or that it is not.
     told: Option<bool>,
+}
+
+impl Fate {
+    /// Looks for promises that are in no books any more: no note tells of that.
+    fn look_up(&mut self, txn: Txn, ledger: &Ledger<'_>) {
+        self.forgetful.extend(self.bound.extract_if(.., |it| ledger.has_forgotten(*it, txn)));
+    }
+
+    /// What a shard has promised so far does not count any more: it has kept it, or promises anew.
+    fn release(&mut self, shard: NodeId) {
+        self.bound.retain(|it| *it != shard);
+        self.forgetful.retain(|it| *it != shard);
+    }
 }
 
 /// The first time that a law was broken, and how.
@@ -87,20 +105,35 @@ impl Laws {
         &mut tries[at].1
     }
 
-    fn follow(&mut self, seq: u32, note: &Note, ledger: &Ledger<'_>) -> bool {
+    fn follow(
+        &mut self,
+        Moment { seq, node, .. }: Moment,
+        note: &Note,
+        ledger: &Ledger<'_>,
+    ) -> bool {
         let misread = self.audits.read(seq, note, ledger.setting);
         if !note.is_of_transfer() {
             return misread;
         }
+        let shard = ledger.setting.group(node);
         let fate = self.fate(note.txn, ledger);
         match &note.what {
             What::Wanted(transfer) => fate.legs = transfer.legs.clone(),
-            What::Applied(..) => fate.applied += 1,
+            // Under Calvin the order is the promise, and a shard may begin again.
+            What::Prepared if ledger.setting.protocol != Protocol::Calvin => {
+                fate.release(shard);
+                fate.bound.push(shard);
+            }
+            What::Applied(..) => {
+                fate.release(shard);
+                fate.applied += 1;
+            }
             What::Dropped => fate.dropped += 1,
             What::Heard(End::Silent, _) => return false,
             What::Heard(end, _) => fate.told = Some(*end == End::Committed),
             _ => {}
         }
+        fate.look_up(note.txn, ledger);
         let fate = fate.clone();
         match note.what {
             What::Prepared => self.promised += 1,
@@ -163,6 +196,11 @@ impl Laws {
         break_law(&mut self.torn, lacks && applied > 0, "is half done, and nobody goes on with it");
         let lost = fate.told == Some(true) && (fate.dropped > 0 || lacks);
         break_law(&mut self.lied, lost, "was committed for its client, and a shard gave it up");
+        let is_forgotten = !fate.forgetful.is_empty();
+        let half = is_forgotten && applied > 0;
+        break_law(&mut self.torn, half, "was done by one shard and forgotten by another");
+        let void = is_forgotten && fate.told == Some(true);
+        break_law(&mut self.lied, void, "was committed for its client, and a shard forgot it");
         let done = fate.told == Some(false) && applied > 0;
         break_law(&mut self.lied, done, "was aborted for its client, and a shard did it");
         broken
@@ -181,13 +219,16 @@ impl Laws {
         }
         let Some(ledger) = &Ledger::of(site) else { return Watched::default() };
         let broken = match seen {
-            Seen::Own(note) => self.follow(moment.seq, note, ledger),
+            Seen::Own(note) => self.follow(moment, note, ledger),
             Seen::Fault(_) => {
-                let all = core::mem::take(&mut self.fates);
-                let tries = all.iter().flat_map(|(client, tries)| {
-                    tries.iter().map(|(turn, fate)| (Txn { client: *client, turn: *turn }, fate))
+                let mut all = core::mem::take(&mut self.fates);
+                let tries = all.iter_mut().flat_map(|(client, tries)| {
+                    tries
+                        .iter_mut()
+                        .map(|(turn, fate)| (Txn { client: *client, turn: *turn }, fate))
                 });
                 let broken = tries.fold(false, |broken, (txn, fate)| {
+                    fate.look_up(txn, ledger);
                     self.judge(moment.seq, txn, fate, ledger) || broken
                 });
                 self.fates = all;

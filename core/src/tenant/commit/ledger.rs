@@ -161,6 +161,11 @@ impl<'w> Ledger<'w> {
         })
     }
 
+    /// Whether a shard that has promised its part of a transfer knows nothing of it.
+    pub(super) fn has_forgotten(&self, shard: NodeId, txn: Txn) -> bool {
+        self.keepers.iter().any(|it| it.address == shard && !it.books.has_seen(txn))
+    }
+
     /// How many accounts a saga has changed by now; nothing if it is none, or has not begun.
     pub(super) fn steps(&self, txn: Txn, legs: &[Leg]) -> Option<usize> {
         let mark = |leg: &Leg| self.all().find_map(|it| it.marks.get(&(txn, leg.account)));

@@ -31,7 +31,7 @@ pub struct Story {
 #[derive(Clone, Copy, Debug)]
 struct Lock {
     since: Time,
-    /// Since when it is in doubt.
+    /// Since when it is in doubt, once it has had to ask: since its vote.
     doubt: Option<Time>,
 }
 
@@ -339,7 +339,7 @@ impl Measure for Measures {
             }
             What::Doubted => {
                 if let Some(lock) = self.locks.get_mut(&(txn, node)) {
-                    lock.doubt = lock.doubt.or(Some(at));
+                    lock.doubt = Some(lock.since);
                 }
                 self.doubted_at = self.doubted_at.or(Some(seq));
             }
@@ -375,7 +375,11 @@ impl Measure for Measures {
             }
             What::Leads(found) => self.took_over(found, at, seq),
             What::Unaudited | What::Waits(_) | What::Sequenced(_) => {}
-            What::Wanted(_) | What::Refused(_) | What::Decided(_) | What::ByHand(_) => {}
+            What::Wanted(_)
+            | What::Refused(_)
+            | What::Decided(_)
+            | What::ByHand(_)
+            | What::NoDoubt => {}
         }
     }
 

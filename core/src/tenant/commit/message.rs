@@ -433,6 +433,8 @@ pub enum What {
     Tallied(Rc<Tally>),
     /// A replica leads its group.
     Leads(Rc<Takeover>),
+    /// An operator has found nothing to end at a shard.
+    NoDoubt,
 }
 
 tagged!(What {
@@ -454,4 +456,5 @@ tagged!(What {
     15 Sequenced(a),
     16 Tallied(a),
     17 Leads(a),
+    18 NoDoubt,
 });

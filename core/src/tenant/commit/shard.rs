@@ -174,6 +174,9 @@ impl Node {
     /// An operator ends all that it has promised.
     pub(super) fn resolve(&mut self, commit: bool, turn: Out<'_, '_>) {
         let all: Vec<Txn> = self.books.promises.keys().copied().collect();
+        if all.is_empty() {
+            return self.note(Txn::NONE, What::NoDoubt, turn);
+        }
         let mut ended = Vec::new();
         self.begin_batch();
         for txn in all {

@@ -191,6 +191,11 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
             let how = if *commit { "commits" } else { "aborts" };
             (Lane::Note, "by-hand", format!("an operator {how} {name} here"))
         }
+        What::NoDoubt => (
+            Lane::Note,
+            "no-doubt",
+            String::from("has nothing to resolve: no transfer holds a lock here"),
+        ),
         What::Heard(how, took) => {
             (Lane::Operation, "heard", format!("{name}, after {took}: {}", end(*how)))
         }
@@ -243,6 +248,7 @@ pub fn mark(note: &Note) -> Mark {
     match note.what {
         What::Doubted | What::Undone(..) | What::ByHand(_) => Mark::Placed,
         What::Leads(ref it) if it.term > 1 => Mark::Placed,
+        What::NoDoubt => Mark::Refused,
         _ => Mark::Quiet,
     }
 }

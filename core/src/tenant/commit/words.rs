@@ -66,7 +66,10 @@ pub const METRICS: &[Entry] = &[
     ("conflicts", "tries that met a lock, or an account that had changed"),
     ("lock-time", "how long a shard held its locks for a transfer, on average"),
     ("longest-lock", "the longest time that a shard held its locks for a transfer"),
-    ("doubt-time", "the longest time that a shard was in doubt"),
+    (
+        "doubt-time",
+        "the longest time that a shard was in doubt, from its vote on, if it had to ask",
+    ),
     ("wrong-time", "how long the accounts that one could read did not add up"),
     ("transfer-messages", "messages between nodes for each transfer that was committed"),
     ("transfer-writes", "writes that something waited for, for each transfer that was committed"),
@@ -95,7 +98,10 @@ pub const LAWS: &[Entry] = &[
         "bank-total",
         "what the accounts have, with all that is on its way, is what they had at first",
     ),
-    ("all-or-nothing", "no shard does its part of a transfer that another one has given up"),
+    (
+        "all-or-nothing",
+        "no shard does its part of a transfer that another one has given up or forgotten",
+    ),
     (
         "true-answers",
         "no shard gives up what a client was told is committed, or does what is aborted",

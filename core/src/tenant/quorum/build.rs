@@ -82,8 +82,7 @@ impl Setup for Spec {
 
     fn chapters() -> Vec<Chapter> {
         let option = |(word, meaning): Entry| {
-            let said = meaning.rsplit(": ").next().unwrap_or_default();
-            let said = said.split(',').next().unwrap_or_default();
+            let said = Chapter::example((word, meaning));
             match word {
                 "nodes" => format!("quorum   {said}"),
                 "siblings" | "lww" | "sloppy" => format!("quorum   5 nodes, {word}"),

@@ -28,8 +28,8 @@ use crate::sim::{Fault, Power};
 use crate::store::{Item, Key};
 use crate::tenant::setup::{Builder, Change, Deeds, Head, Newcomer, Operation, Setup};
 use crate::tenant::{Config as AnyConfig, Found, Order, Request as AnyRequest, Site};
-use crate::text::Entry;
 use crate::text::reader::{Read, Reader};
+use crate::text::{Chapter, Entry};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -99,6 +99,17 @@ impl Setup for Spec {
 
     fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
         self.versions.is_some()
+    }
+
+    fn chapters() -> Vec<Chapter> {
+        Vec::from([Chapter::new("A sharded store", words::OPTIONS, |entry| {
+            let before = match entry.0 {
+                "split-size" | "split-load" | "versions" => "3 regions, ",
+                "reads" => "3 regions, versions 5s, ",
+                _ => "",
+            };
+            format!("shards   {before}{}", Chapter::example(entry))
+        })])
     }
 
     fn word(&self, _: &Head) -> &'static str {
@@ -241,6 +252,13 @@ impl Setup for Spec {
 
     fn harmed(counts: &mut Measures, site: &Site<'_, Process>, node: NodeId, fault: Fault) {
         counts.harmed(node, fault, site.now());
+        counts.look_at_links(site);
+    }
+
+    fn survey(counts: &mut Measures, _: &super::law::Laws, site: &Site<'_, Process>) {
+        if core::mem::take(&mut counts.has_new_leader) {
+            counts.look_at_links(site);
+        }
     }
 
     fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {

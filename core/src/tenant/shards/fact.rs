@@ -437,7 +437,11 @@ fn configuration(
     counts: &Measures,
     (now, nodes): (Time, &NodeTable),
 ) -> ConfigurationFact {
-    let moves = counts.moves.iter().filter(|one| one.number == it.number);
+    // The way back of a shard that never left is no move.
+    let is_void = |one: &Move| {
+        matches!(it.reason, super::configuration::Reason::Cancel(..)) && one.cancelled.is_some()
+    };
+    let moves = counts.moves.iter().filter(|one| one.number == it.number && !is_void(one));
     ConfigurationFact {
         number: it.number,
         at,

@@ -119,6 +119,10 @@ pub struct Measures {
     leader_moves: u64,
     /// Machines that stand still.
     paused: Vec<NodeId>,
+    /// Groups whose leaders are cut off.
+    parted: Vec<GroupId>,
+    /// That has to be looked at again.
+    pub(super) has_new_leader: bool,
     /// When nobody led a group.
     outages: Outages,
     /// What an operator watches.
@@ -169,11 +173,8 @@ impl Measures {
 
     /// Shards that nobody serves: no group has them, or that group has no leader.
     pub fn unserved(&self) -> impl Iterator<Item = ShardId> + '_ {
-        let is_led = |group: &GroupId| {
-            self.leaders.get(group).is_some_and(|(_, node)| !self.paused.contains(node))
-        };
         let served = move |shard: &ShardId| {
-            let mut led = self.groups.iter().filter(|(group, _)| is_led(group));
+            let mut led = self.groups.iter().filter(|(group, _)| self.is_led(**group));
             led.any(|(_, it)| it.has.contains_key(shard) || self.has_uncut(it, *shard))
         };
         let shards = self.last().into_iter().flat_map(Configuration::shards);
@@ -334,6 +335,16 @@ impl Measures {
             let by = (shard, it.number);
             self.waiting.at(key.clone(), || (at, by));
         }
+    }
+
+    /// For how long a key has been waited for whose move goes on.
+    fn longest_open_wait(&self, now: Time) -> Span {
+        let mut longest = Span::ZERO;
+        for it in self.moves.iter().filter(|it| it.deleted.is_none() && !it.course.is_whole) {
+            let own = self.waiting.values().filter(|(_, by)| *by == (it.shard, it.number));
+            longest = own.map(|(since, _)| now.since(*since)).fold(longest, Span::max);
+        }
+        longest
     }
 
     /// A key was written after all, before its shard changed hands.
@@ -514,8 +525,11 @@ impl Measure for Measures {
     }
 
     fn nothing(&self, word: &str) -> Option<&'static str> {
-        let moves = matches!(word, "dark-time" | "key-dark" | "shard-bytes");
-        (moves && self.done().next().is_none()).then_some("no shard has moved")
+        let is_idle = match word {
+            "dark-time" | "key-dark" => self.moves.iter().all(|it| it.stopped.is_none()),
+            _ => word == "shard-bytes",
+        };
+        (is_idle && self.done().next().is_none()).then_some("no shard has moved")
     }
 
     fn number<'m>(
@@ -573,7 +587,8 @@ impl Measure for Measures {
             "key-dark" => {
                 let moves = each.clone().flat_map(|m| m.moves.iter());
                 let waits = moves.flat_map(|it| it.waits.values().map(|span| span.0));
-                Number::time(waits.max().unwrap_or(0))
+                let open = each.clone().map(|m| m.longest_open_wait(now).0);
+                Number::time(waits.chain(open).max().unwrap_or(0))
             }
             "turned-away" => Number::count(sum(&|m| m.turned_away)),
             "forwarded" => Number::count(sum(&|m| m.forwarded)),

@@ -206,7 +206,12 @@ impl Spec {
 
     /// Reads `5 machines` and the like.
     fn number(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
-        let count = reader.count("a number of machines, or an option", 0, 1_000_000)?;
+        let is_word = reader.ahead().starts_with(char::is_alphabetic);
+        let count = if is_word {
+            0
+        } else {
+            reader.count("a number of machines, or an option", 0, 1_000_000)?
+        };
         let what = reader.ahead();
         if let "shards" | "shard" | "regions" | "region" = what {
             let by_range = what.starts_with("region");
@@ -233,7 +238,8 @@ impl Spec {
             }
         };
         if !(1..=most).contains(&count) {
-            return reader.refuse(format!("A sharded store has 1 to {most} {what}."));
+            return reader
+                .refuse(format!("A sharded store has 1 to {most} {what}, such as: 3 {what}"));
         }
         *number = count as u32;
         Ok(())
@@ -320,6 +326,7 @@ mod tests {
         assert!(refused("2 machines").contains("need as many machines"));
         assert!(refused("0 shards").contains("1 to 1000"));
         assert!(refused("5 vnodes").contains("nothing that a sharded store has"));
+        assert!(refused("foo").contains("It has: machines"));
         assert!(refused("versions 1s").contains("Only regions"));
         assert!(refused("1 region, reads snapshot 1s ago").contains("needs old versions"));
         assert!(refused("poll 1ms").contains("No more often"));

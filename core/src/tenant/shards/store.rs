@@ -390,6 +390,11 @@ impl Store {
         if !copy.goes_on(piece) || piece.wanted.is_some() || piece.ending.is_some() && !is_due {
             return None;
         }
+        if let Some(clients) = &piece.clients {
+            copy.mark.client = piece.upto.client;
+            copy.data.admit(clients);
+            return Some(Taken::Copied);
+        }
         copy.mark = piece.upto.clone();
         if fetches {
             // Clients write here meanwhile, so it is what came that is verified, not what is there.
@@ -402,9 +407,6 @@ impl Store {
             return Some(Taken::Copied);
         }
         copy.data.merge(&piece.items, &piece.backdated, self.keeps);
-        if let Some(clients) = &piece.clients {
-            copy.data.admit(clients);
-        }
         if let Some(ending) = &piece.ending {
             // The old owner may have collected versions that had come before.
             copy.data.collect(ending.window);

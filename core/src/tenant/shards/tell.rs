@@ -120,7 +120,9 @@ pub fn opinion(opinion: &Opinion) -> String {
 
 fn limits(limit: Option<u64>) -> String {
     match limit {
-        Some(limit) => format!("copies take at most {}/s", Number::bytes(limit).shown()),
+        Some(limit) => {
+            format!("copies take at most {}/s from each machine", Number::bytes(limit).shown())
+        }
         None => String::from("copies take what they get"),
     }
 }

@@ -17,7 +17,7 @@ pub const OPTIONS: &[Entry] = &[
     ("shards", "into how many parts the keys are cut: 10 shards"),
     (
         "regions",
-        "into how many stretches of keys they are cut at first, instead of shards: 1 region",
+        "into how many stretches of keys they are cut at first, instead of shards: 3 regions",
     ),
     ("split-size", "a region with more bytes is cut: split-size 64kB"),
     ("split-load", "a region with as many operations a second is cut: split-load 100/s"),
@@ -70,8 +70,14 @@ pub const ORDERS: &[Entry] = &[
         "the copy of a shard stands still; under stop-copy it is dark meanwhile, as are later ones for that group: pause-move s3",
     ),
     ("resume-move", "the copy of a shard goes on: resume-move s3"),
-    ("cancel-move", "a shard stays with the group that it was to leave: cancel-move s3"),
-    ("throttle-moves", "how many bytes a second copies may take: throttle-moves 200kB/s"),
+    (
+        "cancel-move",
+        "a shard stays with the group that it was to leave, or moves back if the new one serves it by then: cancel-move s3",
+    ),
+    (
+        "throttle-moves",
+        "how many bytes a second the copies from each machine may take: throttle-moves 200kB/s",
+    ),
     ("drain", "all leaders and replicas leave a machine, under balance apart: drain n2"),
     ("undrain", "a machine may have replicas again: undrain n2"),
 ];
@@ -115,8 +121,14 @@ pub const METRICS: &[Entry] = &[
     ("locks-back", "locks that a leader rolled back"),
     ("locks-cut", "locks that stood in the new half of a region when it was cut"),
     ("locks-moved", "locks that came to a new owner with their shard"),
-    ("write-outage", "how long nobody could write a shard, as its group had no leader, at most"),
-    ("keys-hit", "the share of all keys that nobody could write for longer than a second so"),
+    (
+        "write-outage",
+        "how long nobody could write a shard, as its group had no leader or that was cut off, at most",
+    ),
+    (
+        "keys-hit",
+        "the share of the loaded keys that nobody could write for longer than a second so",
+    ),
     (
         "hit-directly",
         "the share of operations that failed or took over a second, on keys of a group that lost its leader",

@@ -55,7 +55,7 @@ macro_rules! laws {
                 matches!(event.kind, Kind::Noted(_) | Kind::Landed { .. } | Kind::Fault(_))
             }
 
-            /// Reads an event of a node of the party of that number.
+            /// Reads an event of a node of the party of that number. One of the network is only counted.
             pub fn read(
                 &mut self,
                 event: &Event<Process>,
@@ -80,6 +80,9 @@ macro_rules! laws {
                         let site = Site::<$folder::Process>::new(world, nodes, party);
                         if let (Seen::Fault(fault), Folds::$Name(counts)) = (seen, &mut *folds) {
                             <$folder::Spec as Setup>::harmed(counts, &site, event.node, fault);
+                        }
+                        if event.node == crate::base::NodeId::WORLD {
+                            return Watched { broken: false, counted: true };
                         }
                         let watched = laws.read(Moment::of(event), seen, &site, common);
                         if let (Seen::Own(_) | Seen::Fault(_), Folds::$Name(counts)) = (seen, folds) {

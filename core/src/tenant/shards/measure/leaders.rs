@@ -6,6 +6,8 @@ use crate::raft::host::GroupId;
 use crate::raft::{Role, Term};
 use crate::sim::Fault;
 use crate::store::Key;
+use crate::tenant::Site;
+use crate::tenant::shards::{Config, Process};
 use alloc::vec::Vec;
 
 impl Measures {
@@ -20,6 +22,7 @@ impl Measures {
         if role == Role::Leader {
             if known.is_none_or(|(last, _)| last < term) {
                 self.leaders.insert(group, (term, node));
+                self.has_new_leader = true;
                 self.outages.end(group, at);
                 self.leader_moves += u64::from(self.handed.remove(&group) == Some(node));
             }
@@ -40,6 +43,39 @@ impl Measures {
             known.is_some_and(|(_, known)| standing.has.contains_key(&known.shard(key)))
         };
         self.outages.begin(group, has, at);
+    }
+
+    /// A leader that is cut off from half of its group, or from all clients, is as good as none.
+    #[cold]
+    pub fn look_at_links(&mut self, site: &Site<'_, Process>) {
+        let mut parted = Vec::new();
+        for (group, (_, leader)) in self.leaders.iter().filter(|_| site.has_cuts()) {
+            let is_away = |node: &NodeId| node != leader && site.are_parted(*leader, *node);
+            // One that has left serves until its shards are gone.
+            let known = self.configurations.iter().rev().find_map(|(_, it)| it.group(*group));
+            let is_alone = known.is_some_and(|it| {
+                2 * it.machines.iter().filter(|it| is_away(it)).count() >= it.machines.len()
+            });
+            let is_client = |it: &NodeId| matches!(site.config(*it), Some(Config::Client(_)));
+            let mut clients = site.nodes().filter(is_client).peekable();
+            if is_alone || clients.peek().is_some() && clients.all(|it| is_away(&it)) {
+                parted.push(*group);
+            }
+        }
+        for group in &parted {
+            self.silent(*group, site.now());
+        }
+        for group in core::mem::replace(&mut self.parted, parted) {
+            if self.is_led(group) {
+                self.outages.end(group, site.now());
+            }
+        }
+    }
+
+    /// True if a group has a leader that runs and is reached.
+    pub(super) fn is_led(&self, group: GroupId) -> bool {
+        let runs = self.leaders.get(&group).is_some_and(|(_, node)| !self.paused.contains(node));
+        runs && !self.parted.contains(&group)
     }
 
     /// Something was done to a machine.

@@ -4,6 +4,7 @@
 use super::balance::{self, Rules, Spread, Stay, balance};
 use super::merge::{Apart, Limits, Weight, merge};
 use super::split::{Nowhere, Verdict};
+use crate::base::Span;
 use crate::base::carry::carried;
 use crate::base::hash::tagged;
 use crate::raft::host::GroupId;
@@ -50,6 +51,9 @@ pub struct Policy {
 
 /// A group may bear so many hundredths more than the mean.
 pub(super) const THRESHOLD: u64 = 20;
+
+/// Once nothing was cut or moved for so long, only a clear gain is worth a move.
+const AT_REST: Span = Span::seconds(5);
 
 /// By size, groups may differ by so many of the largest regions.
 const GAP: u64 = 3;
@@ -252,8 +256,11 @@ fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Pla
             .extend(steps.iter().map(|(step, sizes)| Order::Level(step.region, step.to, *sizes)));
     }
     let all: u64 = regions.iter().map(|it| it.load).sum();
-    // What chance alone makes of a load is not worth a move.
-    let least = if policy.even == Even::Load { all / groups.len().max(1) as u64 / 10 } else { 0 };
+    // What chance alone makes of a load is not worth a move. Who looks for long sees ever larger flukes.
+    let mean = all / groups.len().max(1) as u64;
+    let is_at_rest = known.iter().all(|it| it.weight.calm > AT_REST);
+    let fluke = if is_at_rest { 3 * mean.isqrt() } else { 0 };
+    let least = if policy.even == Even::Load { (mean / 10).max(fluke) } else { 0 };
     match balance(&regions, &groups, &Rules { threshold: THRESHOLD, least }) {
         Ok((step, seen)) => plan.orders.push(Order::Relieve(step.region, step.to, seen)),
         Err(Stay::Even(_)) => plan.opinions.push(Opinion::Even),

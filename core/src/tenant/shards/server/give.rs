@@ -38,19 +38,33 @@ pub(super) struct Copy {
     /// When the last piece was sent, if it was not answered, and how many bytes it has.
     sent: Option<(Time, u64)>,
     /// To whom that was.
-    to: Option<NodeId>,
+    to: Option<(GroupId, NodeId)>,
+    /// Who was named as the leader since.
+    named: Option<NodeId>,
     /// It is sent again after so long.
     again: Span,
     /// How many bytes a piece has.
     bytes: u64,
     /// When it asked last how far the copy is.
     asked: Option<Time>,
+    /// When it first found no room under the limit for its next piece, and when last.
+    in_line: Option<(Time, Time)>,
 }
 
 impl Default for Copy {
     fn default() -> Self {
         let mark = Mark::default();
-        Self { mark, awaited: false, sent: None, to: None, again: AGAIN, bytes: PIECE, asked: None }
+        Self {
+            mark,
+            awaited: false,
+            sent: None,
+            to: None,
+            named: None,
+            again: AGAIN,
+            bytes: PIECE,
+            asked: None,
+            in_line: None,
+        }
     }
 }
 
@@ -143,7 +157,7 @@ impl Server {
             copy.bytes = (copy.bytes / 4).max(SMALLEST);
             copy.sent = None;
             // Once for all copies that went there: or three of them would go round three machines, each to the same as before.
-            if self.target(parcel.to, turn.id) == copy.to {
+            if self.target(parcel.to, turn.id) == copy.to.map(|(_, node)| node) {
                 self.turn_to_next(parcel.to);
             }
         }
@@ -152,7 +166,7 @@ impl Server {
         let is_paced = !stopped || is_behind || self.config.way.migration().copies_in_the_dark();
         let room = match is_paced {
             true if self.pace.is_paused(parcel.shard) => None,
-            true => self.room(copy.bytes, turn),
+            true => self.room_in_turn(&mut copy, turn),
             false => Some(copy.bytes),
         };
         let Some(room) = room else {
@@ -169,7 +183,7 @@ impl Server {
             *load = Load::without_keys(&parcel.data, &copy.mark);
         }
         if let Some(load) = load
-            && let Some(to) = self.target(parcel.to, turn.id)
+            && let Some(to) = copy.named.or_else(|| self.target(parcel.to, turn.id))
         {
             let sum = (self.config.verifies && load.whole).then(|| checksum(parcel.data.all()));
             let piece = Piece { sum, ..piece(parcel, &copy.mark, load) }.within(room.max(SMALLEST));
@@ -181,7 +195,8 @@ impl Server {
                 return;
             }
             copy.asked = asks.then_some(turn.now).or(copy.asked);
-            (copy.sent, copy.to) = (Some((turn.now, bytes)), Some(to));
+            (copy.sent, copy.to, copy.named) =
+                (Some((turn.now, bytes)), Some((parcel.to, to)), None);
             self.copies.insert(key, copy);
             if is_paced {
                 self.take_room(bytes, turn);
@@ -190,6 +205,19 @@ impl Server {
         } else {
             self.copies.insert(key, copy);
         }
+    }
+
+    /// Room under the limit. What was not answered lets those go first that have waited longer: it may never be answered before
+    /// they have come, and would take all the room for ever.
+    fn room_in_turn(&mut self, copy: &mut Copy, turn: &mut ProcessTurn<'_>) -> Option<u64> {
+        let (now, lately) = (turn.now, self.config.poll.scaled(200));
+        let since = copy.in_line.map_or(now, |(first, _)| first);
+        let line = || self.copies.values().filter_map(|it| it.in_line);
+        let yields = copy.to.is_some()
+            && line().any(|(first, last)| first < since && now.since(last) <= lately);
+        let room = self.room(copy.bytes, turn).filter(|_| !yields);
+        copy.in_line = room.is_none().then_some((since, now));
+        room
     }
 
     /// True if, by mistake, what has not come when the old owner stops is never sent: it was sent before, or is in the
@@ -249,6 +277,12 @@ impl Server {
         turn: &mut ProcessTurn<'_>,
     ) {
         let Some(leader) = leader else { return };
+        // Under a limit a piece waits. Meanwhile another one, which that leader cannot answer yet, would turn it away again.
+        for copy in self.copies.values_mut().filter(|_| self.pace.limit.is_some()) {
+            if copy.to.is_some_and(|(to, _)| to == group) {
+                copy.named = Some(leader);
+            }
+        }
         if self.leaders.insert(group, leader) == Some(leader) {
             return;
         }

@@ -27,6 +27,10 @@ carried!(struct Copy { mark, data, fetched, came, doubled, is_doubled });
 impl Copy {
     /// True if it goes on with a piece.
     pub(super) fn goes_on(&self, piece: &Piece) -> bool {
+        if piece.clients.is_some() {
+            // Single writes may have brought the keys on meanwhile.
+            return (self.mark.round, self.mark.client) == (piece.after.round, piece.after.client);
+        }
         self.mark == piece.after || self.is_doubled && self.mark.is_within(piece)
     }
 
