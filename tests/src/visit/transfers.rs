@@ -85,6 +85,7 @@ pub(super) fn kills(visit: &mut Visit<'_>) -> Result<(), String> {
         &format!("{passage}.dispatchEvent(new MouseEvent('click', {{ bubbles: true }}))"),
         &[],
     )?;
+    lab.shows("[data-role=event-panel]", "Kill coordinator before it leaves")?;
     lab.0.window.click("[data-role=kill-after]")?;
     lab.until_text_has("at 104.001ms crash n")?;
     lab.until("a lost message", |lab| Ok(!lab.0.window.all(".passage.lost")?.is_empty()))

@@ -62,7 +62,8 @@ fn change(before: f64, after: f64) -> String {
     match () {
         () if before <= 0.0 => "–".to_owned(),
         () if ratio >= 3.0 => format!("{} times", unit::digits(ratio)),
-        () if (ratio - 1.0).abs() < 0.005 => "same".to_owned(),
+        () if (ratio - 1.0).abs() < 0.001 => "same".to_owned(),
+        () if (ratio - 1.0).abs() < 0.005 => "under 1 %".to_owned(),
         () if ratio > 1.0 => format!("+{:.0} %", (ratio - 1.0) * 100.0),
         () => format!("−{:.0} %", (1.0 - ratio) * 100.0),
     }

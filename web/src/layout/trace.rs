@@ -21,14 +21,12 @@ pub fn life(index: usize, count: usize, height: f64) -> f64 {
     (index as f64 + 0.5) * height / count.max(1) as f64
 }
 
-/// The stroke of a message; one that was lost ends half way.
+/// The stroke of a message; one that was lost ends so far `short` of its line of life, where no other is.
 #[must_use]
-pub fn stroke(scale: Scale, sent: (u64, f64), due: (u64, f64), lost: bool) -> Stroke {
+pub fn stroke(scale: Scale, sent: (u64, f64), due: (u64, f64), short: f64) -> Stroke {
     let (x1, x2) = (scale.x(sent.0), scale.x(due.0));
-    if lost {
-        return Stroke { x1, y1: sent.1, x2: (x1 + x2) / 2.0, y2: (sent.1 + due.1) / 2.0 };
-    }
-    Stroke { x1, y1: sent.1, x2, y2: due.1 }
+    let rest = short / (due.1 - sent.1).abs().max(1.0);
+    Stroke { x1, y1: sent.1, x2: x2 - (x2 - x1) * rest, y2: due.1 - (due.1 - sent.1) * rest }
 }
 
 #[cfg(test)]
@@ -42,9 +40,9 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_message_ends_half_way() {
+    fn a_lost_message_ends_short_of_its_receiver() {
         let scale = Scale::new(0, 100, 100.0);
-        let stroke = stroke(scale, (0, 10.0), (100, 50.0), true);
-        assert_eq!((stroke.x2, stroke.y2), (50.0, 30.0));
+        let stroke = stroke(scale, (0, 10.0), (100, 50.0), 10.0);
+        assert_eq!((stroke.x2, stroke.y2), (75.0, 40.0));
     }
 }

@@ -32,6 +32,7 @@ use crate::views::trace::Trace;
 use crate::views::verdicts::{Verdicts, as_told, summary};
 use crate::views::whereis::WhereIs;
 use crate::widgets::button::Button;
+use crate::widgets::focus::focus;
 use crate::widgets::fold::Fold;
 use crate::widgets::icon::{Icon, Wordmark};
 use crate::widgets::keys::KeyHelp;
@@ -433,12 +434,6 @@ fn decided(verdicts: &[(MarkFact, Outcome)], now: u64) -> Option<(u64, String)> 
             many => format!("{held} of {} expectations hold", many.len()),
         },
     ))
-}
-
-fn focus(id: &str) {
-    if let Some(element) = document().get_element_by_id(id) {
-        let _ = element.unchecked_into::<web_sys::HtmlElement>().focus();
-    }
 }
 
 /// Opens a run for the lab: at the moment and with the choice that the address asks for.

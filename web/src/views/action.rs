@@ -2,9 +2,10 @@
 
 use shardlab_view::prelude::*;
 
-use crate::player::Player;
 use crate::player::fact::{NodeFact, Power, Role, Standing};
+use crate::player::{Chosen, Player};
 use crate::widgets::button::Button;
+use crate::widgets::focus::focus;
 
 /// One action.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,8 +104,13 @@ pub fn Actions(
 /// Buttons that let a node fall just before a moment, and just behind it.
 pub fn kills(player: Player, node: &str, micros: u64, what: &str) -> View {
     let one = |when: &str, micros: u64| {
-        let statement = format!("crash {node}");
-        let kill = move |()| player.act_at(micros, &statement);
+        let name = node.to_owned();
+        let kill = move |()| {
+            player.act_at(micros, &format!("crash {name}"));
+            // The events behind it have other numbers now, so another one would be chosen.
+            focus("stage");
+            player.choose(Chosen::Node(name.clone()), false);
+        };
         view! { <Button label=format!("Kill {node} {when} {what}") icon="crash" class="small" role_name=format!("kill-{when}") on_press=kill /> }
     };
     view! { <div class="button-row">{one("before", micros.saturating_sub(1))}{one("after", micros + 1)}</div> }

@@ -106,7 +106,7 @@ fn picture(session: &Session, scene: &Snapshot) -> Picture {
             });
         }
     }
-    let dots = events
+    let dots: Vec<Dot> = events
         .iter()
         .filter(|event| {
             matches!(event.lane, Lane::Note | Lane::Fault)
@@ -122,8 +122,11 @@ fn picture(session: &Session, scene: &Snapshot) -> Picture {
         })
         .collect();
     let start = start.min(now.saturating_sub(1_000));
+    // A long silence would press all that was said into a corner.
+    let last = passages.iter().map(|it| it.to.0).chain(dots.iter().map(|it| it.at)).max();
+    let upto = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
     // A little of the future is shown, so that what is on its way has somewhere to go.
-    Picture { lives, passages, dots, start, end: now + (now - start) / 12 + 100 }
+    Picture { lives, passages, dots, start, end: upto + (upto - start) / 12 + 100 }
 }
 
 /// The space-time picture of what has just happened.
@@ -198,7 +201,7 @@ pub fn SpaceTime(
                                     scale,
                                     (one.from.0, y_of(drawn, one.from.1)),
                                     (one.to.0, y_of(drawn, one.to.1)),
-                                    one.lost,
+                                    if one.lost { life(0, drawn.lives.len(), height()) } else { 0.0 },
                                 );
                                 view! { <Line line=line form=one.form lost=one.lost text=one.text.clone() seq=one.seq player=player /> }
                             })

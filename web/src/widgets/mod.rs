@@ -2,6 +2,7 @@
 
 pub mod button;
 pub mod editor;
+pub mod focus;
 pub mod fold;
 pub mod icon;
 pub mod keys;

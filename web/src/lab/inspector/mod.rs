@@ -65,6 +65,8 @@ fn EventPanel(player: Player, seq: u32) -> View {
 
 fn event_panel(player: Player, seq: u32, event: Option<EventFact>) -> View {
     let stale = player.read(|session| session.story_of(seq));
+    let arrival = event.as_ref().filter(|it| matches!(it.what, What::Delivered | What::Lost));
+    let sent = player.read(|session| session.event(arrival?.cause?));
     view! {
         <article class="panel-part" data-role="event-panel">
             <h3>{format!("Event {seq}")}</h3>
@@ -78,6 +80,7 @@ fn event_panel(player: Player, seq: u32, event: Option<EventFact>) -> View {
                 </div>
             })}
             {event.as_ref().filter(|it| matches!(it.what, What::Sent(_) | What::Delivered | What::Landed)).map(|it| kills(player, &it.place, it.at.0, "this"))}
+            {sent.filter(|it| matches!(it.what, What::Sent(_))).map(|it| kills(player, &it.place, it.at.0, "it leaves"))}
             <EventList player=player events=Signal::from(event.into_iter().collect::<Vec<_>>()) />
             {move || {
                 player.revision.track();

@@ -8,6 +8,7 @@ use crate::player::Player;
 use crate::player::fact::tenant::shards;
 use crate::player::fact::tenant::shards::fact::{ConfigurationFact, MoveFact, StoreFact, store};
 use crate::views::chart::tables;
+use crate::widgets::focus::focus;
 
 /// All configurations, the newest first.
 pub fn history(player: Player) -> View {
@@ -24,7 +25,7 @@ pub fn history(player: Player) -> View {
     });
     view! {
         {move || best().map(|said| view! { <p data-role="shards-best">{said}</p> })}
-        <ol class="configurations" data-role="configurations">
+        <ol id="configurations" tabindex="-1" class="configurations" data-role="configurations">
             {move || all.with(|all| all.iter().map(|(of, it)| one(player, of, it)).collect_view())}
         </ol>
     }
@@ -66,7 +67,11 @@ fn row(player: Player, of: &str, fact: &MoveFact) -> View {
         word::orders(fact).iter().map(|(order, label)| (format!("{order} {}", fact.shard), *label));
     let orders = orders.chain(back).map(|(order, label)| {
         let order = word::to_store(of, &order);
-        let act = move |_| player.act(&order);
+        let act = move |_| {
+            // This button is about to go.
+            focus("configurations");
+            player.act(&order);
+        };
         let said = format!("{label} the move of {}", fact.shard);
         view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{label}</button> }
     });

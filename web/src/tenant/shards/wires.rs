@@ -25,7 +25,7 @@ pub fn wires(player: Player, party: usize) -> View {
         Signal::memo(move || Frame { width: room.get().0.clamp(NARROWEST, FRAME.width), ..FRAME });
     let plan = Plan::watch(player, party, frame, true);
     view! {
-        <div node_ref=node><svg class="wires" width=move || short(frame.get().width) height=short(FRAME.height) role="group" aria-label="Machines, and messages on their way" data-role="wires">
+        <div class="wires-place" node_ref=node><svg class="wires" width=move || short(frame.get().width) height=short(FRAME.height) role="group" aria-label="Machines, and messages on their way" data-role="wires">
             <Cuts player=player plan=plan />
             <Inside player=player plan=plan small=false />
             <Flights bare=true player=player plan=plan small=false />

@@ -37,7 +37,9 @@ pub fn state(fact: &StoreFact) -> (&'static str, String) {
     };
     let head = format!("Configuration {}: {}", last.number, last.reason);
     let head = match fact.limit {
-        Some(limit) => format!("{head}. Copies take at most {}/s", unit::bytes(limit as f64)),
+        Some(limit) => {
+            format!("{head}. Copies take at most {}/s from each machine", unit::bytes(limit as f64))
+        }
         None => head,
     };
     match fact.dark.as_slice() {
