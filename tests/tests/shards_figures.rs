@@ -447,3 +447,33 @@ fn a_what_if_differs_at_the_first_envelope_with_another_content() {
     assert_eq!(first.here, first.there);
     assert!(first.here.as_ref().is_some_and(|it| it.text.contains("append: g1")), "{first:?}");
 }
+
+/// Before a snapshot has arrived, several more are due. The group needs the new replica when the next one falls.
+#[test]
+fn a_wiped_replica_catches_up_while_writes_go_on() {
+    for store in ["raft 3 nodes", "shards 3 machines, 1 group, 1 shard"] {
+        held(&format!(
+            "network latency 20ms\n{store}, snapshot every 20kB\nload 1000 keys, values 1kB\n\
+             traffic c: 100/s, 100% put, values 1kB, keys uniform of 1000, 30 clients\n\
+             at 2s wipe n3\nat 3s restart n3\nat 12s crash n1\nend 20s\nexpect linearizable\nexpect available > 95%"
+        ));
+    }
+}
+
+#[test]
+fn a_lost_piece_does_not_slow_the_rest_of_a_far_move() {
+    for seed in 1..=8 {
+        held(&format!(
+            "seed {seed}\nnetwork latency 20ms, loss 2%\nshards 6 machines, 2 groups, 2 shards\nload 2000 keys, values 500B\n\
+             at 3s move s0 to g2\nend 8s\nexpect settled\nexpect dark-time < 3s"
+        ));
+    }
+}
+
+#[test]
+fn a_move_ends_where_answers_take_longer_than_is_waited_at_first() {
+    held(
+        "network latency 70ms\nshards 6 machines, 2 groups, 2 shards\nload 2000 keys, values 1kB\n\
+         at 2s move s0 to g2\nend 30s\nexpect settled\nexpect shard-moves = 1",
+    );
+}

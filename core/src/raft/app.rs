@@ -104,11 +104,14 @@ impl<A: App> Replica<A> {
         Some((EntryId::new(index, entry.term), output))
     }
 
-    /// Compacts the log if it is longer than `log_bytes`. What is not applied stays, however long it is.
+    /// Compacts the log if it is longer than `log_bytes`, unless somebody catches up from it. What is not applied stays, however long it is.
     pub fn compact_beyond(&mut self, log_bytes: u64, turn: &mut NodeTurn<'_, A>) {
         // What is kept behind a snapshot for slow nodes must not call for the next one at once.
         let since = self.applied.0.saturating_sub(self.compacted.0);
-        if self.node.log().bytes() > log_bytes && since > self.node.config().kept {
+        if self.node.log().bytes() > log_bytes
+            && since > self.node.config().kept
+            && !self.node.is_log_needed(turn.now)
+        {
             self.compact(turn);
         }
     }

@@ -227,6 +227,9 @@ impl<P: Payload> Node<P> {
         let cut = Index(upto.0.saturating_sub(self.config.kept)).max(self.log.base().index);
         turn.note(Note::Compacted { mark, bytes: snapshot.bytes() });
         self.log.compact(cut);
+        for (_, progress) in &mut self.leading.progress {
+            progress.catches_up = false;
+        }
         self.forget_memberships(cut);
         self.snapshot = Some(snapshot.clone());
         self.save(Write::Compact(snapshot, cut));

@@ -55,6 +55,8 @@ pub struct Progress<P: Payload> {
     pub since_round: u64,
     /// It has lost what it acknowledged: it is sent nothing until another replica answers for the node.
     pub forgot: bool,
+    /// A snapshot has set out for it since the log was last cut.
+    pub(super) catches_up: bool,
     flights: VecDeque<(Index, u64)>,
     flight_bytes: u64,
 }
@@ -79,6 +81,7 @@ impl<P: Payload> Progress<P> {
             replica,
             since_round: 0,
             forgot: false,
+            catches_up: false,
             flights: VecDeque::new(),
             flight_bytes: 0,
         }

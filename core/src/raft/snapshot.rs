@@ -6,7 +6,7 @@ use super::entry_id::{EntryId, Index};
 use super::message::{Body, Note};
 use super::node::{Node, NodeTurn};
 use super::progress::Stage;
-use crate::base::NodeId;
+use crate::base::{NodeId, Time};
 use alloc::rc::Rc;
 
 /// A snapshot that is arriving.
@@ -37,7 +37,23 @@ impl<P: Payload> Node<P> {
         let node = *node;
         turn.note(Note::SnapshotSent { to: node, mark: snapshot.mark, bytes: snapshot.bytes() });
         progress.stage = Stage::Snapshot { snapshot, offset: 0, since: turn.now };
+        progress.catches_up = true;
         self.send_piece(node, turn);
+    }
+
+    /// True if a node that was sent a snapshot still needs the log behind it. If that were cut, it would need the next snapshot,
+    /// and under load so on for ever. It is not waited for once it is silent, or the log outweighs the snapshot and a window.
+    #[cold]
+    pub(super) fn is_log_needed(&self, now: Time) -> bool {
+        let most = self.config.window_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
+        // On a slow wire one piece holds up all heartbeats for longer than an election's wait.
+        let silence = self.config.election.1.scaled(1_000);
+        self.log.bytes() <= most
+            && self.leading.progress.iter().any(|(_, it)| {
+                it.catches_up
+                    && it.matched.0 + self.config.kept < self.applied.0
+                    && it.heard_at.is_some_and(|at| now.since(at) <= silence)
+            })
     }
 
     fn send_piece(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {

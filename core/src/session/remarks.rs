@@ -7,7 +7,7 @@
 use super::Session;
 use super::name::split;
 use super::number::Reading;
-use crate::base::{NodeId, Time};
+use crate::base::{NodeId, Span, Time};
 use crate::scenario::check::{leader_of, names_of};
 use crate::scenario::replicas::mistaken;
 use crate::scenario::{Claim, Command, Diagnostic, Expected, Statement, When};
@@ -124,7 +124,7 @@ impl Session {
         all.filter(|it| matches!(it.what, Command::Nemesis(_))).map(|it| it.line).collect()
     }
 
-    /// Orders that somebody refused. A refusal names no order: it is about the last one before it.
+    /// Orders that somebody refused. A refusal names no line: it is about the last order before it, or one of the last second whose names it quotes.
     fn refused(&self, found: &mut Vec<Diagnostic>) {
         let refusals = self.timeline.refusals();
         if refusals.is_empty() {
@@ -141,10 +141,15 @@ impl Session {
                 node.is_none_or(|node| node.cluster == ordered.party)
                     && self.last_time(ordered.statement, refusal.at).is_some()
             };
-            let last = orders
-                .iter()
-                .filter(given)
-                .max_by_key(|ordered| self.last_time(ordered.statement, refusal.at));
+            let quoted = refusal.text.split('"').nth(1).unwrap_or_default();
+            let last = orders.iter().filter(given).max_by_key(|Ordered { statement, .. }| {
+                let at = self.last_time(statement, refusal.at);
+                let is_fresh = at.is_some_and(|at| refusal.at.since(at) < Span::seconds(1));
+                let said = self.text.get(statement.span.0 as usize..statement.span.1 as usize);
+                let words = said.filter(|_| is_fresh).unwrap_or_default().split_whitespace();
+                let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
+                (names.filter(|word| quoted.split(' ').any(|it| it == *word)).count(), at)
+            });
             // Several nodes may refuse the same.
             let why = refusal.text.split_once(' ').map_or("", |(_, why)| why);
             let is_told = |line: u32| {
@@ -519,6 +524,14 @@ mod tests {
         let lines: Vec<u32> = told.iter().map(|it| it.0).collect();
         assert_eq!(lines, [5, 6], "{told:?}");
         assert!(told[0].1.contains("takes part already"), "{told:?}");
+    }
+
+    #[test]
+    fn a_refusal_is_not_laid_to_an_order_that_came_just_after() {
+        let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s9 to g2\nat 1001ms move s0 to g2\nend 3s\n";
+        assert_eq!(told(&ended(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2]);
+        let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s0 to g1\nat 1800ms cancel-move s0\nend 3s\n";
+        assert_eq!(told(&ended(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2, 3]);
     }
 
     #[test]

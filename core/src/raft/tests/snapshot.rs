@@ -65,6 +65,17 @@ fn a_snapshot_goes_over_in_pieces_and_the_log_follows() {
 }
 
 #[test]
+fn the_log_is_needed_while_a_snapshot_goes_to_a_node_that_is_heard() {
+    let mut net = behind();
+    assert!(!net.node(0).is_log_needed(net.now));
+    begin(&mut net);
+    assert!(net.node(0).is_log_needed(net.now + Span::seconds(1)));
+    assert!(!net.node(0).is_log_needed(net.now + Span::seconds(4)));
+    net.settle();
+    assert!(!net.node(0).is_log_needed(net.now));
+}
+
+#[test]
 fn a_lost_piece_is_sent_again_after_a_while() {
     let mut net = behind();
     begin(&mut net);

@@ -45,6 +45,12 @@ pub(super) struct Copy {
     again: Span,
     /// How many bytes a piece has.
     bytes: u64,
+    /// The shortest time in which a piece was answered, since one was not.
+    quickest: Span,
+    /// How long it waits at first for the answer to a piece.
+    patience: Span,
+    /// The last piece was not answered in time.
+    is_late: bool,
     /// When it asked last how far the copy is.
     asked: Option<Time>,
     /// When it first found no room under the limit for its next piece, and when last.
@@ -62,6 +68,9 @@ impl Default for Copy {
             named: None,
             again: AGAIN,
             bytes: PIECE,
+            quickest: LONGEST,
+            patience: AGAIN,
+            is_late: false,
             asked: None,
             in_line: None,
         }
@@ -69,6 +78,29 @@ impl Default for Copy {
 }
 
 impl Copy {
+    /// How it goes on once the new owner has come to a mark.
+    fn answered(&self, mark: Mark, now: Time) -> Self {
+        let Self { mut bytes, mut quickest, mut patience, asked, .. } = *self;
+        let took = self.sent.map_or(LONGEST, |(at, _)| now.since(at));
+        let mut quick = QUICK;
+        if self.is_late {
+            // Karn's rule: nobody knows which of its sendings is answered.
+            quickest = LONGEST;
+            if bytes == SMALLEST {
+                patience = patience.scaled(200).min(AGAIN.scaled(400));
+            }
+        } else if mark != self.mark {
+            // Far away every answer takes long, whatever the size of its piece.
+            quickest = quickest.min(took);
+            quick = quickest.scaled(125).min(patience).max(QUICK);
+            patience = patience.min(took.scaled(200)).max(AGAIN);
+        }
+        if took < quick {
+            bytes = (bytes * 2).min(PIECE);
+        }
+        Self { mark, bytes, quickest, patience, again: patience, asked, ..Self::default() }
+    }
+
     /// The new owner has single writes beyond what was known.
     pub(super) fn learn(&mut self, mark: Mark) {
         if mark.round == self.mark.round && mark.cursor.is_none() && mark.from > self.mark.from {
@@ -155,7 +187,7 @@ impl Server {
             // Nobody has answered: somebody else may lead the new owner.
             copy.again = Span(copy.again.0 * 2).min(LONGEST);
             copy.bytes = (copy.bytes / 4).max(SMALLEST);
-            copy.sent = None;
+            (copy.sent, copy.is_late) = (None, true);
             // Once for all copies that went there: or three of them would go round three machines, each to the same as before.
             if self.target(parcel.to, turn.id) == copy.to.map(|(_, node)| node) {
                 self.turn_to_next(parcel.to);
@@ -287,7 +319,7 @@ impl Server {
             return;
         }
         for copy in self.copies.values_mut() {
-            (copy.sent, copy.again) = (None, AGAIN);
+            (copy.sent, copy.again) = (None, copy.patience);
         }
         self.recalled.clear();
         self.double_to(group, turn);
@@ -302,13 +334,10 @@ impl Server {
         turn: &mut ProcessTurn<'_>,
     ) {
         let Some(copy) = self.copies.get_mut(&key) else { return };
-        let before = core::mem::take(copy);
-        let is_quick = before.sent.is_some_and(|(at, _)| turn.now.since(at) < QUICK);
-        let bytes = if is_quick { (before.bytes * 2).min(PIECE) } else { before.bytes };
         if let Some(stream) = self.streams.get_mut(&key) {
             stream.forget_before(mark.from);
         }
-        *copy = Copy { mark, awaited, bytes, asked: before.asked, ..Copy::default() };
+        *copy = Copy { awaited, ..copy.answered(mark, turn.now) };
         // Others may have waited for room on the wire.
         self.attend_all(turn);
     }
