@@ -205,7 +205,7 @@ pub fn of_expected(heads: &[Figure], names: &[String], wanted: &[String]) -> Str
             let like = |end: &Cell| cells.iter().filter(|it| it.0.shown == end.shown).count() - 1;
             let end = |end: &(&Cell, &String)| match like(end.0) {
                 0 => with(end),
-                more => format!("{} and {more} more", with(end)),
+                more => format!("{} ({} and {more} more)", end.0.shown, end.1),
             };
             let is_odd = |(_, rest): &(_, &(&Cell, &String))| like(rest.0) + 2 == cells.len();
             match [(least, most), (most, least)].into_iter().find(is_odd) {
@@ -351,7 +351,7 @@ mod tests {
         let plain = |values: [i64; 4]| said(values.map(|it| (it, None)));
         assert_eq!(plain([1, 0, 1, 1]), "Keys moved: 0 with b, 1 with all others.");
         assert_eq!(plain([0, 0, 0, 1]), "Keys moved: 1 with d, 0 with all others.");
-        assert_eq!(plain([0, 0, 1, 2]), "Keys moved: from 0 with a and 1 more to 2 with d.");
+        assert_eq!(plain([0, 0, 1, 2]), "Keys moved: from 0 (a and 1 more) to 2 with d.");
         let marked = [(0, None), (9, Some(Mark::Best)), (20, None), (89, Some(Mark::Worst))];
         assert_eq!(said(marked), "Keys moved: from 9 with b to 89 with d.");
     }

@@ -151,8 +151,35 @@ pub fn SpaceTime(
         let place = drawn.lives.iter().position(|life| life.0 == id).unwrap_or(0);
         AXIS + life(place, drawn.lives.len(), height())
     };
+    let chosen = move |drawn: &Picture| {
+        drawn.passages.iter().find(|it| player.is_chosen(&Chosen::Event(it.seq))).cloned()
+    };
+    // Left and right are the timeline's.
+    let walk = move |event: web_sys::KeyboardEvent| {
+        let is_back = match event.key().as_str() {
+            "ArrowUp" => true,
+            "ArrowDown" => false,
+            _ => return,
+        };
+        event.prevent_default();
+        event.stop_propagation();
+        let next = drawn.with_untracked(|drawn| {
+            let (from, all) = (chosen(drawn), drawn.passages.iter().map(|it| it.seq));
+            let all = all.filter(|seq| {
+                from.as_ref().is_none_or(|it| if is_back { *seq < it.seq } else { *seq > it.seq })
+            });
+            if is_back { all.max() } else { all.min() }
+        });
+        if let Some(seq) = next {
+            player.choose(Chosen::Event(seq), false);
+        }
+    };
     view! {
-        <div class="spacetime" node_ref=node data-role="spacetime">
+        <div class="spacetime" node_ref=node data-role="spacetime" tabindex="0" role="application"
+            aria-label="Messages. Up and down choose one." on:keydown=walk>
+            <p class="spacetime-keys" role="status">
+                {move || drawn.with(chosen).map_or_else(|| "↑ ↓ choose a message".to_owned(), |it| it.text)}
+            </p>
             <svg
                 width=move || short(size.get().0)
                 height=move || short(size.get().1)
@@ -263,7 +290,8 @@ fn Line(
         format!("translate({},{}) rotate({})", short(NAMES + line.x2), short(line.y2), short(turn));
     let shape = if lost { "M-4 -4L4 4M4 -4L-4 4" } else { "M-7 -3.5L0 0L-7 3.5" };
     view! {
-        <g class=format!("passage {form}") class:lost=lost on:click=move |_| player.choose(Chosen::Event(seq), false)>
+        <g class=format!("passage {form}") class:lost=lost class:chosen=move || player.is_chosen(&Chosen::Event(seq))
+            on:click=move |_| player.choose(Chosen::Event(seq), false)>
             <title>{text}</title>
             <path class="passage-reach" d=path.clone()></path>
             <path class="passage-line" d=path></path>
