@@ -88,7 +88,7 @@ pub(super) fn kills(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.shows("[data-role=event-panel]", "Kill coordinator before it leaves")?;
     // The next message is a vote, and the one before that the question again.
     lab.key_on("[data-role=spacetime]", "ArrowDown")?;
-    lab.shows("[data-role=event-panel]", "Kill n")?;
+    lab.shows("[data-role=event-panel]", "Kill coordinator before this")?;
     let is_chosen = format!("return {passage}.classList.contains('chosen')");
     lab.until("the next message", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == false))?;
     lab.0.window.key("ArrowUp")?;
