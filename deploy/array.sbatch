@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # A sweep as a job array of Slurm: every task takes its part and writes one file.
 #
-#   sbatch deploy/array.sbatch static/scenarios/raft-nemesis.lab 1..100001 parts
+#   sbatch deploy/array.sbatch static/scenarios/raft/raft-nemesis.lab 1..100001 parts
 #
 # When all tasks are done: `lab merge parts/part-*.jsonl`. It names the seeds that are missing. Tasks that
 # were killed run again by their numbers, and every seed counts once:
 #
-#   sbatch --array=3,7 deploy/array.sbatch static/scenarios/raft-nemesis.lab 1..100001 parts
+#   sbatch --array=3,7 deploy/array.sbatch static/scenarios/raft/raft-nemesis.lab 1..100001 parts
 #
 #SBATCH --job-name=shardlab-sweep
 #SBATCH --array=0-19

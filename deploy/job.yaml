@@ -1,6 +1,6 @@
 # A sweep as an indexed Job of Kubernetes: every pod takes its part and writes one file to a shared volume.
 #
-#   kubectl create configmap shardlab-scenario --from-file=scenario.lab=static/scenarios/raft-nemesis.lab
+#   kubectl create configmap shardlab-scenario --from-file=scenario.lab=static/scenarios/raft/raft-nemesis.lab
 #   kubectl apply --filename deploy/job.yaml
 #
 # When the Job is complete, copy the files from the volume and join them: `lab merge part-*.jsonl`.

@@ -9,7 +9,7 @@ on:
     inputs:
       scenario:
         description: The scenario file
-        default: static/scenarios/raft-nemesis.lab
+        default: static/scenarios/raft/raft-nemesis.lab
       seeds:
         description: Seeds from A up to, but without, B
         default: 1..100001

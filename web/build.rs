@@ -24,12 +24,16 @@ const LABS: [(&str, &str); 6] = [
 fn main() -> std::io::Result<()> {
     let folder = Path::new("../static/scenarios");
     println!("cargo:rerun-if-changed={}", folder.display());
-    let mut files: Vec<PathBuf> = match std::fs::read_dir(folder) {
-        Ok(entries) => entries.filter_map(|entry| entry.ok().map(|entry| entry.path())).collect(),
-        Err(_) => Vec::new(),
-    };
+    let mut files: Vec<PathBuf> = Vec::new();
+    for lab in std::fs::read_dir(folder)?.flatten().filter(|lab| lab.path().is_dir()) {
+        files.extend(std::fs::read_dir(lab.path())?.flatten().map(|file| file.path()));
+    }
     files.retain(|file| file.extension().is_some_and(|kind| kind == "lab"));
-    files.sort();
+    files.sort_by(|a, b| a.file_name().cmp(&b.file_name()));
+    // Links identify a scenario by its file name alone.
+    for pair in files.windows(2) {
+        assert_ne!(pair[0].file_name(), pair[1].file_name(), "duplicate scenario name");
+    }
     let mut headers = String::from("static HEADERS: &[Header] = &[\n");
     let mut arms = vec![String::new(); LABS.len() + 1];
     for file in files {

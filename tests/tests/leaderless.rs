@@ -8,7 +8,7 @@ use shardlab::tenant::quorum::fact::{LEAVES, copies, hints, notable, trees};
 
 /// The run of a scenario of the gallery at a moment.
 fn at(name: &str, moment: u64) -> Session {
-    let file = place::root().join("static/scenarios").join(name);
+    let file = place::root().join("static/scenarios/quorum").join(name);
     let text = fs::read_to_string(file).expect("the scenario is there");
     let mut session = Session::open(&text);
     while !session.compute(1_000) {}

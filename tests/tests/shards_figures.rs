@@ -343,7 +343,7 @@ fn a_read_of_the_past_is_not_stale_and_one_that_is_refused_has_failed() {
 
 #[test]
 fn a_scan_of_a_snapshot_finds_one_moment_in_two_groups() {
-    let text = include_str!("../../static/scenarios/region-versions.lab");
+    let text = include_str!("../../static/scenarios/shards/region-versions.lab");
     let session = held(text);
     let found = events(&session).into_iter().filter(|it| it.text.contains(" as of 1.5"));
     let groups: Vec<String> = found.map(|it| it.text).collect();

@@ -323,7 +323,9 @@ mod tests {
     #[cfg(not(target_arch = "wasm32"))]
     fn every_text_is_that_of_its_file() {
         for Header { name, .. } in HEADERS {
-            let file = format!("{}/../static/scenarios/{name}.lab", env!("CARGO_MANIFEST_DIR"));
+            let labs = std::fs::read_dir("../static/scenarios").expect("the gallery").flatten();
+            let mut files = labs.map(|lab| lab.path().join(format!("{name}.lab")));
+            let file = files.find(|file| file.exists()).expect("a lab has the scenario");
             assert_eq!(named(name), std::fs::read_to_string(file).expect("its file"));
         }
     }

@@ -312,7 +312,7 @@ mod tests {
 
     #[test]
     fn a_lock_is_shown_where_its_key_lies_unless_a_cut_has_lost_it() {
-        let text = include_str!("../../../../static/scenarios/region-locks.lab");
+        let text = include_str!("../../../../static/scenarios/shards/region-locks.lab");
         let shown = |text: &str, at: u64| {
             let mut session = Session::open(text);
             while !session.compute(10_000) {}
