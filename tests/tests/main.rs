@@ -28,6 +28,7 @@ mod shards_crash;
 mod shards_figures;
 mod sketches;
 mod sql;
+mod sql_atomicity;
 mod sql_data;
 mod sql_faults;
 mod sql_halts;

@@ -9,6 +9,7 @@ use shardlab::base::{Patience, Rng, patience};
 use shardlab::session::Session;
 use shardlab::sql::{Cluster, Settings};
 use shardlab::tenant::sql::Process;
+use shardlab::tenant::sql::client::TRANSACTION_LOST;
 use shardlab::tenant::sql::fact::{SqlFact, sql};
 use shardlab::tenant::sql::message::{Came, Outcome};
 use shardlab::tenant::sql::order;
@@ -397,8 +398,7 @@ fn what_a_transaction_sees_outlives_a_restart() {
             at 4s carl: run \"select sum(balance) from accounts\"\nend 8s\nexpect right-answers\n"
         ));
         let ann = came(&session, "ann");
-        // The gateway forgets who was in a transaction, and says so to nobody: the next statement stands alone.
-        let last = if who == "n1" { "400" } else { "404" };
+        let last = if who == "n1" { "400" } else { TRANSACTION_LOST };
         assert_eq!(ann.last().map(String::as_str), Some(last), "{who}: {ann:?}");
         assert_eq!(came(&session, "carl"), ["404"], "{who}");
         let verdicts = session.verdicts();

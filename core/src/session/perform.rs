@@ -139,7 +139,8 @@ fn own(run: &mut Run, means: &Means<'_>, order: &OwnOrder, out: Out<'_>) {
         }
     };
     each(run, &nodes, |run, node| {
-        if let Some(request) = own.asks(&run.world, &run.nodes, node) {
+        let built = Rc::make_mut(&mut run.built).as_mut_slice();
+        if let Some(request) = own.asks(built, &run.world, &run.nodes, node) {
             run.world.request(node, request, out);
         }
     });

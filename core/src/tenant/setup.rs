@@ -284,8 +284,11 @@ pub trait Setup: Sized {
     }
 
     /// What an order of its own asks of one of its nodes; nothing if that one does not understand it.
+    ///
+    /// Called once per order and node, even if the node is down. Client-side state belongs in `Built`, which is checkpointed.
     fn obey(
         _: &Self::Own,
+        _: &mut Self::Built,
         _: Site<'_, Self::Process>,
         _: NodeId,
     ) -> Option<<Self::Process as Machine>::Request> {

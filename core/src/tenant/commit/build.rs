@@ -116,7 +116,12 @@ impl Setup for Spec {
         order::read(word, reader)
     }
 
-    fn obey(deed: &Deed, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
+    fn obey(
+        deed: &Deed,
+        _: &mut Self::Built,
+        site: Site<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
         deed.request(matches!(site.config(node)?, Config::Clients(_)))
     }
 

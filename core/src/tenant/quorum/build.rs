@@ -66,7 +66,12 @@ impl Setup for Spec {
         Ok((reader.names("the names of nodes, such as n1 n2")?, Repair))
     }
 
-    fn obey(_: &Repair, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
+    fn obey(
+        _: &Repair,
+        _: &mut Self::Built,
+        site: Site<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
         matches!(site.config(node)?, Config::Node(_)).then_some(Request::Repair)
     }
 

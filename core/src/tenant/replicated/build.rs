@@ -78,7 +78,12 @@ impl Setup for Spec {
         order::read(word, reader)
     }
 
-    fn obey(own: &order::Own, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
+    fn obey(
+        own: &order::Own,
+        _: &mut Self::Built,
+        site: Site<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
         order::obey(own, site, node)
     }
 

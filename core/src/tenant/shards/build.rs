@@ -266,7 +266,12 @@ impl Setup for Spec {
     }
 
     /// Every controller hears of it, as nobody outside knows who leads.
-    fn obey(deed: &Deed, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
+    fn obey(
+        deed: &Deed,
+        _: &mut Self::Built,
+        site: Site<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
         let Config::Server(config) = site.config(node)? else { return None };
         let machine = |name: &str| {
             let stores =

@@ -73,9 +73,7 @@ impl Laws {
             Came::Done(_) => false,
         };
         if failed {
-            self.answers.remove(&session);
-            self.one.spoil(session, ends.is_some() || *within == Some(true));
-            self.drain();
+            self.abort(person, ends.is_some() || *within == Some(true));
             return None;
         }
         if let Some(ends) = &ends {
@@ -90,6 +88,14 @@ impl Laws {
             self.answers.remove(&session);
         }
         wrong
+    }
+
+    /// Fails a person's transaction, and optionally ends its block.
+    pub(super) fn abort(&mut self, person: &Rc<str>, ends_block: bool) {
+        let session = self.session(person);
+        self.answers.remove(&session);
+        self.one.spoil(session, ends_block);
+        self.drain();
     }
 
     /// The gateway was off: all transactions are gone but for those that it commits.

@@ -1,6 +1,7 @@
 //! A gateway and its shards, from the text into the world.
 
 use super::bugs::Bug;
+use super::client::Clients;
 use super::machine::{Config, Setting};
 use super::order::{self, Deed};
 use super::{Process, Request, Spec, words};
@@ -16,9 +17,12 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The gateway; what is kept of a party has a type of its own in each tenant.
-#[derive(Clone, Copy, Debug)]
-pub struct Door(NodeId);
+/// The state of a cluster outside its nodes: the gateway's address and its clients.
+#[derive(Clone, Debug)]
+pub struct Door {
+    gateway: NodeId,
+    clients: Clients,
+}
 
 impl Setup for Spec {
     type Built = Door;
@@ -71,9 +75,14 @@ impl Setup for Spec {
         deed.person = who.into();
     }
 
-    fn obey(deed: &Deed, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
+    fn obey(
+        deed: &Deed,
+        built: &mut Door,
+        site: Site<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
         let is_gateway = matches!(site.config(node), Some(Config::Gateway(_)));
-        is_gateway.then(|| Request::Run(deed.clone()))
+        is_gateway.then(|| Request::Run(deed.clone(), built.clients.send(deed)))
     }
 
     fn counts(&self, word: &str) -> bool {
@@ -131,10 +140,10 @@ impl Setup for Spec {
                 world.preset_work(node, WorkChange { entry, ..WorkChange::default() });
             }
         }
-        Door(gateway)
+        Door { gateway, clients: Clients::default() }
     }
 
     fn desk(built: &Door) -> NodeId {
-        built.0
+        built.gateway
     }
 }

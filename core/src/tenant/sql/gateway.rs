@@ -1,5 +1,6 @@
 //! The gateway: it takes statements, leads them from round to round, and says in time what they came to.
 
+use super::client::{ClientStatus, TRANSACTION_LOST, ends_block};
 use super::machine::{Kept, Process, Setting};
 use super::message::{Came, Message, Note, Outcome, Timer, Told};
 use super::order::Deed;
@@ -10,9 +11,9 @@ use crate::machine::Turn;
 use crate::metric::Histogram;
 use crate::sql::gateway::{Gateway as Engine, Job, Turn as Next};
 use crate::sql::parse::parse;
-use crate::sql::parse::statement::Statement;
+use crate::sql::parse::statement::{Control, Statement};
 use crate::sql::shard::Answer;
-use crate::sql::{Dialect, Settings};
+use crate::sql::{Dialect, Problem, Settings};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
@@ -24,6 +25,8 @@ const SIDE_BY_SIDE: usize = 64;
 const LINE_MAX: usize = 10_000;
 /// So many answers must have come before one knows how long they take.
 const KNOWN: u64 = 50;
+/// Transaction IDs reserved per microsecond of the monotonic clock, which keeps running across restarts.
+const TRANSACTION_IDS_PER_MICROSECOND: u64 = 1 << 14;
 
 /// What a gateway must not forget.
 #[derive(Clone, Debug)]
@@ -62,7 +65,7 @@ pub struct Gateway {
     waits: Histogram,
     /// Those who have asked anything: their places are the numbers of their sessions.
     people: Vec<Rc<str>>,
-    /// There was a transaction since it started.
+    /// A transaction has begun, in this process or before a restart.
     has_begun: bool,
     /// The place of what it told last.
     told: u64,
@@ -94,14 +97,14 @@ impl Gateway {
             ways: Vec::new(),
             waits: Histogram::default(),
             people: books.map_or_else(Vec::new, |books| books.people.clone()),
-            has_begun: false,
+            has_begun: books.is_some_and(|books| !books.people.is_empty()),
             told: 0,
         };
         gateway.engine.reset_options();
         let ways = books.map_or(&[][..], |books| &books.ways);
-        if !gateway.people.is_empty() {
-            // A number for each microsecond: so none comes twice.
-            gateway.engine.transactions.crash(turn.now.0 / 1_000_000);
+        // Shards may hold writes under transaction IDs that never reached this disk. Reusing one would commit those writes.
+        gateway.engine.transactions.crash(turn.now.0 * TRANSACTION_IDS_PER_MICROSECOND);
+        if gateway.has_begun {
             let committed = ways.iter().filter(|way| way.wish.within.is_some());
             turn.note(Note::Back(committed.map(|way| way.wish.person.clone()).collect()));
         }
@@ -162,14 +165,16 @@ impl Gateway {
     }
 
     /// Somebody runs statements, one after the other.
-    pub(super) fn run(&mut self, deed: &Deed, turn: Out<'_, '_>) {
+    pub(super) fn run(&mut self, deed: &Deed, mut status: ClientStatus, turn: Out<'_, '_>) {
         let session = self.session(&deed.person);
         let batch = self.next;
         let statements = parse(&deed.text, Dialect::Postgres).unwrap_or_default();
         for (statement, span) in statements {
-            if self.line.len() == LINE_MAX {
+            let (in_block, is_cancelled) = (status.in_block, self.line.len() >= LINE_MAX);
+            if is_cancelled && !in_block {
                 break;
             }
+            status.advance(&statement);
             let text = deed.text.get(span.from as usize..span.to as usize).unwrap_or_default();
             // Places in messages are those of the statement itself.
             let own = parse(text, Dialect::Postgres).ok().and_then(|mut own| own.pop());
@@ -177,7 +182,7 @@ impl Gateway {
             let (number, person, since) = (self.next, deed.person.clone(), turn.now);
             self.next = self.next.wrapping_add(1);
             // Its time begins once the statement before it is done.
-            if number == batch {
+            if number == batch && !is_cancelled {
                 turn.arm(Timer::Timeout(number), self.setting.timeout);
             }
             self.line.push_back(Wish {
@@ -189,7 +194,12 @@ impl Gateway {
                 since,
                 session,
                 within: None,
+                in_block,
+                is_cancelled,
             });
+            if is_cancelled {
+                break;
+            }
         }
         self.flow(turn);
     }
@@ -205,6 +215,9 @@ impl Gateway {
     fn gate(&self, wish: &Wish) -> Gate {
         let transactions = &self.engine.transactions;
         let gate = |is_free: bool, other: Gate| if is_free { Gate::Open } else { other };
+        if wish.is_cancelled {
+            return gate(self.ways.iter().all(|way| way.wish.session != wish.session), Gate::Own);
+        }
         let is_plain = !wish.is_control() && !self.engine.is_linked(&wish.statement);
         if transactions.is_idle() && is_plain {
             if wish.is_change() {
@@ -262,12 +275,51 @@ impl Gateway {
                 Gate::Own => behind.push(wish.session),
                 Gate::Open => {
                     let Some(wish) = self.line.remove(at) else { return false };
-                    self.start(wish, turn);
+                    if wish.is_cancelled {
+                        self.abort(&wish, turn);
+                    } else if self.has_lost_transaction(&wish) {
+                        self.reject(&wish, turn);
+                    } else {
+                        self.start(wish, turn);
+                    }
                     return true;
                 }
             }
         }
         false
+    }
+
+    /// Fails the transaction of a cancelled statement.
+    fn abort(&mut self, wish: &Wish, turn: Out<'_, '_>) {
+        let transactions = &mut self.engine.transactions;
+        if !transactions.is_open(wish.session) {
+            return;
+        }
+        let ends_block = ends_block(&wish.statement);
+        if ends_block {
+            transactions.end(wish.session);
+        } else {
+            transactions.spoil(wish.session);
+        }
+        self.told += 1;
+        turn.note(Note::Aborted { person: wish.person.clone(), ends_block, order: self.told });
+    }
+
+    /// Whether a statement needs a transaction that died in a crash, or whose BEGIN never ran.
+    fn has_lost_transaction(&self, wish: &Wish) -> bool {
+        wish.in_block
+            && !self.engine.transactions.is_open(wish.session)
+            && !matches!(*wish.statement, Statement::Control(Control::Rollback))
+    }
+
+    /// Rejects a statement of a lost transaction, and skips the rest of its request.
+    fn reject(&mut self, wish: &Wish, turn: Out<'_, '_>) {
+        let problem = Problem::new(TRANSACTION_LOST)
+            .hint("the gateway restarted or BEGIN never ran; roll back and retry");
+        turn.disarm(Timer::Timeout(wish.number));
+        self.line.retain(|other| other.batch != wish.batch);
+        self.told += 1;
+        self.tell(wish, Came::Refused(problem), None, turn);
     }
 
     fn start(&mut self, mut wish: Wish, turn: Out<'_, '_>) {
@@ -477,6 +529,10 @@ impl Gateway {
             Timer::Again(number) | Timer::Hedge(number) => {
                 let at = self.ways.iter().position(|way| way.wish.number == number);
                 if let Some(at) = at {
+                    if self.ways[at].is_bound {
+                        // A timer from the previous round must not announce a decision that is not durable yet.
+                        turn.fence();
+                    }
                     self.ways[at].turn_to_others();
                     self.send(&self.ways[at], turn);
                 }
@@ -495,12 +551,17 @@ impl Gateway {
                 self.line.retain(|other| other.batch != wish.batch);
                 self.told += 1;
                 self.tell(&wish, Came::Silent(silent), None, turn);
+                if wish.in_block {
+                    self.line.insert(at, Wish { is_cancelled: true, ..wish });
+                }
             }
             return self.flow(turn);
         }
         let Some(at) = self.ways.iter().position(|way| way.wish.number == number) else { return };
         let silent = self.ways[at].silent();
         if self.ways[at].is_bound {
+            // The client is promised that the change will complete, so the decision must be durable.
+            turn.fence();
             self.told += 1;
             let way = &self.ways[at];
             self.tell(&way.wish, Came::Open(silent), Some(way), turn);

@@ -9,6 +9,7 @@
 //! transaction commits there when the gateway says that it has. That gives the same answers, as the gateway locks rows in the
 //! order in which statements begin.
 
+use super::client::TRANSACTION_LOST;
 use super::machine::Config;
 use super::measure::Measures;
 use super::message::{Came, Note, Outcome};
@@ -120,6 +121,8 @@ impl Laws {
         let Outcome { text, came, .. } = outcome;
         let wanted = match came {
             Came::Silent(_) | Came::Open(_) => return None,
+            // The statement never ran.
+            Came::Refused(problem) if problem.message == TRANSACTION_LOST => return None,
             // One machine never scatters.
             Came::Refused(problem) if problem.message == SCATTERS => return None,
             // Nor does it meet the limits of a node where a shard does.
@@ -181,7 +184,7 @@ impl Laws {
         }
         let order = match note {
             Note::Ended(outcome) => outcome.order,
-            Note::Within(.., order) => *order,
+            Note::Within(.., order) | Note::Aborted { order, .. } => *order,
             Note::Back(people) => {
                 self.early.clear();
                 self.next = 1;
@@ -217,6 +220,10 @@ impl Laws {
             Note::Ended(outcome) => self.judge(outcome),
             Note::Within(person, text, alone, _) => {
                 self.begins(person, text, *alone);
+                None
+            }
+            Note::Aborted { person, ends_block, .. } => {
+                self.abort(person, *ends_block);
                 None
             }
             Note::Back(_) | Note::Began(..) | Note::Waits(..) => None,

@@ -124,8 +124,8 @@ impl Machine for Process {
 
     fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
         match (self, input) {
-            (Self::Gateway(it), Input::Request { request: Request::Run(deed), .. }) => {
-                it.run(&deed, turn);
+            (Self::Gateway(it), Input::Request { request: Request::Run(deed, status), .. }) => {
+                it.run(&deed, status, turn);
             }
             (Self::Gateway(it), Input::Message { from, message: Message::Tell(told) }) => {
                 it.hear(from, &told, turn);

@@ -177,7 +177,11 @@ impl Measure for Measures {
                 Came::Silent(_) | Came::Open(_) => Some(Tried::Failed),
                 Came::Done(_) | Came::Part(..) | Came::Refused(_) => None,
             },
-            Note::Began(..) | Note::Within(..) | Note::Waits(..) | Note::Back(_) => None,
+            Note::Began(..)
+            | Note::Within(..)
+            | Note::Waits(..)
+            | Note::Back(_)
+            | Note::Aborted { .. } => None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! What a gateway and its shards say to each other, and their trace annotations.
 
+use super::client::ClientStatus;
 use super::cost::Cost;
 use super::order::Deed;
 use crate::base::hash::tagged;
@@ -119,11 +120,17 @@ impl Message {
 /// What comes from outside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Somebody runs SQL.
-    Run(Deed),
+    /// Somebody runs SQL, starting from this transaction status.
+    Run(Deed, ClientStatus),
 }
 
-tagged!(Request { 0 Run(a) });
+impl Hash for Request {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        // The status follows from earlier requests, which the trace hash covers already.
+        let Self::Run(deed, _) = self;
+        (0_u8, deed).hash(state);
+    }
+}
 
 /// Alarms of a gateway, by the number of a statement. A shard sets none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -152,9 +159,21 @@ pub enum Note {
     Waits(Rc<str>, Rc<str>, Rc<[Rc<str>]>),
     /// The gateway was off: all transactions are gone but for those of these people, which it commits.
     Back(Rc<[Rc<str>]>),
+    /// A transaction failed because one of its statements was dropped from the queue.
+    Aborted {
+        /// The owner of the session.
+        person: Rc<str>,
+        /// The dropped statement would have ended the block, so the session has left it.
+        ends_block: bool,
+        /// Sequence number among the gateway's reports.
+        order: u64,
+    },
 }
 
-tagged!(Note { 0 Began(a, b), 1 Ended(a), 2 Within(a, b, c, d), 3 Waits(a, b, c), 4 Back(a) });
+tagged!(Note {
+    0 Began(a, b), 1 Ended(a), 2 Within(a, b, c, d), 3 Waits(a, b, c), 4 Back(a),
+    5 Aborted { person, ends_block, order },
+});
 
 /// What a statement came to.
 #[derive(Clone, Debug)]

@@ -15,6 +15,9 @@
 //! commit; the gateway keeps all locks. A commit asks all shards first whether they have everything on their disks, then it is
 //! written down here, then they are told. Who is silent before that makes the transaction fail, later nothing can.
 //!
+//! **A transaction block fails as a whole.** After a statement in it times out, or the gateway restarts, every statement up to
+//! COMMIT or ROLLBACK fails (`client.rs`).
+//!
 //! **A query ends in time.** A shard that does not answer within the timeout is named, and there is no answer without it. A
 //! statement that has not changed anything yet ends so, too. One that has begun to change rows goes on until every shard has
 //! confirmed it: who asked is told that this is open, and the others wait. The gateway has written down what it asks for
@@ -26,6 +29,7 @@ mod beside;
 pub mod bugs;
 pub mod build;
 mod caused;
+pub mod client;
 pub mod cost;
 pub mod fact;
 pub mod gateway;

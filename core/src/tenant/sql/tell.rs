@@ -85,7 +85,7 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::Run(deed) => format!("{}: {}", deed.person, short(&deed.text)),
+        Request::Run(deed, _) => format!("{}: {}", deed.person, short(&deed.text)),
     }
 }
 
@@ -163,6 +163,11 @@ pub fn note(note: &Note, _: &NodeTable) -> Told {
             let text = format!("{person} waits for the transaction of {whom}: {}", short(text));
             Told::new(Lane::Operation, "waits", text)
         }
+        Note::Aborted { person, .. } => {
+            let text =
+                format!("aborts the transaction of {person}: one of its statements never ran");
+            Told::new(Lane::Operation, "gone", text)
+        }
         Note::Back(people) if people.is_empty() => {
             Told::new(Lane::Operation, "gone", String::from("all open transactions are gone"))
         }
@@ -177,7 +182,11 @@ pub fn note(note: &Note, _: &NodeTable) -> Told {
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
-        Note::Began(..) | Note::Within(..) | Note::Waits(..) | Note::Back(_) => None,
+        Note::Began(..)
+        | Note::Within(..)
+        | Note::Waits(..)
+        | Note::Back(_)
+        | Note::Aborted { .. } => None,
         Note::Ended(outcome) => match outcome.came {
             Came::Done(_) | Came::Part(..) => Some(("answered", node)),
             Came::Refused(_) => None,
@@ -195,7 +204,7 @@ pub fn mark(note: &Note) -> Mark {
             Came::Refused(_) | Came::Silent(_) | Came::Open(_) | Came::Part(..) => Mark::Placed,
         },
         Note::Began(..) | Note::Within(..) => Mark::Quiet,
-        Note::Waits(..) | Note::Back(_) => Mark::Placed,
+        Note::Waits(..) | Note::Back(_) | Note::Aborted { .. } => Mark::Placed,
     }
 }
 

@@ -27,6 +27,10 @@ pub(super) struct Wish {
     pub session: u32,
     /// Whether it is part of a transaction, once it has begun; true if that has no other statement.
     pub within: Option<bool>,
+    /// The client sent the statement inside a transaction block, so it must never run in autocommit mode.
+    pub in_block: bool,
+    /// The statement will not run. It stays queued to fail its transaction after the session's earlier statements.
+    pub is_cancelled: bool,
 }
 
 impl Wish {

@@ -109,6 +109,7 @@ macro_rules! setups {
             #[must_use]
             pub fn asks(
                 &self,
+                built: &mut [Built],
                 world: &World<Process>,
                 nodes: &NodeTable,
                 node: NodeId,
@@ -118,7 +119,8 @@ macro_rules! setups {
                     $(Self::$Name(order) => {
                         let site = Site::new(world, nodes, party);
                         site.config(node)?;
-                        <$folder::Spec as Setup>::obey(order, site, node).map(Request::$Name)
+                        let Built::$Name(built) = built.get_mut(party)? else { return None };
+                        <$folder::Spec as Setup>::obey(order, built, site, node).map(Request::$Name)
                     })*
                 }
             }

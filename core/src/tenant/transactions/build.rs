@@ -88,7 +88,12 @@ impl Setup for Spec {
         }
     }
 
-    fn obey(deed: &Deed, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
+    fn obey(
+        deed: &Deed,
+        _: &mut Self::Built,
+        site: Site<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
         let config = site.config(node);
         let sits = matches!(config, Some(Config::Database(_) | Config::Terminals(_)));
         sits.then(|| Request::Do(deed.clone()))
