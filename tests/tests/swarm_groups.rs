@@ -6,9 +6,9 @@ use std::rc::Rc;
 
 use shardlab::base::hash::mix;
 use shardlab::base::{NodeId, Rng, Span};
-use shardlab::check::raft::Laws;
 use shardlab::client::{Op, Verb};
 use shardlab::raft::host::{App, Config, GroupId, Host, Member, Note, Request, Waking};
+use shardlab::raft::invariants::Laws;
 use shardlab::raft::machine::Request as RaftRequest;
 use shardlab::raft::{self, Index, Membership, Payload, Role};
 use shardlab::sim::{Cut, DiskProfile, Event, Fault, Kind, LinkProfile, Power, Side, World};

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use shardlab::base::{NodeId, Rng, Span, Spread, Time};
-use shardlab::check::raft::{Laws, Sometimes};
 use shardlab::machine::RequestId;
 use shardlab::raft::bug::Bugs;
+use shardlab::raft::invariants::{Laws, Sometimes};
 use shardlab::raft::machine::{Reply, Request};
 use shardlab::raft::{Body, Config, Index, Membership, Message, Role};
 use shardlab::sim::{DiskProfile, Event, Fault, Kind, LinkProfile, Power, World};

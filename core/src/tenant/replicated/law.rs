@@ -7,7 +7,7 @@
 use super::kv::Kv;
 use super::{Config, Note, Process};
 use crate::base::{NodeId, NodeTable};
-use crate::check::raft as check;
+use crate::raft::invariants as check;
 use crate::metric::Common;
 use crate::raft::disk::Damage;
 use crate::raft::{self, Membership};

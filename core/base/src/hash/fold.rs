@@ -1,0 +1,210 @@
+//! The digest of a value, and how one is kept at hand of what is told to many.
+
+use super::mix;
+use crate::wide::product;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use core::ops::Deref;
+
+/// A hasher with the same answer on every machine: sizes count as 64 bits, whatever the host has.
+pub type Fold = Words<Sum>;
+
+/// What a value is to a hasher, word by word.
+#[derive(Clone, Debug, Default)]
+pub struct Words<S>(S);
+
+/// What becomes of the words.
+pub trait Sink {
+    /// Takes the next word.
+    fn take(&mut self, word: u64);
+    /// Takes many, each with its lowest byte first.
+    fn take_all(&mut self, words: &[[u8; 8]]);
+    /// One number for all that were taken.
+    fn sum(&self) -> u64;
+}
+
+/// They are folded into one.
+#[derive(Clone, Debug, Default)]
+pub struct Sum(u64);
+
+/// The sum after one more word.
+#[inline(always)]
+fn folded(sum: u64, word: u64) -> u64 {
+    let one = sum ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
+    let (high, low) = product(one, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
+    sum.rotate_left(23) ^ low ^ high
+}
+
+impl Sink for Sum {
+    #[inline]
+    fn take(&mut self, word: u64) {
+        self.0 = folded(self.0, word);
+    }
+
+    fn take_all(&mut self, mut words: &[[u8; 8]]) {
+        let mut sum = self.0;
+        while let [word, rest @ ..] = words {
+            (sum, words) = (folded(sum, u64::from_le_bytes(*word)), rest);
+        }
+        self.0 = sum;
+    }
+
+    fn sum(&self) -> u64 {
+        mix(self.0)
+    }
+}
+
+/// They are written down, to be folded more than once.
+impl Sink for Vec<u8> {
+    fn take(&mut self, word: u64) {
+        self.take_all(&[word.to_le_bytes()]);
+    }
+
+    fn take_all(&mut self, words: &[[u8; 8]]) {
+        self.extend_from_slice(words.as_flattened());
+    }
+
+    fn sum(&self) -> u64 {
+        Fold::of(self)
+    }
+}
+
+impl Fold {
+    /// The digest of one value.
+    #[must_use]
+    pub fn of<T: Hash + ?Sized>(value: &T) -> u64 {
+        let mut fold = Self::default();
+        value.hash(&mut fold);
+        fold.finish()
+    }
+}
+
+impl<S: Sink> Hasher for Words<S> {
+    fn finish(&self) -> u64 {
+        self.0.sum()
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        let (words, rest) = bytes.as_chunks();
+        self.0.take_all(words);
+        if !rest.is_empty() {
+            let mut word = [0; 8];
+            word[..rest.len()].copy_from_slice(rest);
+            self.0.take(u64::from_le_bytes(word) ^ (rest.len() as u64) << 56);
+        }
+    }
+
+    fn write_u8(&mut self, number: u8) {
+        self.0.take(u64::from(number));
+    }
+    fn write_u16(&mut self, number: u16) {
+        self.0.take(u64::from(number));
+    }
+    fn write_u32(&mut self, number: u32) {
+        self.0.take(u64::from(number));
+    }
+    fn write_u64(&mut self, number: u64) {
+        self.0.take(number);
+    }
+    fn write_usize(&mut self, number: usize) {
+        self.0.take(number as u64);
+    }
+    fn write_i8(&mut self, number: i8) {
+        self.0.take(number as u64);
+    }
+    fn write_i16(&mut self, number: i16) {
+        self.0.take(number as u64);
+    }
+    fn write_i32(&mut self, number: i32) {
+        self.0.take(number as u64);
+    }
+    fn write_i64(&mut self, number: i64) {
+        self.0.take(number as u64);
+    }
+    fn write_isize(&mut self, number: isize) {
+        self.0.take(number as u64);
+    }
+}
+
+/// A large value that is sent to many: each message that holds it counts with all of it, so what it is to a hasher is
+/// worked out once.
+#[derive(Debug)]
+pub struct Published<T>(Rc<(T, Vec<u8>)>);
+
+/// A value of more bytes than these counts by its digest: a map of a thousand nodes goes to a thousand nodes in one turn.
+const SPELLED_MAX: usize = 1 << 16;
+
+impl<T: Hash> Published<T> {
+    /// A value that does not change any more.
+    #[must_use]
+    pub fn new(value: T) -> Self {
+        let mut words = Words(Vec::new());
+        value.hash(&mut words);
+        if words.0.len() > SPELLED_MAX {
+            words.0 = words.finish().to_le_bytes().into();
+        }
+        Self(Rc::new((value, words.0)))
+    }
+}
+
+impl<T> Clone for Published<T> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<T> Deref for Published<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0.0
+    }
+}
+
+/// Counts as the value does, or as its digest.
+impl<T> Hash for Published<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write(&self.0.1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::position;
+    use super::*;
+
+    #[test]
+    fn what_is_sent_to_many_counts_as_it_would_alone() {
+        let value = (1_u8, "a name of some length", [7_i64, -7], Some(3_usize), ());
+        let sent = Published::new(value);
+        assert_eq!(Fold::of(&sent), Fold::of(&value));
+        assert_eq!(Fold::of(&(9_u32, &sent, "b")), Fold::of(&(9_u32, value, "b")));
+        assert_eq!(sent.1, value.1);
+    }
+
+    #[test]
+    fn a_very_large_value_costs_one_word_and_all_of_it_counts() {
+        let large = |last: u32| Published::new((alloc::vec![Some(1_u32); SPELLED_MAX], last));
+        assert_eq!(large(1).0.1.len(), 8);
+        assert_ne!(Fold::of(&large(1)), Fold::of(&large(2)));
+    }
+
+    #[test]
+    fn the_digest_is_pinned() {
+        // Old links and old golden files hold hashes made of these: they may never change.
+        assert_eq!(Fold::of(&(1_u32, "n1", 7_u64)), 15_717_688_703_185_704_811);
+        assert_eq!(position("user:1"), 4_276_021_600_403_166_465);
+        assert_ne!(Fold::of("ab"), Fold::of("ba"));
+        assert_ne!(Fold::of(&[0_u8; 3]), Fold::of(&[0_u8; 4]));
+    }
+
+    #[test]
+    fn sizes_and_discriminants_count_the_same_on_every_host() {
+        let mut wide = Fold::default();
+        5_usize.hash(&mut wide);
+        let mut fixed = Fold::default();
+        5_u64.hash(&mut fixed);
+        assert_eq!(wide.finish(), fixed.finish());
+    }
+}

@@ -1,0 +1,139 @@
+//! A map by numbers whose copies share all their entries.
+//!
+//! Changes are written into a journal that lies over the sorted entries, and go down to those when it is full. So a checkpoint
+//! costs a thousand shards little, of which each is used once or twice before the next one.
+
+use super::carry::{Bytes, Carry};
+use super::hash::mix;
+use super::journal::Journal;
+use super::vec_map::VecMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+/// The map.
+#[derive(Clone, Debug)]
+pub struct Layered<V> {
+    recent: Journal<(u64, V), RECENT_MAX>,
+    older: Option<Rc<VecMap<u64, V>>>,
+    /// A Bloom filter of the keys: most that are not there are not looked for.
+    filter: [u64; 4],
+    len: u32,
+}
+
+/// The journal has room for so many changes.
+const RECENT_MAX: usize = 32;
+
+/// The word and the bit of a key in the filter.
+fn bit(key: u64) -> (usize, u64) {
+    let bits = mix(key);
+    ((bits >> 62) as usize, 1 << (bits & 63))
+}
+
+impl<V> Default for Layered<V> {
+    fn default() -> Self {
+        Self { recent: Journal::default(), older: None, filter: [0; 4], len: 0 }
+    }
+}
+
+impl<V: Clone> From<VecMap<u64, V>> for Layered<V> {
+    fn from(all: VecMap<u64, V>) -> Self {
+        let mut map = Self::default();
+        for (key, value) in all {
+            map.insert(key, value);
+        }
+        map
+    }
+}
+
+impl<V: Clone> Layered<V> {
+    /// How many entries there are.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.len as usize
+    }
+
+    /// True if there are none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// The value of a key.
+    #[must_use]
+    pub fn get(&self, key: &u64) -> Option<&V> {
+        let (word, bit) = bit(*key);
+        if self.filter[word] & bit == 0 {
+            return None;
+        }
+        match self.recent.iter().rfind(|(known, _)| known == key) {
+            Some((_, value)) => Some(value),
+            None => self.older.as_ref()?.seek(key),
+        }
+    }
+
+    /// Gives a key a value.
+    pub fn insert(&mut self, key: u64, value: V) {
+        if self.recent.len() == RECENT_MAX {
+            self.merge();
+        }
+        self.len += u32::from(self.get(&key).is_none());
+        let (word, bit) = bit(key);
+        self.filter[word] |= bit;
+        self.recent.push((key, value));
+    }
+
+    /// Empties the journal into the sorted entries.
+    fn merge(&mut self) -> &mut VecMap<u64, V> {
+        let older = Rc::make_mut(self.older.get_or_insert_default());
+        for (key, value) in core::mem::take(&mut self.recent).iter() {
+            older.insert(*key, value.clone());
+        }
+        older
+    }
+
+    /// All entries in one row.
+    #[must_use]
+    pub fn flat(&self) -> VecMap<u64, V> {
+        core::mem::take(self.clone().merge())
+    }
+}
+
+impl<V: Clone + Carry> Carry for Layered<V> {
+    fn pack(&self, out: &mut Vec<u8>) {
+        self.flat().pack(out);
+    }
+
+    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
+        VecMap::unpack(bytes).map(Self::from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Rng;
+
+    #[test]
+    fn it_is_a_map_and_its_copies_stay_as_they_were() {
+        let mut rng = Rng::derive(1, 3);
+        let (mut map, mut plain, mut copies) = (Layered::default(), VecMap::new(), Vec::new());
+        for value in 0..1_000 {
+            let key = rng.below(value / 4 + 1);
+            map.insert(key, value);
+            plain.insert(key, value);
+            if rng.chance(200_000) {
+                copies.push((map.clone(), plain.clone()));
+            }
+        }
+        assert!(copies.iter().any(|(map, _)| map.recent.len() == RECENT_MAX));
+        // Every other copy goes on, as after a seek.
+        for (map, plain) in copies.iter_mut().step_by(2) {
+            map.insert(299, 1_000);
+            plain.insert(299, 1_000);
+        }
+        for (map, plain) in copies {
+            assert!((0..300).all(|key| map.get(&key) == plain.get(&key)));
+            assert_eq!((map.len(), map.flat()), (plain.len(), plain));
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Explains an abort: which two statements met, and on which row.
+
+use super::engine::Engine;
+use super::statement::read_by;
+use super::transaction::State;
+use super::{Filter, Key, Statement, TransactionId, Value};
+use alloc::vec::Vec;
+use shardlab_base::paged::PagedMap;
+
+/// The conflict for which a transaction was refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Clash {
+    /// The row.
+    pub key: Key,
+    /// The statement of the refused transaction.
+    pub own: Statement,
+    /// The other transaction.
+    pub other: TransactionId,
+    /// Its statement.
+    pub theirs: Statement,
+    /// Of a deadlock: the transactions from the refused one on, each with the row on which it waits for the next.
+    pub cycle: Vec<(TransactionId, Key)>,
+}
+
+/// A statement, and the rows that it wrote with their old and new values.
+#[derive(Clone, Debug)]
+struct Line {
+    statement: Statement,
+    wrote: Vec<(Key, [Option<Value>; 2])>,
+}
+
+/// The statements of the transactions that are not forgotten, and the clashes that nobody has asked for yet.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Journal {
+    lines: PagedMap<TransactionId, Vec<Line>>,
+    clashes: Vec<(TransactionId, Clash)>,
+}
+
+impl Journal {
+    pub(super) fn begin(&mut self, by: TransactionId, statement: Statement) {
+        self.lines.of(by).push(Line { statement, wrote: Vec::new() });
+    }
+
+    pub(super) fn wrote(&mut self, by: TransactionId, key: Key, values: [Option<Value>; 2]) {
+        if let Some(line) = self.lines.of(by).last_mut() {
+            line.wrote.push((key, values));
+        }
+    }
+
+    pub(super) fn forget(&mut self, first: TransactionId) {
+        self.lines.forget_before(&first);
+        self.clashes.retain(|(id, _)| *id >= first);
+    }
+
+    fn of(&self, id: TransactionId) -> impl DoubleEndedIterator<Item = &Line> {
+        self.lines.get(&id).into_iter().flatten()
+    }
+
+    fn current(&self, id: TransactionId) -> Option<Statement> {
+        self.of(id).next_back().map(|line| line.statement)
+    }
+
+    /// The statement with the strongest claim to a row: it wrote it, locked it, read it, or locked the gap around it.
+    fn claim(&self, id: TransactionId, key: Key) -> Option<Statement> {
+        let strength = |line: &&Line| {
+            let is_about = read_by(line.statement).is_some_and(|filter| filter.is_about(key));
+            let locks = !matches!(line.statement, Statement::Read(_));
+            (line.wrote.iter().any(|(row, _)| *row == key), is_about, locks)
+        };
+        self.of(id).max_by_key(strength).map(|line| line.statement)
+    }
+
+    /// A row that one transaction has read and another has written, with the read and the write.
+    fn dependency(
+        &self,
+        reader: TransactionId,
+        writer: TransactionId,
+    ) -> Option<(Key, Statement, Statement)> {
+        self.of(writer).find_map(|write| {
+            write.wrote.iter().find_map(|(key, values)| {
+                let fits =
+                    |filter: Filter| values.iter().flatten().any(|it| filter.fits(*key, *it));
+                let read =
+                    self.of(reader).find(|line| read_by(line.statement).is_some_and(fits))?;
+                Some((*key, read.statement, write.statement))
+            })
+        })
+    }
+
+    fn add(
+        &mut self,
+        id: TransactionId,
+        other: TransactionId,
+        key: Key,
+        both: [Option<Statement>; 2],
+    ) {
+        if let [Some(own), Some(theirs)] = both {
+            self.clashes.push((id, Clash { key, own, other, theirs, cycle: Vec::new() }));
+        }
+    }
+}
+
+impl Engine {
+    /// Keeps statements and accesses from now on, for [`Engine::clash`].
+    pub fn keep_statements(&mut self) {
+        self.keep_accesses();
+        self.journal.get_or_insert_default();
+    }
+
+    /// Takes the conflict for which a transaction's last statement was refused.
+    pub fn clash(&mut self, id: TransactionId) -> Option<Clash> {
+        let clashes = &mut self.journal.as_mut()?.clashes;
+        let (_, clash) = clashes.iter().rfind(|(of, _)| *of == id).cloned()?;
+        clashes.retain(|(of, _)| *of != id);
+        Some(clash)
+    }
+
+    /// The current statement of a transaction has reached a row that another one holds or has changed.
+    pub(super) fn explain(&mut self, id: TransactionId, other: TransactionId) {
+        let Some(journal) = &mut self.journal else { return };
+        let key = self.transactions[id.index()].at;
+        journal.add(id, other, key, [journal.current(id), journal.claim(other, key)]);
+    }
+
+    /// A transaction waits for these, and one of them for it. The shortest such cycle is kept.
+    pub(super) fn explain_deadlock(&mut self, id: TransactionId, others: &[TransactionId]) {
+        if self.journal.is_none() {
+            return;
+        }
+        let mut paths: Vec<Vec<TransactionId>> =
+            others.iter().map(|it| Vec::from([id, *it])).collect();
+        let mut at = 0;
+        let path = loop {
+            let Some(path) = paths.get(at).cloned() else { return };
+            let last = path[path.len() - 1];
+            let mut next = self.locks.waits_for(last);
+            if let Some(running) = &self.transactions[last.index()].running
+                && !self.takes_locks(last, running.statement)
+            {
+                next.extend(running.waits_for);
+            }
+            if next.contains(&id) {
+                break path;
+            }
+            next.retain(|other| paths.iter().all(|known| !known.contains(other)));
+            paths.extend(next.iter().map(|other| [&path[..], &[*other]].concat()));
+            at += 1;
+        };
+        self.explain(id, path[1]);
+        if let Some((_, clash)) = self.journal.as_mut().and_then(|it| it.clashes.last_mut()) {
+            clash.cycle = path.iter().map(|it| (*it, self.transactions[it.index()].at)).collect();
+        }
+    }
+
+    /// The current statement of an older transaction has reached a row that this one holds.
+    pub(super) fn explain_wound(&mut self, id: TransactionId, older: TransactionId) {
+        let Some(journal) = &mut self.journal else { return };
+        let key = self.transactions[older.index()].at;
+        journal.add(id, older, key, [journal.claim(id, key), journal.current(older)]);
+    }
+
+    /// Validation has found that another transaction changed a row.
+    pub(super) fn explain_stale(&mut self, id: TransactionId, other: TransactionId, key: Key) {
+        let Some(journal) = &mut self.journal else { return };
+        journal.add(id, other, key, [journal.claim(id, key), journal.claim(other, key)]);
+    }
+
+    /// SSI refuses a transaction only if another one has replaced what it read, and has committed. The first one is named.
+    pub(super) fn explain_dependency(&mut self, id: TransactionId) {
+        let Some(journal) = &mut self.journal else { return };
+        let committed = |other: &TransactionId| match self.transactions[other.index()].state {
+            State::Committed(at) => Some((at, *other)),
+            State::Active | State::Aborted => None,
+        };
+        if let Some((_, other)) = self.conflicts.writers(id).iter().filter_map(committed).min()
+            && let Some((key, read, write)) = journal.dependency(id, other)
+        {
+            journal.add(id, other, key, [Some(read), Some(write)]);
+        }
+    }
+}

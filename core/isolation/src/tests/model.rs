@@ -1,0 +1,93 @@
+//! The store of versions beside a naive list of all versions, which forgets nothing.
+
+use crate::{
+    Answer, Change, Engine, Failure, Filter, Key, Level, ReadOnly, Statement, Step, Timestamp,
+    TransactionId, Value,
+};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use shardlab_base::Rng;
+
+const KEYS: u64 = 200;
+
+fn naive(list: &[(Timestamp, Key, Option<Value>)], at: Timestamp, filter: Filter) -> Step {
+    let seen = list.iter().filter(|(when, key, _)| *when <= at && filter.is_about(*key));
+    let rows: BTreeMap<_, _> = seen.map(|(_, key, value)| (*key, *value)).collect();
+    let rows = rows.into_iter().filter_map(|(key, value)| Some((key, value?)));
+    Step::Done(Answer::Rows(rows.filter(|(key, value)| filter.fits(*key, *value)).collect()))
+}
+
+#[test]
+fn reads_at_any_version_are_those_of_a_list_of_versions() {
+    let (mut collected, mut too_old, mut compared) = (0, 0, 0);
+    for seed in 0..12 {
+        let mut rng = Rng::derive(seed, 20);
+        let rows = (0..KEYS as Key).filter(|key| key % 5 > 0).map(|key| (key, key));
+        let mut engine = Engine::new(rows.clone());
+        let mut list: Vec<_> = rows.map(|(key, value)| (engine.now(), key, Some(value))).collect();
+        let mut readers: Vec<(TransactionId, Timestamp)> = Vec::new();
+        for step in 0..1_000 {
+            if seed % 2 == 1 {
+                // A wall clock that jumps back and forth.
+                engine.observe(Timestamp::at_wall(step + rng.below(20)));
+            }
+            let (key, value) = (rng.below(KEYS) as Key, rng.below(50) as Value);
+            let is_there = list.iter().rfind(|it| it.1 == key).is_some_and(|it| it.2.is_some());
+            let (statement, left) = match is_there {
+                false => (Statement::Insert(key, value), Some(value)),
+                true if seed > 3 && value < 10 => (Statement::Delete(Filter::Key(key)), None),
+                true => (Statement::Update(Filter::Key(key), Change::To(value)), Some(value)),
+            };
+            let writer = engine.begin(Level::RepeatableRead);
+            assert_eq!(
+                engine.execute(writer, statement),
+                Step::Done(Answer::Changed(1)),
+                "no reader blocks a writer"
+            );
+            let filters = [
+                Filter::Key(key),
+                Filter::Range(key - 40, 2 * value as u32),
+                Filter::Value(value),
+                Filter::All,
+            ];
+            if let Some((id, at)) = readers.get(rng.below(4) as usize) {
+                let filter = filters[rng.below(4) as usize];
+                assert_eq!(
+                    engine.execute(*id, Statement::Read(filter)),
+                    naive(&list, *at, filter),
+                    "{seed} {step}"
+                );
+                compared += 1;
+            }
+            if rng.chance(200_000) {
+                engine.abort(writer);
+            } else {
+                engine.commit(writer);
+                assert!(list.last().is_some_and(|last| last.0 < engine.now()));
+                list.push((engine.now(), key, left));
+            }
+            match rng.below(8) {
+                0 => collected += engine.collect(),
+                1 | 2 if !readers.is_empty() => engine.abort(readers.remove(0).0),
+                3 | 4 => {
+                    let (at, ..) = list[list.len() - 1 - rng.below(12) as usize];
+                    match engine.begin_read_only(Level::RepeatableRead, ReadOnly::AsOf(at)) {
+                        Ok(id) => readers.push((id, at)),
+                        Err(why) => {
+                            assert!(
+                                why == Failure::NoSnapshot
+                                    && readers.iter().all(|(_, held)| at < *held)
+                            );
+                            too_old += 1;
+                        }
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+    assert!(
+        collected > 1_000 && too_old > 100 && compared > 2_000,
+        "{collected} {too_old} {compared}"
+    );
+}

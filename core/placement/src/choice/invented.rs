@@ -1,0 +1,223 @@
+//! Rows for somebody who has only the names of the columns: a header line or a `CREATE TABLE`.
+//!
+//! What a column holds is assumed from its name and its type, and each assumption is told.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::COLUMNS_MAX;
+use shardlab_base::Rng;
+use shardlab_base::text::csv::push_row;
+
+const ROWS: u64 = 20_000;
+const TENANTS: u64 = 400;
+const MANY: u64 = 6_000;
+const FEW: u64 = 6;
+
+/// A table that nobody has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Invented {
+    /// Its rows.
+    pub csv: Vec<u8>,
+    /// What is assumed, in a sentence.
+    pub told: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Unique,
+    Time,
+    Few,
+    Tenant,
+    Many,
+}
+
+/// A column and its type, in lower case.
+struct Column {
+    name: String,
+    is: String,
+}
+
+/// Invents the rows of a table with such columns.
+///
+/// # Errors
+/// A sentence about what is missing.
+pub fn table(text: &str) -> Result<Invented, String> {
+    let (columns, primary) = columns(text);
+    let [first, _, ..] = &columns[..] else {
+        return Err(String::from(
+            "Write two columns or more, such as “id, tenant_id, created_at”, or a CREATE TABLE.",
+        ));
+    };
+    let unique = match &primary[..] {
+        [one] => Some(one.clone()),
+        // Of a key of several columns, none is unique by itself.
+        [_, ..] => None,
+        [] if first.name.to_lowercase().ends_with("id") => Some(first.name.clone()),
+        [] => columns.iter().map(|it| &it.name).find(|it| it.eq_ignore_ascii_case("id")).cloned(),
+    };
+    let kinds: Vec<Kind> = columns
+        .iter()
+        .map(|column| match &unique {
+            Some(name) if name.eq_ignore_ascii_case(&column.name) => Kind::Unique,
+            _ => kind(column),
+        })
+        .collect();
+    let (mut rng, mut csv, mut time) = (Rng::derive(0, 2), Vec::new(), 1_767_225_600);
+    push_row(&mut csv, columns.iter().map(|column| column.name.as_str()));
+    for row in 1..=ROWS {
+        time += 1 + rng.below(120);
+        let cells = kinds.iter().map(|kind| match kind {
+            Kind::Unique => format!("{row}"),
+            Kind::Time => format!("{time}"),
+            Kind::Few => format!("v{}", rng.below(FEW)),
+            // Of a few numbers drawn by lot, the lowest one: some tenants have more rows than others.
+            Kind::Tenant => {
+                let drawn = (0..2 + row % 4).map(|_| rng.below(TENANTS)).min();
+                format!("t{}", drawn.unwrap_or_default())
+            }
+            Kind::Many => format!("{}", rng.below(MANY)),
+        });
+        push_row(&mut csv, cells.collect::<Vec<_>>());
+    }
+    let told: Vec<String> = columns
+        .iter()
+        .zip(&kinds)
+        .map(|(Column { name, .. }, kind)| match kind {
+            Kind::Unique => format!("{name} is unique"),
+            Kind::Time => format!("{name} grows"),
+            Kind::Few => format!("{name} has {FEW} values"),
+            Kind::Tenant => format!("{name} has {TENANTS}, none with more than 2 % of the rows"),
+            Kind::Many => format!("{name} has about {MANY}"),
+        })
+        .collect();
+    Ok(Invented { csv, told: format!("Assumed: {}.", told.join("; ")) })
+}
+
+fn kind(column: &Column) -> Kind {
+    let name = column.name.to_lowercase();
+    let named = |words: &[&str]| words.iter().any(|word| name.contains(word));
+    let typed = |words: &[&str]| words.iter().any(|word| column.is.contains(word));
+    let tenants = ["tenant", "org", "shop", "store", "account", "company", "merchant", "workspace"];
+    let few = ["status", "type", "kind", "state", "country", "region", "currency", "lang", "is_"];
+    if typed(&["date", "time"]) || named(&["time", "date", "created"]) || name.ends_with("_at") {
+        Kind::Time
+    } else if typed(&["bool", "enum"]) || named(&few) {
+        Kind::Few
+    } else if named(&tenants) {
+        Kind::Tenant
+    } else {
+        Kind::Many
+    }
+}
+
+/// The columns, and those of the primary key.
+fn columns(text: &str) -> (Vec<Column>, Vec<String>) {
+    let plain: Vec<&str> =
+        text.lines().map(|line| line.split_once("--").map_or(line, |(line, _)| line)).collect();
+    let text = plain.join("\n");
+    let is_sql = text.to_lowercase().contains("create ") && text.contains('(');
+    let (mut columns, mut primary): (Vec<Column>, Vec<String>) = (Vec::new(), Vec::new());
+    let body = if is_sql { inside(&text) } else { &text };
+    for part in parts(body, if is_sql { &[','] } else { &[',', ';', '\t', '\n'] }) {
+        let part = part.trim();
+        let (name, rest) = match part.split_once(char::is_whitespace) {
+            Some((name, rest)) if is_sql => (name, rest.to_lowercase()),
+            _ => (part, String::new()),
+        };
+        let told =
+            ["primary", "constraint", "unique", "foreign", "check", "key", "index", "exclude"];
+        if is_sql && told.iter().any(|it| name.eq_ignore_ascii_case(it)) && part.contains('(') {
+            if part.to_lowercase().contains("primary key") {
+                primary = inside(part).split(',').map(bare).collect();
+            }
+            continue;
+        }
+        let name = bare(name);
+        let known = columns.iter().any(|it| it.name.eq_ignore_ascii_case(&name));
+        if name.is_empty() || known || columns.len() == COLUMNS_MAX {
+            continue;
+        }
+        if rest.contains("primary key") {
+            primary.push(name.clone());
+        }
+        columns.push(Column { name, is: rest });
+    }
+    (columns, primary)
+}
+
+/// A name without its quotation marks.
+fn bare(name: &str) -> String {
+    String::from(name.trim_matches(|it: char| it.is_whitespace() || "\"`'[]".contains(it)))
+}
+
+/// What stands between the first parenthesis and the one that closes it.
+fn inside(text: &str) -> &str {
+    let Some((_, text)) = text.split_once('(') else { return text };
+    let mut depth = 1;
+    let end = text.find(|it| {
+        depth += i32::from(it == '(') - i32::from(it == ')');
+        depth == 0
+    });
+    &text[..end.unwrap_or(text.len())]
+}
+
+/// The parts between commas, but for those in parentheses.
+fn parts<'t>(text: &'t str, ends: &'t [char]) -> impl Iterator<Item = &'t str> {
+    let mut depth = 0;
+    text.split(move |it| {
+        depth += i32::from(it == '(') - i32::from(it == ')');
+        depth == 0 && ends.contains(&it)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn named(text: &str) -> (Vec<String>, Vec<String>) {
+        let (columns, primary) = columns(text);
+        (columns.into_iter().map(|it| it.name).collect(), primary)
+    }
+
+    #[test]
+    fn columns_are_read_from_a_header_or_a_statement() {
+        assert_eq!(named("id, \"tenant id\"\tcreated_at\n").0, ["id", "tenant id", "created_at"]);
+        let sql = "CREATE TABLE orders ( -- of all shops, or not\n  `order_id` bigint NOT NULL,\n  price numeric(10, 2),\n\
+            shop text,\n  PRIMARY KEY (`order_id`),\n  KEY by_shop (shop, price)\n) PARTITION BY HASH (x);";
+        let (columns, primary) = named(sql);
+        assert_eq!(columns, ["order_id", "price", "shop"]);
+        assert_eq!(primary, ["order_id"]);
+        assert_eq!(named("create table t (a int, key text PRIMARY KEY)").1, ["key"]);
+    }
+
+    #[test]
+    fn assumptions_are_told_and_kept() {
+        let made = table("id, tenant_id, status, created_at, note").expect("it has columns");
+        assert_eq!(
+            made.told,
+            "Assumed: id is unique; tenant_id has 400, none with more than 2 % of the rows; status has 6 values; \
+             created_at grows; note has about 6000."
+        );
+        let mut sample = super::super::Sample::new(&made.csv);
+        sample.read(&made.csv, true);
+        let queries = super::super::queries("tenant_id", &sample.names).expect("it is there");
+        let wish = super::super::Wish { nodes: 8, then: 9, queries, guessed: false };
+        let all: Vec<_> = (0..5)
+            .filter_map(|at| {
+                super::super::measure(&sample, &super::super::Key::hashed(&[at]), &wish)
+            })
+            .collect();
+        assert!(all[0].is_unique && all[3].rises && all[2].distinct == 6);
+        assert!(all[1].distinct.abs_diff(400) < 20 && all[1].top.1 < 0.02);
+        assert!(all[4].distinct > 5_000);
+    }
+
+    #[test]
+    fn a_single_column_leaves_no_choice() {
+        for text in ["", "id", "create table t (", "((", "a, A", "--x,y"] {
+            assert!(table(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! Rows of a table, each as likely as any other; all of them, if there are not too many.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use shardlab_base::text::csv::Rows;
+use shardlab_base::{Rng, order};
+
+/// So many rows are kept. A share among them is within a third of a per cent of the whole table's.
+pub const KEPT_MAX: usize = 100_000;
+
+/// More columns than this are not looked at.
+pub const COLUMNS_MAX: usize = 16;
+
+/// One row: its place in the table, and its cells one behind the other.
+#[derive(Clone, Debug, Default)]
+struct Row {
+    number: u64,
+    text: Vec<u8>,
+    ends: Vec<u32>,
+}
+
+impl Row {
+    fn fill(&mut self, number: u64, cells: &[Vec<u8>]) {
+        self.number = number;
+        self.text.clear();
+        self.ends.clear();
+        for cell in cells.iter().take(COLUMNS_MAX) {
+            self.text.extend_from_slice(cell);
+            self.ends.push(self.text.len() as u32);
+        }
+    }
+
+    fn cell(&self, column: usize) -> &[u8] {
+        let end = |at: usize| self.ends.get(at).map_or(self.text.len(), |end| *end as usize);
+        let start = column.checked_sub(1).map_or(0, end);
+        self.text.get(start..end(column)).unwrap_or_default()
+    }
+}
+
+/// What is known of a table that comes in pieces.
+#[derive(Clone, Debug)]
+pub struct Sample {
+    reader: Rows,
+    /// The names of its columns.
+    pub names: Vec<String>,
+    rows: Vec<Row>,
+    /// Rows that were read, kept or not.
+    pub seen: u64,
+    rng: Rng,
+}
+
+impl Sample {
+    /// A table that begins so. Its first row has the names of its columns, unless a cell of it is empty or a number.
+    #[must_use]
+    pub fn new(first: &[u8]) -> Self {
+        let (reader, rng) = (Rows::new(first), Rng::derive(0, 0));
+        Self { reader, names: Vec::new(), rows: Vec::new(), seen: 0, rng }
+    }
+
+    /// Reads the next piece of the table.
+    pub fn read(&mut self, mut piece: &[u8], is_last: bool) {
+        while let Some(cells) = self.reader.next(&mut piece, is_last) {
+            if self.names.is_empty() {
+                let count = cells.len().min(COLUMNS_MAX);
+                let named = |cell: &Vec<u8>| !cell.is_empty() && number(cell).is_none();
+                if cells.iter().all(named) {
+                    let name = |cell: &Vec<u8>| String::from_utf8_lossy(cell).into_owned();
+                    self.names = cells.iter().take(count).map(name).collect();
+                    continue;
+                }
+                self.names = (1..=count).map(|at| format!("column {at}")).collect();
+            }
+            // Each row takes the place of a kept one as rarely as it must for all to be equally likely.
+            let place = if self.rows.len() < KEPT_MAX {
+                self.rows.push(Row::default());
+                self.rows.len() - 1
+            } else {
+                self.rng.below(self.seen + 1) as usize
+            };
+            if let Some(row) = self.rows.get_mut(place) {
+                row.fill(self.seen, cells);
+            }
+            self.seen += 1;
+        }
+    }
+
+    /// How much of a row is under way: one that never ends has a quotation mark too many.
+    #[must_use]
+    pub fn underway(&self) -> usize {
+        self.reader.underway()
+    }
+
+    /// Whether every row was kept, so that all figures are exact.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.seen == self.rows.len() as u64
+    }
+
+    /// How many rows are kept.
+    #[must_use]
+    pub fn kept(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// How many bytes the cells of one of them have.
+    pub(super) fn bytes(&self, row: u32) -> u64 {
+        self.rows.get(row as usize).map_or(0, |row| row.text.len() as u64)
+    }
+
+    /// The cells of some columns in each kept row.
+    pub fn cells<'s>(
+        &'s self,
+        columns: &'s [usize],
+    ) -> impl Iterator<Item = impl Iterator<Item = &'s [u8]> + 's> + 's {
+        self.rows.iter().map(|row| columns.iter().map(|column| row.cell(*column)))
+    }
+
+    /// For each kept row how many have a smaller value in a column, and its own place. Numbers come before words.
+    pub(super) fn ranks(&self, column: usize) -> Vec<(u64, u32)> {
+        let value = |row: &'_ Row| number(row.cell(column)).unwrap_or(f64::INFINITY);
+        let mut rows: Vec<(f64, u32)> = self.rows.iter().map(value).zip(0..).collect();
+        let cell = |row: &(f64, u32)| self.rows[row.1 as usize].cell(column);
+        let compare = |one: &(f64, u32), other: &(f64, u32)| {
+            one.0.total_cmp(&other.0).then_with(|| cell(one).cmp(cell(other)))
+        };
+        order::sort_by(&mut rows, |one, other| compare(one, other).is_lt());
+        let mut ranks = Vec::new();
+        for same in rows.chunk_by(|one, next| compare(one, next).is_eq()) {
+            let before = ranks.len() as u64;
+            ranks.extend(same.iter().map(|row| (before, row.1)));
+        }
+        ranks
+    }
+
+    /// Whether a column grows from row to row, as times and counted ids do: by range, all that is new would go to one
+    /// node.
+    #[must_use]
+    pub fn rises(&self, column: usize) -> bool {
+        // Of what comes in no order, hardly any is the largest so far; of times that come a little late, most are.
+        const MOST: f64 = 0.5;
+        let mut order: Vec<&Row> = self.rows.iter().collect();
+        order::sort_by_key(&mut order, |row| row.number);
+        let (mut largest, mut records) = (None::<(Option<f64>, &[u8])>, 0);
+        for row in &order {
+            let cell = row.cell(column);
+            let value = number(cell);
+            let above = largest.is_none_or(|(most, text)| match (most, value) {
+                (Some(most), Some(value)) => value > most,
+                _ => cell > text,
+            });
+            if above {
+                largest = Some((value, cell));
+                records += 1;
+            }
+        }
+        order.len() > 1 && f64::from(records) >= MOST * order.len() as f64
+    }
+}
+
+fn number(cell: &[u8]) -> Option<f64> {
+    core::str::from_utf8(cell).ok()?.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sample(text: &str) -> Sample {
+        let mut sample = Sample::new(text.as_bytes());
+        sample.read(text.as_bytes(), true);
+        sample
+    }
+
+    #[test]
+    fn names_are_those_of_the_first_row_if_it_has_some() {
+        assert_eq!(sample("id,tenant\n1,a\n").names, ["id", "tenant"]);
+        assert_eq!(sample("id,tenant\n1,a\n").seen, 1);
+        assert_eq!(sample("7,a\n1,a\n").names, ["column 1", "column 2"]);
+        assert_eq!(sample("7,a\n1,a\n").seen, 2);
+        assert_eq!(sample("").names, [""; 0]);
+    }
+
+    #[test]
+    fn rows_that_are_too_short_have_empty_cells() {
+        let sample = sample("id,tenant\n1\n2,b,and more\n");
+        let cells: Vec<Vec<u8>> =
+            sample.cells(&[1]).map(|cells| cells.flatten().copied().collect()).collect();
+        assert_eq!(cells, [b"".to_vec(), b"b".to_vec()]);
+        assert_eq!(sample.cells(&[9]).flatten().flatten().count(), 0);
+    }
+
+    #[test]
+    fn of_a_large_table_every_row_is_as_likely() {
+        let mut text = String::from("row,half\n");
+        for row in 0..300_000 {
+            text.push_str(&format!("{row},{}\n", if row < 150_000 { "first" } else { "second" }));
+        }
+        let sample = sample(&text);
+        assert_eq!((sample.kept(), sample.seen, sample.is_whole()), (KEPT_MAX, 300_000, false));
+        let first = sample.cells(&[1]).flatten().filter(|cell| *cell == b"first").count();
+        assert!(first.abs_diff(KEPT_MAX / 2) < KEPT_MAX / 100, "{first} of the first half");
+        assert!(sample.rises(0) && !sample.rises(1));
+    }
+}

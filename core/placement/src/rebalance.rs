@@ -1,0 +1,206 @@
+//! Which group should own which shard: as even as capacities allow, with as few moves as can be.
+//!
+//! ```text
+//! capacities 1 1 1, ten shards          quotas  3⅓ 3⅓ 3⅓   ──▶   4 3 3
+//! owners before   a a a a a b b b b b   c joins
+//! owners after    a a a a c b b b c c   three moves; nobody else loses anything
+//! ```
+//!
+//! The fair share of a group is `shards · capacity / all capacities`. A group gets that number rounded down
+//! or up, and which groups are rounded up is where moves can be saved: first those that have more than
+//! their share already. What a group has beyond its number goes to those that have less.
+//!
+//! **Invariant:** the result depends on the sets of groups and owners, not on the order in which groups are
+//! given, so every replica of a controller finds the same one.
+
+pub mod costs;
+
+use alloc::vec::Vec;
+use shardlab_base::order::sort_by_key;
+use shardlab_base::vec_map::VecMap;
+
+/// A group that may own shards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Member<G> {
+    /// Which.
+    pub group: G,
+    /// How much it can bear, compared with others; nothing at all if zero.
+    pub capacity: u32,
+}
+
+/// How many shards a group should have.
+#[derive(Clone, Copy, Debug)]
+struct Quota<G> {
+    group: G,
+    /// How many it has now.
+    has: u64,
+    /// Its fair share, rounded down.
+    low: u64,
+    /// What was cut off by that.
+    rest: u64,
+}
+
+/// How many shards each group should have, by group.
+fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> VecMap<G, usize> {
+    let whole: u64 = members.iter().map(|it| u64::from(it.capacity)).sum();
+    let count = owners.len() as u64;
+    let mut all: Vec<Quota<G>> = members
+        .iter()
+        .filter(|it| it.capacity > 0)
+        .map(|it| {
+            let share = count * u64::from(it.capacity);
+            let has = owners.iter().filter(|owner| **owner == Some(it.group)).count() as u64;
+            Quota { group: it.group, has, low: share / whole, rest: share % whole }
+        })
+        .collect();
+    // Who has more than its share keeps one more for free; then who misses most of its share.
+    sort_by_key(&mut all, |it| (it.has <= it.low, u64::MAX - it.rest, it.group));
+    let mut left = count - all.iter().map(|it| it.low).sum::<u64>().min(count);
+    let mut quotas = VecMap::new();
+    for it in &all {
+        let up = it.rest > 0 && left > 0;
+        left -= u64::from(up);
+        quotas.insert(it.group, (it.low + u64::from(up)) as usize);
+    }
+    quotas
+}
+
+/// The owners of all shards after groups have come or gone. Without a group that can bear anything nobody
+/// owns anything.
+#[must_use]
+pub fn rebalance<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> Vec<Option<G>> {
+    let mut room = quotas(owners, members);
+    let mut after: Vec<Option<G>> = owners
+        .iter()
+        .map(|owner| {
+            let room = room.get_mut(owner.as_ref()?).filter(|room| **room > 0)?;
+            *room -= 1;
+            *owner
+        })
+        .collect();
+    let mut free = room.iter().flat_map(|(group, room)| core::iter::repeat_n(*group, *room));
+    for owner in after.iter_mut().filter(|owner| owner.is_none()) {
+        *owner = free.next();
+    }
+    after
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec;
+    use shardlab_base::Rng;
+
+    type Owners = Vec<Option<u32>>;
+
+    fn members(capacities: &[u32]) -> Vec<Member<u32>> {
+        (1..)
+            .zip(capacities)
+            .map(|(group, capacity)| Member { group, capacity: *capacity })
+            .collect()
+    }
+
+    fn moves(before: &[Option<u32>], after: &[Option<u32>]) -> usize {
+        before.iter().zip(after).filter(|(one, other)| one != other).count()
+    }
+
+    /// Every group has its fair share, rounded down or up.
+    fn is_fair(owners: &[Option<u32>], members: &[Member<u32>]) -> bool {
+        let whole: usize = members.iter().map(|it| it.capacity as usize).sum();
+        members.iter().all(|it| {
+            let has = owners.iter().filter(|owner| **owner == Some(it.group)).count();
+            let share = owners.len() * it.capacity as usize;
+            (share / whole..=share.div_ceil(whole)).contains(&has)
+        }) && owners.iter().all(|owner| members.iter().any(|it| Some(it.group) == *owner))
+    }
+
+    fn any(rng: &mut Rng, shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
+        // Some owners have gone, some shards have none yet.
+        let owner = |rng: &mut Rng| Some(rng.below(groups + 2) as u32).filter(|group| *group > 0);
+        let owners = (0..rng.between(1, shards)).map(|_| owner(rng)).collect();
+        let capacities: Vec<u32> = (0..groups)
+            .map(|_| if rng.chance(500_000) { 1 } else { rng.below(4) as u32 })
+            .collect();
+        (owners, members(&capacities))
+    }
+
+    /// The fewest moves to any fair state, found by trying all.
+    fn fewest(before: &[Option<u32>], members: &[Member<u32>]) -> usize {
+        let base = members.len();
+        let all = (0..base.pow(before.len() as u32)).map(|number| {
+            let mut rest = number;
+            let owners: Owners = before
+                .iter()
+                .map(|_| {
+                    let group = members[rest % base].group;
+                    rest /= base;
+                    Some(group)
+                })
+                .collect();
+            owners
+        });
+        let fair = all.filter(|owners| is_fair(owners, members));
+        fair.map(|owners| moves(before, &owners)).min().expect("some state is fair")
+    }
+
+    #[test]
+    fn no_fair_state_is_nearer() {
+        let mut rng = Rng::derive(7, 1);
+        let mut moved = 0;
+        for _ in 0..400 {
+            let (before, members) = any(&mut rng, 6, 3);
+            if members.iter().all(|it| it.capacity == 0) {
+                continue;
+            }
+            let after = rebalance(&before, &members);
+            assert!(is_fair(&after, &members), "{before:?} {members:?} {after:?}");
+            let (had, least) = (moves(&before, &after), fewest(&before, &members));
+            assert_eq!(had, least, "{before:?} {members:?} {after:?}");
+            moved += had;
+        }
+        assert!(moved > 400);
+    }
+
+    #[test]
+    fn many_shards_are_shared_out_fairly_in_whatever_order_groups_are_told() {
+        let mut rng = Rng::derive(7, 2);
+        for _ in 0..300 {
+            let (before, mut members) = any(&mut rng, 200, 12);
+            if members.iter().all(|it| it.capacity == 0) {
+                continue;
+            }
+            let after = rebalance(&before, &members);
+            assert!(is_fair(&after, &members));
+            // What is fair stays as it is.
+            assert_eq!(rebalance(&after, &members), after);
+            for place in 0..members.len() {
+                let other = rng.below(members.len() as u64) as usize;
+                members.swap(place, other);
+            }
+            assert_eq!(rebalance(&before, &members), after);
+        }
+    }
+
+    #[test]
+    fn groups_that_come_and_go_move_what_they_must() {
+        let mut owners: Owners = vec![None; 10];
+        owners = rebalance(&owners, &members(&[1]));
+        assert!(owners.iter().all(|owner| *owner == Some(1)));
+        let two = rebalance(&owners, &members(&[1, 1]));
+        assert_eq!(moves(&owners, &two), 5);
+        let three = rebalance(&two, &members(&[1, 1, 1]));
+        assert_eq!(moves(&two, &three), 3);
+        // Only what the second group had finds another owner.
+        let gone = rebalance(&three, &members(&[1, 0, 1]));
+        let had = three.iter().filter(|owner| **owner == Some(2)).count();
+        assert_eq!(moves(&three, &gone), had);
+        assert_eq!(rebalance(&gone, &[]), vec![None; 10]);
+    }
+
+    #[test]
+    fn who_can_bear_more_has_more() {
+        let owners = rebalance(&[None; 12], &members(&[1, 2, 3]));
+        let count = |group| owners.iter().filter(|owner| **owner == Some(group)).count();
+        assert_eq!([count(1), count(2), count(3)], [2, 4, 6]);
+    }
+}

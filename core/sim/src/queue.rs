@@ -1,0 +1,258 @@
+//! What is due, soonest first: a heap of small keys over a slab of things.
+//!
+//! Most of what is put in is due at once or after one passage, and most of what waits is timeouts. So the former stands in a
+//! short sorted row, and does not have to pass the latter.
+//!
+//! Hot paths index slices: compiled for size, indexing a `Vec` is a call.
+
+use alloc::vec::Vec;
+use shardlab_base::{Span, Time, order};
+
+/// Things that are due at a time; among equal times, in the order in which they were put.
+#[derive(Clone, Debug)]
+pub struct Queue<T> {
+    heap: Vec<u128>,
+    /// Keys that are not in the heap, the soonest last.
+    near: Vec<u128>,
+    /// What is due before this may stand there.
+    horizon: Time,
+    slab: Vec<Option<T>>,
+    free: Vec<u32>,
+    count: u32,
+}
+
+/// Four children a parent: half the levels of a binary heap, and neighbours in one cache line.
+const ARITY: usize = 4;
+/// The row takes what is due so soon after the last thing that was taken out, and at most so many.
+const NEAR: Span = Span::millis(8);
+const NEAR_MAX: usize = 32;
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self {
+            heap: Vec::new(),
+            near: Vec::new(),
+            horizon: Time::ZERO,
+            slab: Vec::new(),
+            free: Vec::new(),
+            count: 0,
+        }
+    }
+}
+
+impl<T> Queue<T> {
+    /// Puts a thing in, due at a time.
+    #[inline]
+    pub fn put(&mut self, due: Time, thing: T) {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.slab.push(None);
+            (self.slab.len() - 1) as u32
+        });
+        self.slab.as_mut_slice()[slot as usize].get_or_insert(thing);
+        self.enter(due, slot);
+    }
+
+    fn enter(&mut self, due: Time, slot: u32) {
+        let key = u128::from(due.0) << 64 | u128::from(self.count) << 32 | u128::from(slot);
+        self.count = self.count.wrapping_add(1);
+        if due >= self.horizon || self.near.len() >= NEAR_MAX {
+            self.heap.push(key);
+            return self.rise(self.heap.len() - 1);
+        }
+        let mut at = self.near.len();
+        self.near.push(key);
+        let near = self.near.as_mut_slice();
+        while at > 0 && (near[at - 1] >> 64) as u64 <= due.0 {
+            near[at] = near[at - 1];
+            at -= 1;
+        }
+        near[at] = key;
+    }
+
+    /// When the next thing is due.
+    #[must_use]
+    pub fn due(&self) -> Option<Time> {
+        let time = |key: &u128| Time((key >> 64) as u64);
+        Time::earlier(self.near.last().map(time), self.heap.first().map(time))
+    }
+
+    /// Takes the next thing out.
+    #[inline]
+    pub fn take(&mut self) -> Option<(Time, T)> {
+        let key = match (self.near.last(), self.heap.first()) {
+            (near, Some(&far)) if near.is_none_or(|near| far < *near) => {
+                let last = self.heap.pop()?;
+                if !self.heap.is_empty() {
+                    self.sink(last);
+                }
+                far
+            }
+            _ => self.near.pop()?,
+        };
+        self.horizon = Time((key >> 64) as u64) + NEAR;
+        let slot = key as u32;
+        self.free.push(slot);
+        let thing = self.slab.as_mut_slice()[slot as usize].take()?;
+        Some((Time((key >> 64) as u64), thing))
+    }
+
+    /// Everything that is due, soonest first.
+    #[must_use]
+    pub fn sorted(&self) -> Vec<(Time, &T)> {
+        let mut keys = self.near.clone();
+        keys.extend_from_slice(&self.heap);
+        order::sort(&mut keys);
+        keys.iter()
+            .filter_map(|key| {
+                let thing = self.slab[*key as u32 as usize].as_ref()?;
+                Some((Time((key >> 64) as u64), thing))
+            })
+            .collect()
+    }
+
+    /// Everything that is due, in no order.
+    pub fn iter(&self) -> impl Iterator<Item = (Time, &T)> {
+        self.near.iter().chain(&self.heap).filter_map(|key| {
+            let thing = self.slab[*key as u32 as usize].as_ref()?;
+            Some((Time((key >> 64) as u64), thing))
+        })
+    }
+
+    /// Takes out the first thing, soonest first, that answers to `wanted`.
+    pub fn pluck(&mut self, mut wanted: impl FnMut(Time, &T) -> bool) -> Option<(Time, T)> {
+        self.heap.append(&mut self.near);
+        // A sorted list is a heap.
+        order::sort(&mut self.heap);
+        let at = self.heap.iter().position(|key| {
+            self.slab[*key as u32 as usize]
+                .as_ref()
+                .is_some_and(|thing| wanted(Time((key >> 64) as u64), thing))
+        })?;
+        let key = self.heap.remove(at);
+        self.free.push(key as u32);
+        let thing = self.slab[key as u32 as usize].take()?;
+        Some((Time((key >> 64) as u64), thing))
+    }
+
+    /// How many things are due.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.heap.len() + self.near.len()
+    }
+
+    /// True if nothing is due.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn rise(&mut self, mut at: usize) {
+        let heap = self.heap.as_mut_slice();
+        let key = heap[at];
+        while at > 0 {
+            let parent = (at - 1) / ARITY;
+            if heap[parent] <= key {
+                break;
+            }
+            heap[at] = heap[parent];
+            at = parent;
+        }
+        heap[at] = key;
+    }
+
+    fn sink(&mut self, key: u128) {
+        let heap = self.heap.as_mut_slice();
+        let mut at = 0;
+        let len = heap.len();
+        loop {
+            let first = at * ARITY + 1;
+            if first >= len {
+                break;
+            }
+            let (least, next) = match heap.get(first..first + ARITY) {
+                // Two and two, and then the better ones: a processor chooses so without a guess.
+                Some(&[one, two, three, four]) => {
+                    let left = if two < one { (first + 1, two) } else { (first, one) };
+                    let right = if four < three { (first + 3, four) } else { (first + 2, three) };
+                    if right.1 < left.1 { right } else { left }
+                }
+                _ => {
+                    let mut best = (first, heap[first]);
+                    let mut other = first + 1;
+                    while other < len {
+                        if heap[other] < best.1 {
+                            best = (other, heap[other]);
+                        }
+                        other += 1;
+                    }
+                    best
+                }
+            };
+            if key <= next {
+                break;
+            }
+            heap[at] = next;
+            at = least;
+        }
+        heap[at] = key;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_base::Rng;
+
+    #[test]
+    fn things_come_out_by_time_and_then_by_turn() {
+        let mut rng = Rng::derive(1, 1);
+        let mut queue = Queue::default();
+        for number in 0..2_000_u64 {
+            queue.put(Time(rng.below(50)), number);
+            if rng.chance(300_000) {
+                let _ = queue.take();
+            }
+        }
+        let mut last = (Time::ZERO, 0);
+        while let Some((due, number)) = queue.take() {
+            assert!((due, number) >= last, "{due:?} {number} after {last:?}");
+            last = (due, number);
+        }
+    }
+
+    #[test]
+    fn what_is_near_and_what_is_far_come_out_as_from_one_sorted_list() {
+        let (mut rng, mut now) = (Rng::derive(1, 2), Time::ZERO);
+        let (mut queue, mut list) = (Queue::default(), Vec::new());
+        let mut was_full = false;
+        for number in 0..5_000_u64 {
+            // It fills and empties in turns.
+            if rng.chance(if number % 400 < 200 { 800_000 } else { 200_000 }) {
+                let due = now + Span::millis(rng.below(16));
+                queue.put(due, number);
+                list.insert(list.partition_point(|it| *it < (due, number)), (due, number));
+            } else if number % 97 == 0 {
+                let at = list.iter().position(|it| it.1 % 3 == 0);
+                assert_eq!(queue.pluck(|_, it| it % 3 == 0), at.map(|at| list.remove(at)));
+            } else {
+                now = queue.due().unwrap_or(now);
+                assert_eq!(queue.take(), (!list.is_empty()).then(|| list.remove(0)));
+            }
+            assert_eq!(queue.due(), list.first().map(|it| it.0));
+            assert_eq!((queue.len(), queue.iter().count()), (list.len(), list.len()));
+            was_full |= queue.near.len() == NEAR_MAX;
+        }
+        assert!(was_full);
+    }
+
+    #[test]
+    fn plucking_takes_the_soonest_that_fits_and_leaves_the_rest_in_order() {
+        let mut queue = Queue::default();
+        for number in [5_u64, 3, 8, 4, 9, 1] {
+            queue.put(Time(number), number);
+        }
+        assert_eq!(queue.pluck(|_, number| number % 4 == 0), Some((Time(4), 4)));
+        let rest: Vec<u64> = core::iter::from_fn(|| queue.take()).map(|(_, n)| n).collect();
+        assert_eq!(rest, [1, 3, 5, 8, 9]);
+    }
+}

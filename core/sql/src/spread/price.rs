@@ -1,0 +1,63 @@
+//! What a way to do something costs on the wire.
+
+use super::Planner;
+use crate::plan::{ColumnId, Ids};
+use crate::value::Type;
+use alloc::format;
+use alloc::string::String;
+
+/// About what travels between a gateway and its shards. The bytes are those of rows.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Price {
+    rows: u64,
+    pub(super) bytes: u64,
+    messages: u64,
+    pub(super) rounds: u64,
+}
+
+impl Price {
+    /// These rows as the answer of so many shards.
+    pub(super) fn asked(self, shards: usize) -> Self {
+        Self { messages: 2 * shards as u64, rounds: 1, ..self }
+    }
+
+    /// These rows so many times.
+    pub(super) fn times(self, copies: usize) -> Self {
+        let times = |it: u64| it.saturating_mul(copies as u64);
+        Self { rows: times(self.rows), bytes: times(self.bytes), ..self }
+    }
+
+    /// Both at the same time.
+    pub(super) fn beside(self, other: Self) -> Self {
+        Self { rounds: self.rounds.max(other.rounds), ..self.then(other) }
+    }
+
+    /// One after the other.
+    pub(super) fn then(self, other: Self) -> Self {
+        Self {
+            rows: self.rows.saturating_add(other.rows),
+            bytes: self.bytes.saturating_add(other.bytes),
+            messages: self.messages + other.messages,
+            rounds: self.rounds + other.rounds,
+        }
+    }
+
+    pub(super) fn shown(self) -> String {
+        let Self { rows, bytes, messages, rounds } = self;
+        format!("{rows} rows ({bytes} bytes, {messages} messages, {rounds} rounds)")
+    }
+}
+
+impl Planner<'_> {
+    /// So many rows with those of their columns that are wanted.
+    pub(super) fn load(&self, rows: u64, columns: &[ColumnId], wanted: &Ids) -> Price {
+        let bytes = |id: &ColumnId| match self.known.get(*id as usize).and_then(|it| it.kind) {
+            _ if !wanted.has(*id) => 0,
+            Some(Type::Text | Type::Bytes) => 20,
+            Some(Type::Uuid) => 40,
+            _ => 8,
+        };
+        let width = 4 + columns.iter().map(bytes).sum::<u64>();
+        Price { rows, bytes: rows.saturating_mul(width), ..Price::default() }
+    }
+}

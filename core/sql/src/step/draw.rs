@@ -1,0 +1,55 @@
+//! Numbers from distributions, to generate tables: `uniform(i, 1, 100)`, `zipf(i, 1000, 1.1)`.
+//!
+//! The first argument is any value and seeds the draw. Equal arguments give equal numbers, on whatever node.
+
+use crate::dialect::Dialect;
+use crate::problem::{Outcome, Problem};
+use crate::value::{Type, Value, cast};
+use shardlab_base::Rng;
+use shardlab_base::fixed::{ONE, exp2, log2};
+use shardlab_base::hash::Fold;
+
+fn rng(given: &[Value]) -> Rng {
+    Rng::derive(given.iter().fold(0_u64, |seed, it| Fold::of(&(seed, it))), 0)
+}
+
+/// A whole number from one to another, both included.
+pub(super) fn uniform(given: &[Value]) -> Outcome<Value> {
+    match given {
+        [_, Value::Integer(low), Value::Integer(high)] if low <= high => {
+            let count = u128::from(high.abs_diff(*low)) + 1;
+            let above = (u128::from(rng(given).bits()) * count) >> 64;
+            Ok(Value::Integer(low.wrapping_add_unsigned(above as u64)))
+        }
+        _ => Err(Problem::new("uniform takes a seed and two whole numbers, the lower one first")),
+    }
+}
+
+/// A rank from 1 to a count; rank k comes as often as 1 / k^skew.
+///
+/// By rejection: ranks from one power of two to the next are first drawn as often as the lowest of them.
+pub(super) fn zipf(given: &[Value]) -> Outcome<Value> {
+    let skew = given.get(2).map(|it| cast(it, Type::Real, Dialect::Postgres));
+    let (Some(&Value::Integer(count @ 1..)), Some(Ok(Value::Real(skew @ 0.0..=4.0)))) =
+        (given.get(1), skew)
+    else {
+        return Err(Problem::new("zipf takes a seed, a count from 1 on, and a skew from 0 to 4"));
+    };
+    let (mut rng, one) = (rng(given), ONE as f64);
+    let ratio = exp2(((1.0 - skew) * one) as i64) as f64 / one;
+    let weights = core::iter::successors(Some(1.0), |it| Some(it * ratio));
+    let all: f64 = weights.clone().take(count.ilog2() as usize + 1).sum();
+    loop {
+        let mut left = all * rng.below(ONE) as f64 / one;
+        let passed = weights.clone().take(count.ilog2() as usize).take_while(|weight| {
+            left -= weight;
+            left >= 0.0
+        });
+        let first = 1_u64 << passed.count();
+        let rank = first + rng.below(first);
+        let chance = exp2((-skew * (log2(rank) - log2(first)) as f64) as i64);
+        if rank <= count as u64 && rng.below(ONE) < chance {
+            return Ok(Value::Integer(rank as i64));
+        }
+    }
+}

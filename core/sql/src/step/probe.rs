@@ -1,0 +1,118 @@
+//! A correlated subquery finds its rows in a hash table that is built once, instead of reading all for each outer row.
+
+use super::join::{END, Kept};
+use super::pairs::Index;
+use super::{Code, Go, Lane, Run, See, Seen, Slot, Step};
+use crate::operator::Comparison;
+use crate::plan::Expr;
+use crate::problem::Outcome;
+use crate::shard::Access;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// The rows of a source that are equal to the outer row in some columns.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Probe {
+    /// The source, which is the same for all outer rows.
+    pub(super) input: Step,
+    /// What must be equal: of the outer row, and of a row of the source.
+    pub(super) keys: Vec<(Code, Code)>,
+}
+
+/// The hash tables that a node has built for a statement.
+pub(super) type Built = Vec<(Rc<Probe>, Found)>;
+
+/// The rows of a probe's source by their keys.
+#[derive(Clone, Debug)]
+pub(super) enum Found {
+    /// Each row is held.
+    Rows(Rc<Kept>),
+    /// They stay in their chunks; and how many lie before each of these.
+    Chunks(Index, Vec<usize>),
+}
+
+impl Probe {
+    /// A probe that gives at least those rows of a source for which conditions hold, if they allow one.
+    #[must_use]
+    pub fn of(input: &Step, conditions: &[Code]) -> Option<Self> {
+        let key = |condition: &Code| {
+            let Expr::Compare(Comparison::Equal, both) = condition else { return None };
+            match &**both {
+                (outer @ Expr::Column(Slot::Up(..)), own @ Expr::Column(Slot::Here(_)))
+                | (own @ Expr::Column(Slot::Here(_)), outer @ Expr::Column(Slot::Up(..))) => {
+                    Some((outer.clone(), own.clone()))
+                }
+                _ => None,
+            }
+        };
+        let keys: Vec<_> = conditions.iter().filter_map(key).collect();
+        let is_fixed = matches!(input, Step::Scan(_, Access::All) | Step::Given(_));
+        (is_fixed && !keys.is_empty()).then(|| Self { input: input.clone(), keys })
+    }
+}
+
+impl Run<'_> {
+    pub(super) fn probe(&self, probe: &Rc<Probe>, see: &mut See<'_>) -> Outcome<Go> {
+        let (own, built) = (self.built(probe)?, &self.meter.built);
+        let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
+        let key = key.collect::<Outcome<Vec<_>>>()?;
+        let mut at = match &mut built.borrow_mut()[own].1 {
+            Found::Rows(kept) => kept.keys.find(&key).map_or(END, |number| kept.first[number]),
+            Found::Chunks(index, _) => {
+                let lanes: Vec<_> = key.into_iter().map(|it| Lane::of(vec![it])).collect();
+                index.partners(&lanes, 1)[0]
+            }
+        };
+        let chunks = self.chunks(&probe.input).unwrap_or_default();
+        while at != END {
+            self.works(1)?;
+            // Who sees the row may build a table of its own.
+            let (number, held) = (at as usize, built.borrow());
+            let is_stopped = match &held[own].1 {
+                Found::Rows(kept) => {
+                    let row = Rc::clone(&kept.rows[number]);
+                    at = kept.next[number];
+                    drop(held);
+                    see(Seen::kept(&row))?
+                }
+                Found::Chunks(index, before) => {
+                    let chunk = before.partition_point(|it| *it <= number) - 1;
+                    let row = &chunks[chunk].rows[number - before[chunk]];
+                    at = index.next[number];
+                    drop(held);
+                    see(Seen::kept(row))?
+                }
+            } == Go::Stop;
+            if is_stopped {
+                return Ok(Go::Stop);
+            }
+        }
+        Ok(Go::On)
+    }
+
+    /// The place of a probe's table among those that are built.
+    fn built(&self, probe: &Rc<Probe>) -> Outcome<usize> {
+        let built = &self.meter.built;
+        if let Some(at) = built.borrow().iter().position(|it| Rc::ptr_eq(&it.0, probe)) {
+            return Ok(at);
+        }
+        let mut found = None;
+        if let Some(chunks) = self.chunks(&probe.input) {
+            self.tried(&mut || {
+                let mut before = vec![0];
+                chunks.iter().for_each(|it| before.push(before[before.len() - 1] + it.rows.len()));
+                found =
+                    Some(Found::Chunks(self.indexed(&probe.input, &[], &probe.keys)?.1, before));
+                Ok(())
+            });
+        }
+        let found = match found {
+            Some(found) => found,
+            None => Found::Rows(self.hashed(&probe.input, &probe.keys)?.into()),
+        };
+        let mut built = built.borrow_mut();
+        built.push((Rc::clone(probe), found));
+        Ok(built.len() - 1)
+    }
+}

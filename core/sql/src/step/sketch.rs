@@ -1,0 +1,49 @@
+//! `approx_count_distinct`: shards send a HyperLogLog sketch instead of their values. Merged sketches are the sketch of all
+//! values, so the estimate does not depend on where rows lie.
+
+use crate::value::Value;
+use shardlab_base::hash::{Fold, mix};
+use shardlab_base::sketch::HyperLogLog;
+
+/// So many registers give a standard error of 1.6 %.
+const REGISTERS: usize = 4_096;
+
+/// As how many values a sketch counts against the bound on memory.
+pub(super) const HELD: usize = REGISTERS / 16;
+
+/// The values that a group has seen.
+#[derive(Clone, Debug)]
+pub(super) struct Sketch(HyperLogLog);
+
+impl Sketch {
+    pub(super) fn new() -> Self {
+        Self(HyperLogLog::new(REGISTERS.ilog2()))
+    }
+
+    pub(super) fn add(&mut self, value: &Value) {
+        self.0.add(mix(Fold::of(value)));
+    }
+
+    /// What a shard sends: all registers, or those that are set with their places, whichever is shorter.
+    pub(super) fn part(&self) -> Value {
+        let set = self.0.registers().iter().enumerate().filter(|(_, run)| **run > 0);
+        if set.clone().count() * 3 >= REGISTERS {
+            return Value::Bytes(self.0.registers().into());
+        }
+        Value::Bytes(set.flat_map(|(at, run)| [(at >> 8) as u8, at as u8, *run]).collect())
+    }
+
+    pub(super) fn merge(&mut self, part: &Value) {
+        let Value::Bytes(bytes) = part else { return };
+        if bytes.len() == REGISTERS {
+            return bytes.iter().enumerate().for_each(|(at, run)| self.0.raise(at, *run));
+        }
+        for set in bytes.chunks_exact(3) {
+            self.0.raise(usize::from(set[0]) << 8 | usize::from(set[1]), set[2]);
+        }
+    }
+
+    pub(super) fn result(&self) -> Value {
+        Value::Integer(self.0.count() as i64)
+    }
+}

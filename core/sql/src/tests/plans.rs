@@ -1,0 +1,138 @@
+//! Which shards are asked, what travels, and what EXPLAIN says of it.
+
+use super::{cluster, said};
+use crate::{Cluster, Dialect, Reply};
+use alloc::string::String;
+
+const SHOP: &str = "
+    CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, country TEXT);
+    CREATE TABLE orders (id INTEGER, user_id INTEGER, amount INTEGER) SHARD BY HASH (user_id);
+    CREATE TABLE items (id INTEGER PRIMARY KEY, order_id INTEGER);
+    CREATE TABLE countries (code TEXT, label TEXT) SHARD BY REFERENCE;
+    CREATE TABLE days (day INTEGER, n INTEGER) SHARD BY RANGE (day) AT (10, 20, 30);
+    CREATE TABLE places (region TEXT, n INTEGER) SHARD BY LIST (region) IN (('eu', 'uk'), ('us'), ('jp'));
+    INSERT INTO users SELECT i, 'u' || i, CASE WHEN i % 2 = 0 THEN 'de' ELSE 'fr' END FROM generate_series(1, 100) AS i;
+    INSERT INTO orders SELECT i, i % 100 + 1, i FROM generate_series(1, 1000) AS i;
+    INSERT INTO items SELECT i, i % 1000 + 1 FROM generate_series(1, 1000) AS i;
+    INSERT INTO countries VALUES ('de', 'Germany'), ('fr', 'France');
+    INSERT INTO days SELECT i % 40, i FROM generate_series(1, 400) AS i;
+    INSERT INTO places VALUES ('eu', 1), ('uk', 2), ('us', 3), ('jp', 4), ('br', 5), (NULL, 6);
+";
+
+fn shop() -> Cluster {
+    let mut cluster = cluster(4, Dialect::Postgres);
+    cluster.run(SHOP).unwrap_or_else(|problem| panic!("{}", problem.shown(SHOP)));
+    cluster
+}
+
+fn reply(cluster: &mut Cluster, text: &str) -> Reply {
+    let replies = cluster.run(text).unwrap_or_else(|problem| panic!("{}", problem.shown(text)));
+    replies.into_iter().last().unwrap_or_default()
+}
+
+#[test]
+fn only_shards_that_can_have_rows_are_asked() {
+    let mut cluster = shop();
+    for (condition, asked) in [
+        ("users WHERE id = 7", 1),
+        ("users WHERE 7 = id AND name <> 'x'", 1),
+        ("users WHERE id IN (7, 7)", 1),
+        ("users WHERE id = 3 + 4", 1),
+        ("users WHERE id = NULL", 0),
+        ("users WHERE id = 7 AND id = 8", 0),
+        ("users WHERE name = 'u7'", 4),
+        ("users WHERE id > 7", 4),
+        ("users WHERE id = 7 OR name = 'u8'", 4),
+        ("days WHERE day < 5", 1),
+        ("days WHERE day BETWEEN 12 AND 25", 2),
+        ("days WHERE day >= 20", 2),
+        ("days WHERE day BETWEEN 25 AND 12", 0),
+        ("places WHERE region = 'uk'", 1),
+        ("places WHERE region IN ('eu', 'jp')", 2),
+        ("places WHERE region IS NULL", 1),
+        ("countries", 1),
+    ] {
+        let found = reply(&mut cluster, &alloc::format!("SELECT * FROM {condition}"));
+        assert_eq!(found.traffic.messages, 2 * asked, "{condition}");
+    }
+}
+
+#[test]
+fn shards_do_what_they_can() {
+    let mut cluster = shop();
+    for (query, rows) in [
+        // Four partial sums, and not a thousand rows.
+        ("SELECT sum(amount) FROM orders", 4),
+        // Each group lies on one shard.
+        ("SELECT user_id, sum(amount) FROM orders GROUP BY user_id", 100),
+        // The first three of each shard.
+        ("SELECT id FROM orders ORDER BY amount DESC LIMIT 3", 12),
+        ("SELECT DISTINCT country FROM users", 8),
+        // Partners lie together.
+        ("SELECT count(*) FROM users u JOIN orders o ON o.user_id = u.id", 4),
+        ("SELECT count(*) FROM users u JOIN countries c ON c.code = u.country", 4),
+        (
+            "SELECT count(*) FROM users u WHERE EXISTS (SELECT 1 FROM orders o WHERE o.user_id = u.id)",
+            4,
+        ),
+        // A few users go to the orders, as no joined row has to come back.
+        ("SELECT sum(amount) FROM orders o JOIN users u ON u.id = o.id", 504),
+        ("SELECT count(*) OVER (PARTITION BY user_id) FROM orders WHERE user_id = 3", 10),
+    ] {
+        assert_eq!(reply(&mut cluster, query).traffic.rows, rows, "{query}");
+    }
+}
+
+#[test]
+fn a_plan_says_what_else_there_was() {
+    let mut cluster = shop();
+    let query =
+        "EXPLAIN SELECT u.name FROM users u JOIN orders o ON o.user_id = u.id WHERE u.id = 5";
+    let lines = said(&mut cluster, query).join("\n");
+    assert!(lines.contains("1 of 4"), "{lines}");
+    let query = "EXPLAIN SELECT count(*) FROM orders o JOIN items i ON i.order_id = o.id";
+    let lines = said(&mut cluster, query).join("\n");
+    assert!(lines.contains("not: ") && lines.contains("would travel"), "{lines}");
+    let again: String = said(&mut shop(), query).join("\n");
+    assert_eq!(lines, again);
+}
+
+#[test]
+fn a_covering_index_answers_alone_and_follows_its_table() {
+    let before =
+        "CREATE TABLE u (id INTEGER PRIMARY KEY, x INTEGER, email TEXT, name TEXT, age INTEGER);
+        INSERT INTO u SELECT i, 0, 'e' || i, 'n' || i, i % 50 FROM generate_series(1, 300) i;
+        CREATE UNIQUE INDEX by_email ON u (email) INCLUDE (name) GLOBAL;
+        ALTER TABLE u DROP COLUMN x;
+        UPDATE u SET name = 'new' WHERE email = 'e7';
+        DELETE FROM u WHERE email = 'e8';
+        BEGIN; UPDATE u SET name = 'undone' WHERE id = 9; ROLLBACK;
+        BEGIN; UPDATE u SET name = 'open' WHERE id = 10";
+    let some = "FROM u WHERE email IN ('e7', 'e8', 'e9', 'e10') ORDER BY name";
+    super::everywhere(before, &alloc::format!("SELECT name {some}"), &["n9", "new", "open"]);
+    super::everywhere(before, &alloc::format!("SELECT age {some}"), &["9", "7", "10"]);
+    let mut cluster = super::cluster(8, crate::Dialect::Postgres);
+    cluster.run(before).expect("a table");
+    for (query, is_alone) in [
+        ("SELECT id, name FROM u WHERE email = 'e7'", true),
+        ("SELECT name FROM u WHERE email = 'e7' AND age = 7", false),
+        ("SELECT * FROM u WHERE email = 'e7'", false),
+        ("DELETE FROM u WHERE email = 'e7'", false),
+    ] {
+        let plan = super::said(&mut cluster, &alloc::format!("EXPLAIN {query}")).join("\n");
+        assert!(plan.contains("by_email") && plan.contains("alone") == is_alone, "{plan}");
+    }
+}
+
+#[test]
+fn what_shards_have_sorted_is_merged_as_a_sort_would_have_it() {
+    let before = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER);
+        INSERT INTO t SELECT i, nullif(i * 7 % 10, 0) FROM generate_series(1, 200) i";
+    let query = "SELECT n, id FROM t ORDER BY n DESC, id DESC LIMIT 4 OFFSET 18";
+    super::everywhere(before, query, &["- 20", "- 10", "9 197", "9 187"]);
+    super::everywhere(
+        before,
+        "SELECT id FROM t WHERE id > 198 ORDER BY id LIMIT 9",
+        &["199", "200"],
+    );
+}

@@ -1,0 +1,76 @@
+//! Blocks that were read and stay in memory, as long as there is room.
+
+use super::files::Place;
+use shardlab_base::paged::PagedMap;
+
+#[derive(Clone, Debug)]
+struct Slot<V> {
+    value: V,
+    bytes: u64,
+    /// It was used since the hand came by last.
+    used: bool,
+}
+
+/// A cache of a limited size. What nobody has used for a whole turn of the hand makes room (the clock algorithm).
+#[derive(Clone, Debug)]
+pub struct Cache<V> {
+    slots: PagedMap<Place, Slot<V>>,
+    hand: Place,
+    bytes: u64,
+    room: u64,
+}
+
+impl<V> Cache<V> {
+    /// An empty cache of so many bytes.
+    #[must_use]
+    pub fn new(room: u64) -> Self {
+        Self { slots: PagedMap::new(), hand: Place::default(), bytes: 0, room }
+    }
+
+    /// How many bytes it holds.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// What lies at a place, if it is here.
+    pub fn get(&mut self, place: Place) -> Option<&V> {
+        let slot = self.slots.get_mut(&place)?;
+        slot.used = true;
+        Some(&slot.value)
+    }
+
+    /// Keeps a block.
+    pub fn put(&mut self, place: Place, value: V, bytes: u64) {
+        let before = self.slots.insert(place, Slot { value, bytes, used: true });
+        self.bytes += bytes;
+        self.bytes -= before.map_or(0, |slot| slot.bytes);
+        while self.bytes > self.room && self.slots.len() > 1 {
+            let next = self.slots.from(&self.hand).next().or_else(|| self.slots.first());
+            let Some((&at, _)) = next else { return };
+            self.hand = Place { block: at.block.wrapping_add(1), ..at };
+            let goes = match self.slots.get_mut(&at) {
+                Some(slot) => !core::mem::take(&mut slot.used) && at != place,
+                None => false,
+            };
+            if goes {
+                self.forget(at);
+            }
+        }
+    }
+
+    fn forget(&mut self, place: Place) {
+        self.bytes -= self.slots.remove(&place).map_or(0, |slot| slot.bytes);
+    }
+
+    /// Forgets the blocks of a file that is gone.
+    pub fn forget_file(&mut self, file: u32) {
+        let next = |slots: &PagedMap<Place, Slot<V>>| {
+            let first = slots.from(&Place { file, block: 0 }).next().map(|(place, _)| *place);
+            first.filter(|place| place.file == file)
+        };
+        while let Some(place) = next(&self.slots) {
+            self.forget(place);
+        }
+    }
+}

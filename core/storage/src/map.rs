@@ -1,0 +1,330 @@
+//! Things by position on the circle; copies share every part that neither has changed.
+
+use super::alphabet::Alphabet;
+use super::engine::{Bounds, Engine};
+use super::item::Key;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+use core::ops::Bound;
+use shardlab_base::carry::{Bytes, Carry, pack_all};
+use shardlab_base::order;
+
+/// Something that is told apart by its key, and lies where that does.
+pub trait Keyed: Clone {
+    /// Its key.
+    fn key(&self) -> &Key;
+}
+
+impl<T: Keyed> Keyed for Rc<T> {
+    fn key(&self) -> &Key {
+        T::key(self)
+    }
+}
+
+/// An ordered collection whose copies are cheap: a checkpoint of a hundred thousand keys is one
+/// counter. The first change after it copies the list of buckets, and each change one small bucket.
+#[derive(Clone, Debug)]
+pub struct CowMap<T> {
+    /// Each in one piece of memory: a look into one of many buckets waits for little else than memory.
+    buckets: Rc<[Rc<[T]>]>,
+    bits: u32,
+    len: u64,
+    /// Made by the first scan.
+    alphabet: Option<Rc<Alphabet>>,
+}
+
+/// The top bits of a position choose the bucket, so buckets are in the order of positions. Small
+/// shelves have few buckets; a bucket holds about so many things before there are more of them.
+const BITS: core::ops::RangeInclusive<u32> = 1..=15;
+const FILL: u64 = 4;
+
+impl<T: Keyed + Carry> Carry for CowMap<T> {
+    fn pack(&self, out: &mut Vec<u8>) {
+        pack_all(self.len, self.iter(), out);
+    }
+
+    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
+        let mut map = Self::default();
+        for thing in Vec::unpack(bytes)? {
+            map.put(thing);
+        }
+        Some(map)
+    }
+}
+
+impl<T> Default for CowMap<T> {
+    fn default() -> Self {
+        Self { buckets: Rc::default(), bits: *BITS.start(), len: 0, alphabet: None }
+    }
+}
+
+impl<T: Keyed> CowMap<T> {
+    fn bucket(&self, position: u64) -> usize {
+        place(position, self.bits)
+    }
+
+    fn grow(&mut self) {
+        let old = core::mem::take(&mut self.buckets);
+        self.bits += 1;
+        let mut things = old.iter().flat_map(|bucket| bucket.iter()).peekable();
+        let mut buckets = Vec::new();
+        for place in 0..1 << self.bits {
+            let here = |thing: &&T| self.bucket(thing.key().position()) == place;
+            let bucket: Vec<T> = core::iter::from_fn(|| things.next_if(here).cloned()).collect();
+            buckets.push(bucket.into());
+        }
+        self.buckets = buckets.into();
+    }
+
+    fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
+        // A bucket is short and seldom in the cache. Read in a row it waits for memory once, searched at every step.
+        for (at, thing) in bucket.iter().enumerate() {
+            match thing.key().cmp(key) {
+                Ordering::Less => {}
+                Ordering::Equal => return Ok(at),
+                Ordering::Greater => return Err(at),
+            }
+        }
+        Err(bucket.len())
+    }
+
+    /// The thing with that key.
+    #[must_use]
+    pub fn get(&self, key: &Key) -> Option<&T> {
+        let bucket = self.buckets.get(self.bucket(key.position()))?;
+        Self::find(bucket, key).ok().map(|at| &bucket[at])
+    }
+
+    /// The thing with that key, to be changed.
+    pub fn get_mut(&mut self, key: &Key) -> Option<&mut T> {
+        let place = self.bucket(key.position());
+        let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
+        let at = Self::find(bucket, key).ok()?;
+        Rc::make_mut(bucket).get_mut(at)
+    }
+
+    /// The thing with that key, to be changed; made if it is not there.
+    pub fn at(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
+        self.make_room();
+        let place = self.bucket(key.position());
+        let bucket = &mut Rc::make_mut(&mut self.buckets)[place];
+        let at = Self::find(bucket, key).unwrap_or_else(|at| {
+            if let Some(alphabet) = &mut self.alphabet {
+                Rc::make_mut(alphabet).add(key);
+            }
+            *bucket = with(bucket, at, make());
+            self.len += 1;
+            at
+        });
+        &mut Rc::make_mut(bucket)[at]
+    }
+
+    fn make_room(&mut self) {
+        if self.buckets.is_empty() {
+            self.buckets = alloc::vec![Rc::default(); 1 << self.bits].into();
+        } else if self.len > FILL << self.bits && self.bits < *BITS.end() {
+            self.grow();
+        }
+    }
+
+    /// Puts a thing in the place of what has its key; gives what was there.
+    pub fn put(&mut self, thing: T) -> Option<T> {
+        self.make_room();
+        let place = self.bucket(thing.key().position());
+        let bucket = &mut Rc::make_mut(&mut self.buckets)[place];
+        match Self::find(bucket, thing.key()) {
+            Ok(at) => Some(core::mem::replace(&mut Rc::make_mut(bucket)[at], thing)),
+            Err(at) => {
+                if let Some(alphabet) = &mut self.alphabet {
+                    Rc::make_mut(alphabet).add(thing.key());
+                }
+                *bucket = with(bucket, at, thing);
+                self.len += 1;
+                None
+            }
+        }
+    }
+
+    /// Puts many things at once, copying each bucket only once; where there is one with that key, `newer` says
+    /// whether the thing behind takes its place.
+    pub fn load(&mut self, things: impl Iterator<Item = T>, newer: impl Fn(&T, &T) -> bool) {
+        let mut things: Vec<T> = things.collect();
+        self.alphabet = None;
+        self.make_room();
+        while self.len + things.len() as u64 > FILL << self.bits && self.bits < *BITS.end() {
+            self.grow();
+        }
+        order::sort_stable_by(&mut things, |a, b| a.key() < b.key());
+        let bits = self.bits;
+        let place = |thing: &T| place(thing.key().position(), bits);
+        let mut all: Vec<T> = Vec::new();
+        for part in things.chunk_by(|a, b| place(a) == place(b)) {
+            let bucket = &mut Rc::make_mut(&mut self.buckets)[place(&part[0])];
+            all.clear();
+            all.extend_from_slice(bucket);
+            for thing in part {
+                match Self::find(&all, thing.key()) {
+                    Ok(at) if newer(&all[at], thing) => all[at] = thing.clone(),
+                    Ok(_) => {}
+                    Err(at) => all.insert(at, thing.clone()),
+                }
+            }
+            self.len += (all.len() - bucket.len()) as u64;
+            *bucket = all.as_slice().into();
+        }
+    }
+
+    /// Takes out the thing with that key.
+    pub fn take(&mut self, key: &Key) -> Option<T> {
+        let place = self.bucket(key.position());
+        let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
+        let at = Self::find(bucket, key).ok()?;
+        let thing = bucket[at].clone();
+        *bucket = bucket[..at].iter().chain(&bucket[at + 1..]).cloned().collect();
+        self.len -= 1;
+        Some(thing)
+    }
+
+    /// How many things there are.
+    #[must_use]
+    pub fn len(&self) -> u64 {
+        self.len
+    }
+
+    /// True if there is nothing.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Everything, by position.
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.buckets.iter().flat_map(|bucket| bucket.iter())
+    }
+
+    /// Everything from a key on, in the order of the keys' texts.
+    pub fn by_text(&mut self, from: &str) -> impl Iterator<Item = &T> + use<'_, T> {
+        let Self { buckets, bits, alphabet, .. } = self;
+        let (buckets, bits) = (&*buckets, *bits);
+        let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|it| it.key().clone());
+        let alphabet = alphabet.get_or_insert_with(|| Rc::new(Alphabet::new(keys.collect())));
+        alphabet.from(from).filter_map(move |key| {
+            let bucket = buckets.get(place(key.position(), bits))?;
+            bucket.get(Self::find(bucket, key).ok()?)
+        })
+    }
+
+    /// Changes everything, by position.
+    pub fn change(&mut self, mut change: impl FnMut(&mut T)) {
+        for bucket in Rc::make_mut(&mut self.buckets) {
+            if !bucket.is_empty() {
+                for thing in Rc::make_mut(bucket) {
+                    change(thing);
+                }
+            }
+        }
+    }
+}
+
+/// The bucket of a position among `2^bits`.
+fn place(position: u64, bits: u32) -> usize {
+    (position >> (u64::BITS - bits)) as usize
+}
+
+/// A bucket with one thing more, at a place.
+fn with<T: Clone>(bucket: &[T], at: usize, thing: T) -> Rc<[T]> {
+    let (before, behind) = bucket.split_at(at);
+    before.iter().cloned().chain([thing]).chain(behind.iter().cloned()).collect()
+}
+
+impl<T: Keyed> CowMap<T> {
+    /// The bucket of a key, and how many things of that bucket lie before the key; with `through`, up to
+    /// and with it.
+    fn edge(&self, key: &Key, through: bool) -> (usize, usize) {
+        let place = self.bucket(key.position());
+        let bucket = self.buckets.get(place).map_or(&[][..], |bucket| &**bucket);
+        let at = match Self::find(bucket, key) {
+            Ok(at) => at + usize::from(through),
+            Err(at) => at,
+        };
+        (place, at)
+    }
+}
+
+impl<T: Keyed> Engine for CowMap<T> {
+    type Key = Key;
+    type Entry = T;
+
+    fn get(&self, key: &Key) -> Option<&T> {
+        self.get(key)
+    }
+
+    fn put(&mut self, entry: T) -> Option<T> {
+        self.put(entry)
+    }
+
+    fn delete(&mut self, key: &Key) -> Option<T> {
+        self.take(key)
+    }
+
+    fn scan<'a>(&'a self, (low, high): Bounds<'_, Key>) -> impl DoubleEndedIterator<Item = &'a T> {
+        let (first, from) = match low {
+            Bound::Included(key) => self.edge(key, false),
+            Bound::Excluded(key) => self.edge(key, true),
+            Bound::Unbounded => (0, 0),
+        };
+        let (last, to) = match high {
+            Bound::Included(key) => self.edge(key, true),
+            Bound::Excluded(key) => self.edge(key, false),
+            Bound::Unbounded => (self.buckets.len(), 0),
+        };
+        (first..=last).flat_map(move |place| {
+            let bucket = self.buckets.get(place).map_or(&[][..], |bucket| &**bucket);
+            let from = if place == first { from } else { 0 };
+            let to = if place == last { to } else { bucket.len() };
+            bucket.get(from..to).unwrap_or(&[])
+        })
+    }
+
+    fn len(&self) -> u64 {
+        self.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::item::{Item, Key, Value, Version};
+    use super::*;
+    use alloc::format;
+
+    fn item(number: u32) -> Item {
+        let value = Value::Filler { stamp: number, bytes: 1 };
+        Item { key: Key::new(&format!("k{number}")), version: Version(0), value }
+    }
+
+    #[test]
+    fn a_copy_does_not_see_later_changes() {
+        let mut shelf = CowMap::default();
+        for number in 0..2_000 {
+            assert!(shelf.put(item(number)).is_none());
+        }
+        let mut at_once = CowMap::default();
+        at_once.load((0..1_000).map(item), |_, _| true);
+        at_once.load((500..2_000).map(item), |old, new| old.value != new.value);
+        assert!(at_once.iter().eq(shelf.iter()) && at_once.len() == 2_000);
+        let copy = shelf.clone();
+        let gone = item(7);
+        assert!(shelf.take(&gone.key).is_some());
+        assert!(shelf.put(item(8)).is_some());
+        assert_eq!((shelf.len(), copy.len()), (1_999, 2_000));
+        assert!(copy.get(&gone.key).is_some());
+        assert!(shelf.get(&gone.key).is_none());
+        let mut last = 0;
+        for thing in copy.iter() {
+            assert!(thing.key.position() >= last);
+            last = thing.key.position();
+        }
+        assert_eq!(copy.iter().count(), 2_000);
+    }
+}

@@ -1,0 +1,68 @@
+//! Garbage collection: of the versions of a key up to the watermark only the newest stays, and not even that if it is a deletion.
+
+use super::key::{decode, seek};
+use super::{Mvcc, Task, Timestamp};
+use crate::disk::{Entry, Key, Op};
+
+/// So many keys are swept at once.
+const SWEEPS: usize = 32;
+/// A sweep looks at so many versions at once.
+const PART: u32 = 16;
+
+impl Mvcc {
+    /// The timestamp of the oldest reader: an open snapshot, or a read on its way.
+    #[must_use]
+    pub fn watermark(&self) -> Timestamp {
+        let reads = self.tasks.values().filter_map(|task| match task {
+            Task::Read(reading) => Some(reading.at),
+            Task::Write(_) | Task::Sweep(_) | Task::Remove(_) => None,
+        });
+        let snapshots = self.snapshots.iter().copied().filter(|_| !self.ignores_snapshots);
+        reads.chain(snapshots).fold(self.now, Timestamp::min)
+    }
+
+    /// Begins to sweep the keys whose writes the watermark has passed.
+    pub(super) fn collect(&mut self) {
+        self.collected = self.collected.max(self.watermark());
+        while let Some((_, key)) = self.written.pop_front_if(|(at, _)| *at <= self.collected) {
+            self.due.insert(key, ());
+        }
+        while self.sweeps.len() < SWEEPS {
+            // Keys take turns, so that hot ones cannot starve the others.
+            let round = self.due.from(&self.cursor).chain(self.due.iter());
+            let Some(key) = round.map(|(key, ())| *key).find(|key| !self.sweeps.contains_key(key))
+            else {
+                return;
+            };
+            self.cursor = key + 1;
+            self.due.remove(&key);
+            self.sweeps.insert(key, 1);
+            self.order(Op::Scan(seek(key, self.collected), PART), Task::Sweep(key));
+        }
+    }
+
+    /// Removes the garbage among what a sweep has found.
+    pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
+        let own = entries.partition_point(|entry| decode(entry).key == key);
+        let is_deleted = own > 0 && decode(&entries[0]).len.is_none();
+        // A deletion goes last, in a sweep of its own: else a crash could bring back what it hides.
+        let kept = usize::from(!is_deleted || own > 1);
+        if own == PART as usize || is_deleted && own > 1 {
+            self.due.insert(key, ());
+        }
+        for entry in entries[..own].iter().skip(kept) {
+            *self.sweeps.of(key) += 1;
+            self.order(Op::Delete(entry.key), Task::Remove(key));
+        }
+        self.swept(key);
+    }
+
+    /// One operation of a sweep is done.
+    pub(super) fn swept(&mut self, key: Key) {
+        let left = self.sweeps.of(key);
+        *left -= 1;
+        if *left == 0 {
+            self.sweeps.remove(&key);
+        }
+    }
+}
