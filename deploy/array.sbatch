@@ -3,7 +3,7 @@
 #
 #   sbatch deploy/array.sbatch static/scenarios/raft/raft-nemesis.lab 1..100001 parts
 #
-# When all tasks are done: `lab merge parts/part-*.jsonl`. It names the seeds that are missing. Tasks that
+# When all tasks are done: `shardlab merge parts/part-*.jsonl`. It names the seeds that are missing. Tasks that
 # were killed run again by their numbers, and every seed counts once:
 #
 #   sbatch --array=3,7 deploy/array.sbatch static/scenarios/raft/raft-nemesis.lab 1..100001 parts
@@ -22,7 +22,7 @@ scenario=$1 seeds=$2 parts=$3
 export SHARDLAB_PART_COUNT=20
 
 mkdir -p "$parts"
-# The command on the path, or that of `cargo build --profile fast --package lab`: set LAB to it. A seed that
+# The command on the path, or that of `cargo build --profile fast --package shardlab-cli`: set LAB to it. A seed that
 # fails (1) is a finding; the task has done its work.
-"${LAB:-lab}" sweep "$scenario" --seeds "$seeds" --json \
+"${LAB:-shardlab}" sweep "$scenario" --seeds "$seeds" --json \
     > "$parts/part-$SLURM_ARRAY_TASK_ID.jsonl" || { code=$?; test $code -eq 1 || exit $code; }

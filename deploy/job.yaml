@@ -3,7 +3,7 @@
 #   kubectl create configmap shardlab-scenario --from-file=scenario.lab=static/scenarios/raft/raft-nemesis.lab
 #   kubectl apply --filename deploy/job.yaml
 #
-# When the Job is complete, copy the files from the volume and join them: `lab merge part-*.jsonl`.
+# When the Job is complete, copy the files from the volume and join them: `shardlab merge part-*.jsonl`.
 # Needs a volume claim `shardlab-parts` that many pods can write to (ReadWriteMany).
 apiVersion: batch/v1
 kind: Job
@@ -45,7 +45,7 @@ spec:
             - sh
             - -c
             - >-
-              lab sweep /scenario/scenario.lab --seeds "$SEEDS" --json
+              shardlab sweep /scenario/scenario.lab --seeds "$SEEDS" --json
               > "/parts/part-$JOB_COMPLETION_INDEX.jsonl"
               || { code=$?; test $code -eq 1 || exit $code; }
           resources:

@@ -1,7 +1,7 @@
 # A sweep as a matrix of GitHub Actions: put this file into .github/workflows/ and start it by hand.
 #
 # GitLab (`parallel: 20`), CircleCI (`parallelism`), Buildkite (`parallelism`), Bitbucket, Semaphore and Azure
-# Pipelines tell a job its part by variables that `lab sweep` knows: there the command stands alone.
+# Pipelines tell a job its part by variables that `shardlab sweep` knows: there the command stands alone.
 name: Sweep
 
 on:
@@ -34,10 +34,10 @@ jobs:
       SEEDS: ${{ inputs.seeds }}
     steps:
       - uses: actions/checkout@v4
-      - run: cargo build --locked --profile fast --package lab
+      - run: cargo build --locked --profile fast --package shardlab-cli
       # A seed that fails (1) is a finding; the job has done its work.
       - run: >-
-          target/fast/lab sweep "$SCENARIO" --seeds "$SEEDS" --json
+          target/fast/shardlab sweep "$SCENARIO" --seeds "$SEEDS" --json
           > "part-$SHARDLAB_PART_INDEX.jsonl"
           || { code=$?; test $code -eq 1 || exit $code; }
       - uses: actions/upload-artifact@v4
@@ -58,4 +58,4 @@ jobs:
           pattern: part-*
           merge-multiple: true
           path: parts
-      - run: cargo run --locked --profile fast --package lab -- merge parts/part-*.jsonl
+      - run: cargo run --locked --profile fast --package shardlab-cli -- merge parts/part-*.jsonl

@@ -5,7 +5,6 @@
 
 pub mod place;
 pub mod postgres;
-pub mod route;
 pub mod say;
 pub mod tool;
 
@@ -19,12 +18,10 @@ pub mod look;
 pub mod bench;
 pub mod check;
 pub mod house;
-pub mod node;
 pub mod noise;
 pub mod scenario;
 pub mod sql;
 pub mod suite;
-pub mod table;
 pub mod vector;
 pub mod visit;
 

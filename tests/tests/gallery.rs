@@ -6,10 +6,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use harness::scenario::report::{Report, report};
 use shardlab::base::Time;
 use shardlab::scenario;
 use shardlab::session::{Session, link_of, text_of};
+use shardlab_cli::scenario::report::{Report, report};
 
 /// All scenarios of the gallery: their names and texts.
 fn gallery() -> Vec<(String, String)> {

@@ -3,10 +3,11 @@
 //! `SQL_SEEDS=667` puts 100,000 queries to SQLite (`SQL_FIRST` is the first seed), `GARBAGE=500000` tries a million broken ones.
 
 use harness::place;
-use harness::sql::{file, oracle, random, slt, typed};
+use harness::sql::{oracle, random, typed};
 use shardlab::base::Rng;
 use shardlab::sql::spread::JoinStrategy;
 use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread, Value};
+use shardlab_cli::sql::{file, slt};
 
 /// Numbers of shards and ways to spread tables; what is asked has the same answer with all of them.
 fn everywhere(dialect: Dialect) -> Vec<Settings> {

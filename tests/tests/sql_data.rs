@@ -3,9 +3,9 @@
 //! `UPDATE=1` writes DuckDB's answers to TPC-H down. Ours are held against that file, so they are checked without DuckDB too.
 
 use harness::place;
-use harness::sql::tpch::{self, Key};
-use harness::sql::{exported, import::import};
 use shardlab::sql::Dialect;
+use shardlab_cli::sql::tpch::{self, Key};
+use shardlab_cli::sql::{exported, import::import};
 
 use crate::sql::{cluster, reply, rows};
 
@@ -39,7 +39,7 @@ fn tpch_has_its_answers_at_five_shard_counts() {
         [(1, Key::Order), (2, Key::Part), (3, Key::Customer), (8, Key::Order), (64, Key::Order)]
     {
         let mut cluster = cluster(shards, "");
-        assert_eq!(tpch::load(&mut cluster, &tables, key), Ok(()));
+        tpch::load(&mut cluster, &tables, key).expect("the tables load");
         for (query, answer) in tpch::queries().zip(&answers) {
             let ours = reply(&mut cluster, query).rows;
             assert_eq!(tpch::difference(&ours, answer), None, "{shards} shards: {query}");

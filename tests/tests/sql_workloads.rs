@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use harness::postgres::{Client, Server};
-use harness::sql::workload::{Name, Workload, run};
+use shardlab_cli::sql::workload::{Name, Workload, run};
 
 fn wish(name: Name, scale: u64, transactions: u64) -> Workload {
     Workload {
@@ -39,7 +39,7 @@ fn a_server_answers_each_statement_alike() {
             Name::YcsbC => 1,
             _ => 2,
         };
-        assert_eq!(costs.map(|it| it.len()), Ok(kinds), "{name:?}");
+        assert_eq!(costs.expect("the workload runs").len(), kinds, "{name:?}");
     }
 }
 

@@ -1,6 +1,5 @@
 //! Databases with sessions: how their steps are written, when they come, and what a screen is told of them.
 
-use harness::check::hermitage::played;
 use shardlab::base::Time;
 use shardlab::scenario::rewrite::Edit;
 use shardlab::scenario::{Command, When, parse};
@@ -11,6 +10,7 @@ use shardlab::tenant::transactions::history::Fate;
 use shardlab::tenant::transactions::message::Came;
 use shardlab::tenant::transactions::message::Trouble;
 use shardlab::tenant::transactions::{columns, explain, hermitage, level};
+use shardlab_cli::isolation::hermitage::played;
 
 const SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
     t1: read x y\nt2: read x y\nt1: write x = 0\nt2: write y = 0\nt1: commit\nt2: commit\nend 8s\n";
@@ -453,7 +453,7 @@ fn an_anti_dependency_opens_into_a_read_and_a_write() {
 fn every_published_listing_of_hermitage_is_replayed() {
     let folder = harness::place::root().join("../shared/outside/hermitage");
     match folder.is_dir() {
-        true => assert_eq!(harness::check::hermitage::isolation(&folder), Ok(true)),
+        true => assert!(shardlab_cli::isolation::hermitage::isolation(&folder).unwrap()),
         false => eprintln!("skipped: the files of Hermitage are not here"),
     }
 }

@@ -5,7 +5,7 @@
 //! together, that gives the tree that we make of the text itself.
 
 #[allow(dead_code, reason = "only the texts of the records are wanted here")]
-#[path = "../../src/sql/file.rs"]
+#[path = "../../../cli/src/sql/file.rs"]
 mod file;
 
 use std::ops::ControlFlow;

@@ -9,8 +9,8 @@ use crate::duckdb::DuckDb;
 use crate::measure::say;
 use crate::sql::{median, took};
 
-const SCHEMA: &str = include_str!("../../src/sql/tpch/schema.sql");
-const QUERIES: &str = include_str!("../../src/sql/tpch/queries.sql");
+const SCHEMA: &str = include_str!("../../../cli/src/sql/tpch/schema.sql");
+const QUERIES: &str = include_str!("../../../cli/src/sql/tpch/queries.sql");
 const ROUNDS: usize = 5;
 
 pub(crate) fn tpch() -> bool {

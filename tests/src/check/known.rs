@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::Told;
+use shardlab_cli::check::Told;
+
 use crate::place;
 use crate::vector::Asked;
 
@@ -61,7 +62,7 @@ impl Known {
         let file = self.file.display().to_string();
         let bytes = std::fs::read(&self.file).map_err(|error| format!("{file}: {error}"))?;
         let answer = asked.judge(&self.kind, &bytes, shardlab::check::Budget::default().work)?;
-        let told = Told::of(&file, &answer)?;
+        let told = Told::of(&file, &answer).map_err(|error| error.to_string())?;
         let right = told.linearizable == Some(self.linearizable);
         Ok((!right).then(|| format!("{file}: {}", told.json)))
     }

@@ -2,7 +2,8 @@
 
 use std::sync::LazyLock;
 
-use super::report::report;
+use shardlab_cli::scenario::report::report;
+
 use crate::place;
 
 /// One scenario.
@@ -20,7 +21,8 @@ static GALLERY: LazyLock<Result<Vec<Traced>, String>> = LazyLock::new(|| {
     let files = place::files(&place::root().join("static/scenarios"));
     let traced = files.iter().map(|file| {
         let (name, text) = (file.display().to_string(), place::read(file)?);
-        let hash = format!("{:016x}", report(&name, &text)?.hash);
+        let hash =
+            format!("{:016x}", report(&name, &text).map_err(|error| error.to_string())?.hash);
         Ok(Traced { name, text, hash })
     });
     traced.collect()

@@ -5,13 +5,13 @@ use std::path::Path;
 use serde_json::json;
 
 use super::{Report, Tally, cargo};
-use crate::scenario::report::report;
 use crate::scenario::traced;
 use crate::site::Site;
 use crate::tool::Toolbox;
 use crate::visit::ensure;
 use crate::webdriver::{Engine, Window};
 use crate::{page, place, say};
+use shardlab_cli::scenario::report::report;
 
 /// Packs the engine and lets Node run what `web/package/tests` asks of it.
 pub(super) fn package() -> Result<Report, String> {
@@ -63,7 +63,8 @@ fn bundled(toolbox: &Toolbox, program: &Path) -> Result<Report, String> {
     window.visit(&site.address())?;
     window.wait_until("window.hashOf")?;
     let here = window.run_async("return await hashOf(arguments[0])", &[TEXT.into()])?;
-    let native = format!("{:016x}", report("bundle", TEXT)?.hash);
+    let native =
+        format!("{:016x}", report("bundle", TEXT).map_err(|error| error.to_string())?.hash);
     ensure(here == native, format!("the bundle gives {here}, and natively it is {native}"))?;
     Ok(Report { tally: Tally::passed(), ..Report::default() })
 }

@@ -1,16 +1,15 @@
 //! The vectors and histories of the wasm proof: what holds natively holds in browsers.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::{Report, Tally};
 use crate::check::Known;
-use crate::vector::{Asked, File};
+use crate::vector::Asked;
 use crate::webdriver::{ENGINES, Engine};
 
 /// Our own vectors and every history in every engine that can be had, one test an engine.
 pub(super) fn everywhere(folder: &Path) -> Result<Report, String> {
     let files = crate::place::files(folder);
-    let files: Vec<File> = files.iter().map(|path| File::read(path)).collect::<Result<_, _>>()?;
     let mut report = Report::default();
     if Known::outside().is_none() {
         report.remarks.push("skipped the histories of others: they are not here".to_owned());
@@ -31,12 +30,9 @@ pub(super) fn everywhere(folder: &Path) -> Result<Report, String> {
     Ok(report)
 }
 
-fn failures(engine: Engine, files: &[File]) -> Result<Vec<String>, String> {
+fn failures(engine: Engine, files: &[PathBuf]) -> Result<Vec<String>, String> {
     let mut asked = Asked::open(Some(engine.name()))?;
-    let mut failures = Vec::new();
-    for file in files {
-        failures.extend(file.check(&mut asked)?.failures);
-    }
+    let mut failures = asked.check_vectors(files)?;
     for history in Known::own().into_iter().chain(Known::outside().unwrap_or_default()) {
         failures.extend(history.check(&mut asked)?);
     }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use serde_json::json;
+use shardlab_cli::vectors::File;
 
 use crate::site::Site;
 use crate::tool::{Need, Toolbox};
@@ -38,6 +39,17 @@ impl Asked {
         window.visit(&site.address())?;
         window.wait_until("window.oracle")?;
         Ok(Self::Browser { window: Box::new(window), site })
+    }
+
+    /// Checks vector files and describes each vector that does not match.
+    pub fn check_vectors(&mut self, paths: &[PathBuf]) -> Result<Vec<String>, String> {
+        let mut failures = Vec::new();
+        for path in paths {
+            let file = File::read(path).map_err(|error| error.to_string())?;
+            let answers = self.ask(&file.requests())?;
+            failures.extend(file.grade(&answers).map_err(|error| error.to_string())?.failures);
+        }
+        Ok(failures)
     }
 
     /// The answers to some questions, in their order.

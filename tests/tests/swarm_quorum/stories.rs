@@ -1,6 +1,6 @@
 //! Texts of single days: what clients were told must be so.
 
-use harness::scenario::report::report;
+use shardlab_cli::scenario::report::report;
 
 /// Runs that an earlier store did not stand: what clients were told was not so.
 const STORIES: &[&str] = &[

@@ -1,0 +1,352 @@
+//! Specifications of PostgreSQL's isolation tester, put to the sharded engine.
+
+pub mod hermitage;
+mod listing;
+pub mod spec;
+
+use std::path::{Path, PathBuf};
+
+use shardlab::sql::parse::parse;
+use shardlab::sql::{Cluster, Dialect, Problem, Progress, Reply, Settings};
+
+use self::spec::{Permutation, Seen, Spec};
+use crate::fs;
+
+/// Published interleavings, and where they run.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Isolation {
+    /// Numbers of shards: all specifications are run with each of them.
+    #[arg(long, value_delimiter = ',', default_value = "1,3")]
+    pub shards: Vec<usize>,
+    /// How many of a specification's differences are shown.
+    #[arg(long, default_value_t = 1)]
+    pub show: usize,
+    /// Hermitage's folder (README.md and postgres.md), or specifications of PostgreSQL's isolation tester: files that end with
+    /// `.spec`, or folders of them. What came of them lies in `expected` beside their folder.
+    #[arg(required = true)]
+    pub paths: Vec<PathBuf>,
+}
+
+/// What became of the orders of a specification.
+#[derive(Debug, Default)]
+pub struct Grade {
+    /// All is as it is there.
+    pub same: usize,
+    /// Somebody else was refused, or a statement later or earlier: all that committed could have come one after the other.
+    pub serial: usize,
+    /// The same, but there nobody was refused.
+    pub extra: usize,
+    /// Something differs: the order, and what.
+    pub differ: Vec<String>,
+    /// There is something in them that the engine does not know: what it was, and how often.
+    pub unknown: Vec<(String, usize)>,
+}
+
+impl Grade {
+    fn skipped(&self) -> usize {
+        self.unknown.iter().map(|(_, count)| count).sum()
+    }
+
+    fn skip(&mut self, why: String, count: usize) {
+        match self.unknown.iter_mut().find(|(known, _)| *known == why) {
+            Some((_, known)) => *known += count,
+            None => self.unknown.push((why, count)),
+        }
+    }
+}
+
+/// Runs all; false if something is not as it was published.
+pub fn isolation(wish: &Isolation) -> Result<bool, String> {
+    let mut is_well = true;
+    let (mut all, mut same, mut skipped) = (0, 0, 0);
+    for path in &wish.paths {
+        if path.join("postgres.md").is_file() {
+            is_well &= hermitage::isolation(path)?;
+            continue;
+        }
+        let is_spec = |path: &PathBuf| path.extension().is_some_and(|end| end == "spec");
+        let specs: Vec<PathBuf> = match path.is_dir() {
+            true => fs::files(path).into_iter().filter(is_spec).collect(),
+            false => vec![path.clone()],
+        };
+        if specs.is_empty() {
+            return Err(format!("{} holds no file that ends with .spec", path.display()));
+        }
+        for path in specs {
+            let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+            let (spec, orders) = read(&path, &name)?;
+            for shards in &wish.shards {
+                let grade = grade(&spec, &orders, *shards);
+                println!("{}", line(&name, *shards, orders.len(), &grade));
+                for differ in grade.differ.iter().take(wish.show) {
+                    eprintln!("  {differ}");
+                }
+                (all, same) = (all + orders.len(), same + grade.same + grade.serial);
+                skipped += grade.skipped();
+                is_well &= grade.differ.is_empty();
+            }
+        }
+    }
+    if all > 0 {
+        println!(
+            "{same} of {} orders as in PostgreSQL, {skipped} more not known here",
+            all - skipped
+        );
+    }
+    Ok(is_well)
+}
+
+fn read(path: &Path, name: &str) -> Result<(Spec, Vec<Permutation>), String> {
+    let told = |problem: String| format!("{}: {problem}", path.display());
+    let spec = spec::spec(&fs::read(path)?).map_err(told)?;
+    let folder = path.parent().and_then(Path::parent).unwrap_or(Path::new("."));
+    let expected = fs::read(&folder.join("expected").join(format!("{name}.out")))?;
+    let orders = spec::expected(&expected, &spec);
+    Ok((spec, orders))
+}
+
+fn line(name: &str, shards: usize, orders: usize, grade: &Grade) -> String {
+    let tried = orders - grade.skipped();
+    let mut line = format!("{name}: {shards} shards: ");
+    match (grade.same * 100).checked_div(tried) {
+        Some(rate) => {
+            line += &format!("{} of {tried} orders as in PostgreSQL ({rate} %)", grade.same);
+        }
+        None => line += "nothing tried",
+    }
+    if grade.serial + grade.extra > 0 {
+        let (serial, extra) = (grade.serial, grade.extra);
+        line +=
+            &format!("; {serial} with another refusal, {extra} with one more, all serializable");
+    }
+    for (why, count) in &grade.unknown {
+        line += &format!("; {count} not known here: {why}");
+    }
+    line
+}
+
+/// Runs all orders of a specification on new shards.
+#[must_use]
+pub fn grade(spec: &Spec, orders: &[Permutation], shards: usize) -> Grade {
+    let mut grade = Grade::default();
+    for order in orders {
+        let mut play = Play::new(shards);
+        match play.order(spec, order) {
+            Ok(None) => grade.same += 1,
+            Ok(Some(_)) if play.refuses() && play.is_serial(spec, shards) => {
+                let is_refused = order.events.iter().any(|(_, seen)| is_conflict(seen));
+                if is_refused { grade.serial += 1 } else { grade.extra += 1 }
+            }
+            Ok(Some(differ)) => grade.differ.push(format!("{}: {differ}", order.steps.join(" "))),
+            Err(why) => grade.skip(why, 1),
+        }
+    }
+    grade
+}
+
+/// Whether somebody was refused since his transaction could not have come before or behind all others.
+fn is_conflict(seen: &Seen) -> bool {
+    matches!(seen, Seen::Refused(why) if ["dependencies", "changed"].contains(&why.as_str()))
+}
+
+/// An order that is being run.
+struct Play {
+    cluster: Cluster,
+    /// What each session still has to do of the text of its step, and the name of that.
+    left: Vec<(String, Vec<String>)>,
+    events: Vec<(String, Seen)>,
+    /// The steps that were begun.
+    begun: Vec<String>,
+}
+
+/// An event with its rows in an order that does not matter.
+fn plain(spec: &Spec, (name, seen): &(String, Seen)) -> (String, Seen) {
+    let mut steps = spec.sessions.iter().flat_map(|session| &session.steps);
+    let sql = steps.find(|step| step.0 == *name).map_or("", |step| step.1.as_str());
+    let mut seen = seen.clone();
+    if let Seen::Rows(rows) = &mut seen
+        && !sql.to_lowercase().contains("order by")
+    {
+        rows.sort();
+    }
+    (name.clone(), seen)
+}
+
+/// The rows of all tables.
+fn rows(cluster: &mut Cluster) -> Vec<Vec<shardlab::sql::value::Row>> {
+    let names: Vec<String> = cluster.gateway().catalog().tables.keys().cloned().collect();
+    let mut all = |name: String| {
+        let replies = cluster.run(&format!("select * from {name}")).unwrap_or_default();
+        let mut rows = replies.into_iter().flat_map(|reply| reply.rows).collect::<Vec<_>>();
+        rows.sort();
+        rows
+    };
+    names.into_iter().map(&mut all).collect()
+}
+
+/// All orders of some numbers.
+fn orders(of: &[usize]) -> Vec<Vec<usize>> {
+    let Some((first, rest)) = of.split_first() else { return vec![Vec::new()] };
+    let put = |order: &Vec<usize>, at: usize| {
+        let mut order = order.clone();
+        order.insert(at, *first);
+        order
+    };
+    orders(rest)
+        .iter()
+        .flat_map(|order| (0..=order.len()).map(|at| put(order, at)).collect::<Vec<_>>())
+        .collect()
+}
+
+/// Refusals that belong to transactions; others mean that a statement is not known.
+const REASONS: [&str; 6] = ["changed", "dependencies", "deadlock", "exists", "locked", "aborted"];
+
+fn seen(reply: Result<Reply, Problem>) -> Result<Seen, String> {
+    match reply {
+        Ok(reply) if reply.columns.is_empty() => Ok(Seen::Done),
+        Ok(reply) => {
+            let cell = |value: &shardlab::sql::Value| match value {
+                shardlab::sql::Value::Null => String::new(),
+                value => value.shown(Dialect::Postgres).trim().to_owned(),
+            };
+            Ok(Seen::Rows(reply.rows.iter().map(|row| row.iter().map(cell).collect()).collect()))
+        }
+        Err(problem) => {
+            let reason = spec::reason(&problem.message);
+            let is_known = REASONS.contains(&reason.as_str());
+            if is_known { Ok(Seen::Refused(reason)) } else { Err(problem.message.clone()) }
+        }
+    }
+}
+
+/// The statements of a text.
+fn statements(text: &str) -> Result<Vec<String>, String> {
+    let all = parse(text, Dialect::Postgres).map_err(|problem| problem.message.clone())?;
+    let own = |span: shardlab::sql::problem::Span| {
+        text.get(span.from as usize..span.to as usize).unwrap_or_default().to_owned()
+    };
+    Ok(all.into_iter().map(|(_, span)| own(span)).collect())
+}
+
+impl Play {
+    fn new(shards: usize) -> Self {
+        let cluster = Cluster::new(Settings { shards, ..Settings::default() });
+        Self { cluster, left: Vec::new(), events: Vec::new(), begun: Vec::new() }
+    }
+
+    /// What differs, if anything does; an error if a statement is not known.
+    fn order(&mut self, spec: &Spec, order: &Permutation) -> Result<Option<String>, String> {
+        for text in &spec.setup {
+            self.cluster.run(text).map_err(|problem| problem.message.clone())?;
+        }
+        for (at, session) in spec.sessions.iter().enumerate() {
+            self.left.push((String::new(), Vec::new()));
+            if let Some(setup) = &session.setup {
+                self.left[at].1 = statements(setup)?;
+                self.go(at, None)?;
+            }
+        }
+        self.events.clear();
+        for name in &order.steps {
+            let step = |session: &spec::Session| {
+                session.steps.iter().find(|step| step.0 == *name).map(|step| step.1.clone())
+            };
+            let found = spec.sessions.iter().enumerate();
+            let found = found.filter_map(|(at, session)| Some((at, step(session)?))).next();
+            let (at, sql) = found.ok_or_else(|| format!("there is no step {name}"))?;
+            if self.cluster.waits(at as u32 + 1) {
+                return Ok(Some(format!("{name} cannot begin, as its session still waits")));
+            }
+            self.begun.push(name.clone());
+            self.left[at] = (name.clone(), statements(&sql)?);
+            self.go(at, None)?;
+            while let Some((session, reply)) = self.cluster.go_on() {
+                self.go(session as usize - 1, Some(reply))?;
+            }
+        }
+        Ok(self.differs(spec, order))
+    }
+
+    /// Goes on with the text of a session's step.
+    fn go(&mut self, at: usize, mut reply: Option<Result<Reply, Problem>>) -> Result<(), String> {
+        let name = self.left[at].0.clone();
+        loop {
+            let done = match reply.take() {
+                Some(reply) => reply,
+                None if self.left[at].1.is_empty() => return Ok(()),
+                None => {
+                    let text = self.left[at].1.remove(0);
+                    let parsed =
+                        parse(&text, Dialect::Postgres).map_err(|it| it.message.clone())?;
+                    let Some((statement, _)) = parsed.first() else { continue };
+                    match self.cluster.start(at as u32 + 1, statement) {
+                        Progress::Done(reply) => reply,
+                        Progress::Waits => {
+                            self.events.push((name, Seen::Waits));
+                            return Ok(());
+                        }
+                    }
+                }
+            };
+            let seen = seen(done)?;
+            let is_refused = matches!(seen, Seen::Refused(_));
+            // Of several statements the last one is told.
+            if is_refused || self.left[at].1.is_empty() {
+                self.events.push((name, seen));
+                self.left[at].1.clear();
+                return Ok(());
+            }
+        }
+    }
+
+    /// Whether somebody was refused who would have stood in a circle.
+    fn refuses(&self) -> bool {
+        self.events.iter().any(|(_, seen)| is_conflict(seen))
+    }
+
+    /// Whether the sessions that committed could have come one after the other: then all of them see the same again, and
+    /// leave the same.
+    fn is_serial(&mut self, spec: &Spec, shards: usize) -> bool {
+        let ends = |at: usize| {
+            let own = |name: &str| spec.sessions[at].steps.iter().any(|step| step.0 == name);
+            let mut own = self.events.iter().filter(|(name, _)| own(name));
+            !own.any(|(_, seen)| matches!(seen, Seen::Refused(_)))
+        };
+        let committed: Vec<usize> = (0..spec.sessions.len()).filter(|at| ends(*at)).collect();
+        let last = rows(&mut self.cluster);
+        let seen: Vec<(String, Seen)> = self.plain(spec);
+        orders(&committed).into_iter().any(|order| {
+            let mut again = Self::new(shards);
+            let names: Vec<String> = order
+                .iter()
+                .flat_map(|at| {
+                    let own =
+                        |name: &String| spec.sessions[*at].steps.iter().any(|it| it.0 == *name);
+                    let began = self.begun.iter().filter(|name| own(name));
+                    began.cloned().collect::<Vec<_>>()
+                })
+                .collect();
+            let steps = Permutation { steps: names, events: Vec::new() };
+            let is_run = again.order(spec, &steps).is_ok();
+            let told = again.plain(spec);
+            is_run
+                && told.iter().all(|event| seen.contains(event))
+                && rows(&mut again.cluster) == last
+        })
+    }
+
+    /// What was seen, without the waits.
+    fn plain(&self, spec: &Spec) -> Vec<(String, Seen)> {
+        let all = self.events.iter().filter(|(_, seen)| *seen != Seen::Waits);
+        all.map(|event| plain(spec, event)).collect()
+    }
+
+    fn differs(&self, spec: &Spec, order: &Permutation) -> Option<String> {
+        let count = self.events.len().max(order.events.len());
+        (0..count).find_map(|at| {
+            let (ours, theirs) = (self.events.get(at), order.events.get(at));
+            let (ours, theirs) = (ours.map(|it| plain(spec, it)), theirs.map(|it| plain(spec, it)));
+            (ours != theirs).then(|| format!("{ours:?}, not {theirs:?}"))
+        })
+    }
+}

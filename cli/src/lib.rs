@@ -1,0 +1,17 @@
+//! The subcommands of the `shardlab` binary.
+//!
+//! Each subcommand has a `clap` argument struct and a function that returns whether its checks
+//! passed (exit status 0 or 1), or an error if it could not run (exit status 2).
+
+pub mod check;
+pub mod fs;
+pub mod isolation;
+pub mod node;
+pub mod placement;
+pub mod raft_tables;
+pub mod router;
+pub mod scenario;
+pub mod sql;
+pub mod sweep;
+pub mod terminal;
+pub mod vectors;

@@ -1,0 +1,151 @@
+//! The `shardlab` command.
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Parser;
+use shardlab_cli::placement::{compare, rebalance, shard_key};
+use shardlab_cli::scenario::{interleavings, keywords, link, run};
+use shardlab_cli::sql::{tpch, workload};
+use shardlab_cli::{check, isolation, node, raft_tables, router, sql, sweep, vectors};
+
+/// Simulations make millions of small allocations, which mimalloc serves faster than the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const EXIT_STATUS: &str =
+    "Exit status: 0 on success, 1 if a check fails, 2 on invalid input or an I/O error.";
+
+/// Simulate, check and query sharded and replicated systems.
+#[derive(Parser)]
+#[command(name = "shardlab", version, after_help = EXIT_STATUS)]
+enum Command {
+    /// Run scenarios and check their expectations.
+    ///
+    /// Exits with 1 if an expectation does not hold.
+    Run(run::Run),
+    /// Search the keyword reference of the scenario language.
+    ///
+    /// Exits with 1 if nothing matches.
+    Words {
+        /// Search terms. Lists keywords that match all terms or, failing that, any term.
+        terms: Vec<String>,
+    },
+    /// Encode a scenario as a playground link, or decode a link.
+    Link(link::Link),
+    /// Compare placement strategies by balance, data movement, fan-out, memory and lookup time.
+    Place(compare::Place),
+    /// Recommend a shard key for a CSV table.
+    Key(shard_key::Key),
+    /// Plan the shard moves that balance a set of groups.
+    Rebalance(rebalance::Rebalance),
+    /// Run every interleaving of a scenario's transactions and count anomalies and aborts.
+    Interleavings(interleavings::Orders),
+    /// Run a scenario with many seeds, on all cores.
+    ///
+    /// Exits with 1 unless every expectation holds for every seed.
+    Sweep(sweep::Sweep),
+    /// Merge the results of several sweeps, counting each seed once.
+    ///
+    /// Exits with 1 if a seed failed or is missing.
+    Merge {
+        /// Output files of `sweep --json`.
+        #[arg(required = true)]
+        files: Vec<PathBuf>,
+        /// Print the summary as JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Check recorded histories for linearizability or transaction isolation.
+    ///
+    /// Exits with 1 if a verdict is unknown or not the expected one.
+    Check(check::Check),
+    /// Replay Hermitage or PostgreSQL isolation tests and compare with the published results.
+    ///
+    /// Compares blocking, errors and rows. Permutations with unsupported SQL are skipped and
+    /// counted. Exits with 1 if there is an unexplained difference.
+    Isolation(isolation::Isolation),
+    /// Run SQL on sharded tables and show results, plans and network traffic.
+    ///
+    /// Exits with 1 if a statement fails.
+    Sql(sql::Sql),
+    /// Run sqllogictest files on any number of shards.
+    ///
+    /// Exits with 1 if a record fails.
+    Slt(sql::Slt),
+    /// Run the 22 TPC-H queries and report data movement and time.
+    ///
+    /// If Python's `duckdb` module is installed, compares with DuckDB and exits with 1 if a result
+    /// differs.
+    Tpch(tpch::Tpch),
+    /// Run TPC-C, SmallBank or YCSB and report the cost of each transaction type.
+    ///
+    /// Exits with 2 if the tables are inconsistent afterwards.
+    Workload(workload::Workload),
+    /// Run etcd's data-driven Raft tests of quorums and membership changes.
+    ///
+    /// Exits with 1 if an entry fails.
+    Tables(raft_tables::Tables),
+    /// Check hash functions, placement and ID formats against test vectors.
+    ///
+    /// Exits with 1 if a vector does not match.
+    Vectors(vectors::Vectors),
+    /// Act as a Maelstrom node for the lin-kv, txn-list-append and txn-rw-register workloads.
+    Node(node::Node),
+    /// Run Maelstrom nodes over a faulty network and check the client history.
+    ///
+    /// Exits with 1 if the history is invalid or undecided, and with 2 if a node fails.
+    Route(router::Route),
+}
+
+/// Returns whether all checks of the command passed.
+fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
+    Ok(match command {
+        Command::Words { terms } => keywords::words(&terms),
+        Command::Merge { files, json } => sweep::merge::merge(&files, json)?,
+        Command::Run(args) => run::run(&args)?,
+        Command::Link(args) => link::link(&args)?,
+        Command::Place(args) => compare::place(&args)?,
+        Command::Key(args) => shard_key::key(&args)?,
+        Command::Rebalance(args) => rebalance::run(&args)?,
+        Command::Interleavings(args) => interleavings::interleavings(&args)?,
+        Command::Sweep(args) => sweep::sweep(&args)?,
+        Command::Check(args) => check::check(&args)?,
+        Command::Isolation(args) => isolation::isolation(&args)?,
+        Command::Sql(args) => sql::sql(&args)?,
+        Command::Slt(args) => sql::slt(&args)?,
+        Command::Tpch(args) => tpch::tpch(&args)?,
+        Command::Workload(args) => workload::workload(&args)?,
+        Command::Tables(args) => raft_tables::tables(&args)?,
+        Command::Vectors(args) => vectors::vectors(&args)?,
+        Command::Node(args) => node::node(&args)?,
+        Command::Route(args) => router::route(&args)?,
+    })
+}
+
+/// `println!` panics when a reader such as `head` closes the pipe; exit quietly instead.
+fn exit_on_broken_pipe() {
+    let default_hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |info| {
+        let closed = info.payload_as_str().is_some_and(|text| {
+            text.starts_with("failed printing to stdout") && text.contains("Broken pipe")
+        });
+        if closed {
+            std::process::exit(0);
+        }
+        default_hook(info);
+    }));
+}
+
+fn main() -> ExitCode {
+    exit_on_broken_pipe();
+    match execute(Command::parse()) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::from(2)
+        }
+    }
+}

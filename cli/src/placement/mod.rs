@@ -1,0 +1,5 @@
+//! Commands that analyze data placement.
+
+pub mod compare;
+pub mod rebalance;
+pub mod shard_key;

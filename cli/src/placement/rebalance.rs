@@ -1,0 +1,245 @@
+//! `shardlab rebalance`: what the balancer of sharded stores makes of a small description.
+//!
+//! ```text
+//! group  g1
+//! group  g2 200        # it can bear twice as much as others, which have 100
+//! shards g1*6 g2*4 -*2 # the owners of all shards, in order; those of - have none
+//! ```
+//!
+//! Groups may stand in zones, and a shard may be described by itself, with a group for each of its replicas:
+//!
+//! ```text
+//! group g3 100 zone west
+//! shard g1 g2 - cost 5 not g3   # others cost 1
+//! ```
+
+use std::fmt::Write;
+use std::path::PathBuf;
+
+use shardlab::placement::rebalance::costs::{Host, Replica, balance};
+use shardlab::placement::rebalance::{Member, rebalance};
+
+use crate::fs;
+
+/// What is to be balanced.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Rebalance {
+    /// The description: a line `group NAME [CAPACITY] [zone ZONE]` each, and lines `shards OWNER*COUNT …` or
+    /// `shard OWNER… [cost COST] [not GROUP…]`, with an owner for each replica. A capacity is 100 unless it is given.
+    pub file: PathBuf,
+}
+
+/// Shards, as they are described.
+#[derive(Debug, Default)]
+struct Described {
+    /// Groups with what they can bear, and where they stand.
+    groups: Vec<(String, Host)>,
+    zones: Vec<String>,
+    /// The replicas of all shards. Owners go by their places among the groups; those who are none come behind them.
+    replicas: Vec<Replica>,
+    shards: u32,
+    /// Some shard is described by itself.
+    differs: bool,
+    /// Owners that are no group any more.
+    gone: Vec<String>,
+}
+
+/// Most shards that somebody may describe, and most replicas where they differ.
+const SHARDS_MAX: usize = 1_000_000;
+const DIFFERENT_MAX: usize = 10_000;
+
+impl Described {
+    fn read(text: &str) -> Result<Self, String> {
+        let mut described = Self::default();
+        // Groups first, wherever they stand.
+        for of_groups in [true, false] {
+            for (number, line) in (1..).zip(text.lines()) {
+                let words: Vec<&str> =
+                    line.split('#').next().unwrap_or_default().split_whitespace().collect();
+                let read = match words.split_first() {
+                    Some((&"group", rest)) if of_groups => described.group(rest),
+                    Some((&"shards", rest)) if !of_groups => {
+                        rest.iter().try_for_each(|it| described.many(it))
+                    }
+                    Some((&"shard", rest)) if !of_groups => described.shard(rest),
+                    None | Some((&("group" | "shards" | "shard"), _)) => Ok(()),
+                    Some((other, _)) => Err(format!("{other} is neither group, shards nor shard")),
+                };
+                read.map_err(|why| format!("line {number}: {why}"))?;
+            }
+        }
+        if described.differs && described.replicas.len() > DIFFERENT_MAX {
+            return Err(format!(
+                "there are more than {DIFFERENT_MAX} replicas of shards that differ"
+            ));
+        }
+        Ok(described)
+    }
+
+    fn group(&mut self, words: &[&str]) -> Result<(), String> {
+        let (name, capacity, zone) = match *words {
+            [name] => (name, "100", ""),
+            [name, capacity] => (name, capacity, ""),
+            [name, "zone", zone] => (name, "100", zone),
+            [name, capacity, "zone", zone] => (name, capacity, zone),
+            _ => return Err("a group is described so: group g1 100 zone west".to_owned()),
+        };
+        let capacity = capacity.parse().map_err(|_| "how much can it bear?")?;
+        if self.groups.iter().any(|(known, _)| known == name) {
+            return Err(format!("there is a group {name} already"));
+        }
+        self.zones.push(zone.to_owned());
+        let zone = self.zones.iter().position(|known| known == zone).unwrap_or(0) as u32;
+        self.groups.push((name.to_owned(), Host { capacity, zone }));
+        Ok(())
+    }
+
+    /// Reads `g1*6`.
+    fn many(&mut self, word: &str) -> Result<(), String> {
+        let (name, count) = word.split_once('*').unwrap_or((word, "1"));
+        if word.parse::<u64>().is_ok() && self.groups.iter().all(|it| it.0 != word) {
+            return Err(format!("whose are they? -*{word} are shards without an owner"));
+        }
+        let count: usize = count.parse().map_err(|_| format!("how many are {word}?"))?;
+        if self.replicas.len().saturating_add(count) > SHARDS_MAX {
+            return Err(format!("there are more than {SHARDS_MAX} shards"));
+        }
+        for _ in 0..count {
+            self.add(&[name], 1, &[]);
+        }
+        Ok(())
+    }
+
+    /// Reads `g1 g2 cost 5 not g3`.
+    fn shard(&mut self, words: &[&str]) -> Result<(), String> {
+        let (owners, rest) =
+            words.split_at(words.iter().take_while(|it| !["cost", "not"].contains(it)).count());
+        let (cost, rest) = match rest {
+            ["cost", cost, rest @ ..] => (cost.parse().map_err(|_| "what does it cost?")?, rest),
+            rest => (1, rest),
+        };
+        let barred = match rest {
+            [] if !owners.is_empty() => rest,
+            ["not", barred @ ..] if !owners.is_empty() => barred,
+            _ => return Err("a shard is described so: shard g1 g2 cost 5 not g3".to_owned()),
+        };
+        let place = |name: &&str| {
+            self.groups.iter().position(|it| it.0 == *name).ok_or(format!("{name} is no group"))
+        };
+        let barred: Vec<usize> = barred.iter().map(place).collect::<Result<_, _>>()?;
+        self.differs = true;
+        self.add(owners, cost, &barred);
+        Ok(())
+    }
+
+    fn add(&mut self, owners: &[&str], cost: u32, barred: &[usize]) {
+        for name in owners {
+            let host = (*name != "-").then(|| self.place(name));
+            self.replicas.push(Replica { shard: self.shards, host, cost, barred: barred.to_vec() });
+        }
+        self.shards += 1;
+    }
+
+    /// The owners afterwards. Where all shards are alike, no balance has fewer moves.
+    fn after(&self) -> Vec<Option<usize>> {
+        let hosts: Vec<Host> = self.groups.iter().map(|it| it.1).collect();
+        if self.differs {
+            return balance(&self.replicas, &hosts);
+        }
+        let members: Vec<_> =
+            (0..).zip(hosts).map(|(group, it)| Member { group, capacity: it.capacity }).collect();
+        rebalance(&self.replicas.iter().map(|it| it.host).collect::<Vec<_>>(), &members)
+    }
+
+    fn place(&mut self, name: &str) -> usize {
+        if let Some(at) = self.groups.iter().position(|(known, _)| known == name) {
+            return at;
+        }
+        let known = self.gone.iter().position(|known| known == name);
+        self.groups.len()
+            + known.unwrap_or_else(|| {
+                self.gone.push(name.to_owned());
+                self.gone.len() - 1
+            })
+    }
+
+    fn name(&self, owner: Option<usize>) -> &str {
+        let Some(owner) = owner else { return "nobody" };
+        match self.groups.get(owner) {
+            Some((name, _)) => name,
+            None => &self.gone[owner - self.groups.len()],
+        }
+    }
+}
+
+/// The moves, and what every group has then.
+pub fn balanced(text: &str) -> Result<String, String> {
+    let described = Described::read(text)?;
+    let after = described.after();
+    let all = || described.replicas.iter().zip(&after);
+    let mut said = String::new();
+    let mut moves = 0;
+    for (replica, to) in all().filter(|(it, to)| it.host != **to || to.is_none()) {
+        let (from, name) = (described.name(replica.host), described.name(*to));
+        let why = if to.is_none() { ", as no group may have it" } else { "" };
+        let _ = writeln!(said, "s{}: {from} -> {name}{why}", replica.shard);
+        moves += usize::from(to.is_some());
+    }
+    let what = if after.len() == described.shards as usize { "shards" } else { "replicas" };
+    let _ = writeln!(said, "{moves} of {} {what} move.", after.len());
+    for (group, (name, Host { capacity, .. })) in described.groups.iter().enumerate() {
+        let (mut had, mut has) = (0, 0);
+        for (replica, to) in all() {
+            had += u64::from(replica.host == Some(group)) * u64::from(replica.cost);
+            has += u64::from(*to == Some(group)) * u64::from(replica.cost);
+        }
+        let _ = writeln!(said, "{name} (capacity {capacity} %): {had} before, {has} after");
+    }
+    for name in &described.gone {
+        let _ = writeln!(said, "{name} has no group line, so it leaves.");
+    }
+    Ok(said)
+}
+
+/// Prints the moves.
+pub fn run(wish: &Rebalance) -> Result<bool, String> {
+    print!("{}", balanced(&fs::read(&wish.file)?)?);
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_newcomer_gets_its_share_and_nothing_else_moves() {
+        let said = balanced("group a\ngroup b\ngroup c # new\nshards a*5 b*4").expect("it reads");
+        assert_eq!(said.lines().filter(|line| line.ends_with("-> c")).count(), 3);
+        assert!(said.contains("3 of 9 shards move."), "{said}");
+        assert!(said.contains("c (capacity 100 %): 0 before, 3 after"), "{said}");
+    }
+
+    #[test]
+    fn costs_bans_and_zones_count() {
+        let groups = "group a zone x\ngroup b zone x\ngroup c zone y\n";
+        let said = |shards: &str| balanced(&format!("{groups}{shards}")).unwrap_or_else(|why| why);
+        assert!(said("shard a b").starts_with("s0: a -> c\n1 of 2 replicas move."));
+        assert!(said("shard a b not c").starts_with("0 of 2"));
+        assert!(said("shard a not a b c").starts_with("s0: a -> nobody, as no group may have it"));
+        let twice = "group a\ngroup b\ngroup c\nshard a cost 2\nshard b a cost 3\nshard b a cost 2";
+        assert!(balanced(twice).is_ok_and(|said| said.contains("1 of 5 replicas move")));
+        let heavy = said("shard a cost 6 not b c\nshards a*12");
+        assert_eq!(heavy.matches(", 6 after").count(), 3, "{heavy}");
+        assert_eq!(said("shard a not d"), "line 4: d is no group");
+    }
+
+    #[test]
+    fn who_has_left_and_who_has_nobody_is_named() {
+        let said = balanced("group a\nshards a old -").expect("it reads");
+        assert!(said.contains("s1: old -> a\ns2: nobody -> a"), "{said}");
+        assert!(said.ends_with("old has no group line, so it leaves.\n"), "{said}");
+        assert!(balanced("group a\nshards 10").expect_err("nobody is named").contains("-*10"));
+        assert!(balanced("shart a").expect_err("it is wrong").contains("line 1"));
+        assert!(balanced("shards a*9999999").expect_err("too many").contains("more than"));
+    }
+}

@@ -1,0 +1,122 @@
+//! `shardlab interleavings`: all orders in which the steps of a text's sessions can come, and what becomes of each.
+
+use std::path::PathBuf;
+
+use shardlab::scenario::{Interleavings, link_of};
+use shardlab::session::Session;
+use shardlab::tenant::transactions::Process;
+use shardlab::tenant::transactions::fact::database;
+use shardlab::tenant::transactions::outcome::{Outcome, Tally};
+
+use crate::fs;
+use crate::scenario::report::aligned;
+
+/// Which text, and how many orders.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Orders {
+    /// A scenario file with a database and at least two sessions.
+    file: PathBuf,
+    /// So many orders are run at most. If there are more, so many are drawn by chance.
+    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..))]
+    most: u64,
+    /// Prints a link to the first interleaving of each kind, behind this address of the page.
+    #[arg(long)]
+    links: Option<String>,
+}
+
+/// What became of the orders of a text: a tally for each of its databases, and how many were run of how many.
+pub struct Found {
+    /// The databases by their names and rules.
+    pub databases: Vec<(String, Tally)>,
+    /// How many orders were run.
+    pub run: u64,
+    /// The orders themselves.
+    pub all: Interleavings,
+}
+
+impl Found {
+    /// True if the orders were drawn, as there are too many.
+    #[must_use]
+    pub fn is_drawn(&self) -> bool {
+        self.run < self.all.total()
+    }
+}
+
+/// Runs the orders of a text; an error if it has none.
+pub fn find(text: &str, most: u64) -> Result<Found, String> {
+    let all = Interleavings::of(text).ok_or(
+        "the text has problems, or fewer than two sessions whose steps have no time of their own",
+    )?;
+    let run = all.total().min(most);
+    let is_drawn = run < all.total();
+    let mut databases: Vec<(String, Tally)> = Vec::new();
+    for number in 0..run {
+        let mut session = Session::open(&all.text(number, is_drawn));
+        while !session.compute(10_000) {}
+        session.seek(session.end());
+        for (at, fact) in session.views::<Process>().filter_map(database).enumerate() {
+            if databases.len() == at {
+                let (book, level) = fact.rules;
+                let name = [fact.name.as_str(), book, level].join(" ").trim().to_owned();
+                databases.push((name, Tally::default()));
+            }
+            databases[at].1.add(Outcome::of(&fact), number);
+        }
+    }
+    Ok(Found { databases, run, all })
+}
+
+/// Prints what became of them.
+pub fn interleavings(wish: &Orders) -> Result<bool, String> {
+    let found = find(&fs::read(&wish.file)?, wish.most)?;
+    let is_drawn = found.is_drawn();
+    match found.all.total() {
+        total if !is_drawn => println!("All {total} orders of the steps."),
+        u64::MAX => println!("{} orders of the steps, drawn by chance.", found.run),
+        total => println!("{} of {total} orders of the steps, drawn by chance.", found.run),
+    }
+    for (name, tally) in &found.databases {
+        println!("\n{name}");
+        let line = |(outcome, count, _): &(Outcome, u64, u64)| {
+            Vec::from([outcome.text(), count.to_string()])
+        };
+        print!("{}", aligned(&tally.lines.iter().map(line).collect::<Vec<_>>()));
+        for (outcome, _, first) in tally.lines.iter().filter(|_| wish.links.is_some()) {
+            let text = found.all.text(*first, is_drawn);
+            let page = wish.links.as_deref().unwrap_or_default();
+            println!("  {}: {page}#{}", outcome.text(), link_of(&text));
+        }
+    }
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
+        t1: read x y\nt1: write x = 0\nt1: commit\nt2: read x y\nt2: write y = 0\nt2: commit\nend 8s\n";
+
+    #[test]
+    fn each_order_has_an_outcome() {
+        let found = find(SKEW, 100).expect("two sessions");
+        assert_eq!((found.run, found.is_drawn()), (20, false));
+        let told = |at: usize| -> Vec<(String, u64)> {
+            found.databases[at].1.lines.iter().map(|(it, count, _)| (it.text(), *count)).collect()
+        };
+        // Only where one has committed before the other one has read anything do they see each other.
+        let plain = "all committed, as if one after the other".to_owned();
+        assert_eq!(told(0), [("write skew on x, y".to_owned(), 18), (plain.clone(), 2)]);
+        let strict = told(1);
+        assert!(strict.iter().all(|(text, _)| !text.contains("skew")), "{strict:?}");
+        assert_eq!(strict.iter().map(|(_, count)| count).sum::<u64>(), 20);
+        assert!(strict.contains(&(plain, 2)), "{strict:?}");
+    }
+
+    #[test]
+    fn too_many_are_drawn() {
+        let found = find(SKEW, 7).expect("two sessions");
+        assert_eq!((found.run, found.is_drawn(), found.all.total()), (7, true, 20));
+        assert!(find("database x = 1\nt1: read x\n", 7).is_err());
+    }
+}

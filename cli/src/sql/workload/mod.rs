@@ -1,0 +1,187 @@
+//! `shardlab workload`: TPC-C, SmallBank and YCSB as SQL, and what each kind of transaction costs over shards.
+//!
+//! One client runs one transaction after the other. So this counts rounds and messages; it measures no contention and no tpmC.
+
+mod smallbank;
+mod tpcc;
+mod ycsb;
+
+use std::collections::BTreeMap;
+
+use shardlab::base::Rng;
+use shardlab::sql::{Cluster, Dialect, Settings};
+
+/// A workload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Name {
+    /// Nine tables and five transactions, sharded by warehouse.
+    Tpcc,
+    /// Three tables and six transactions, sharded by customer.
+    Smallbank,
+    /// Half reads, half updates.
+    YcsbA,
+    /// 95 % reads, 5 % updates.
+    YcsbB,
+    /// Only reads.
+    YcsbC,
+    /// 95 % reads of the latest records, 5 % inserts.
+    YcsbD,
+    /// 95 % short scans, 5 % inserts.
+    YcsbE,
+    /// Half reads, half read-modify-writes.
+    YcsbF,
+}
+
+/// A workload, and where it runs.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Workload {
+    /// Which one.
+    #[arg(value_enum)]
+    pub name: Name,
+    /// How many shards there are.
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=4_096))]
+    pub shards: u16,
+    /// Warehouses of TPC-C, each a hundredth of the standard's size; else thousands of customers or records.
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=1_000))]
+    pub scale: u64,
+    /// How many transactions are run.
+    #[arg(long, default_value_t = 2_000)]
+    pub transactions: u64,
+    /// TPC-C: how many of a hundred order lines come from another warehouse.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(..=100))]
+    pub remote_lines: u64,
+    /// TPC-C: how many of a hundred payments are for a customer of another warehouse.
+    #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u64).range(..=100))]
+    pub remote_payments: u64,
+    /// The seed of all choices.
+    #[arg(long, default_value_t = 1)]
+    pub seed: u64,
+    /// Prints the statements instead of the costs.
+    #[arg(long)]
+    pub print: bool,
+}
+
+/// What transactions of one kind have cost.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Cost {
+    /// How many ran.
+    pub count: u64,
+    /// How many were rolled back, as the workload wants it.
+    pub rolled_back: u64,
+    /// How many committed on more than one shard.
+    pub distributed: u64,
+    /// Statements that read from all shards.
+    pub scatters: u64,
+    /// Rounds between gateway and shards.
+    pub rounds: u64,
+    /// Messages between them.
+    pub messages: u64,
+}
+
+/// Rows as texts.
+pub type Rows = Vec<Vec<String>>;
+
+/// Sees each statement with its answer.
+pub type Watch<'w> = &'w mut dyn FnMut(&str, &Rows);
+
+/// The one client.
+struct Client<'w> {
+    cluster: Cluster,
+    rng: Rng,
+    costs: BTreeMap<&'static str, Cost>,
+    /// The kind of transaction that is running.
+    kind: Option<&'static str>,
+    watch: Watch<'w>,
+}
+
+type Done = Result<(), String>;
+
+impl Client<'_> {
+    /// What follows counts as one transaction of a kind.
+    fn count(&mut self, kind: &'static str) {
+        self.kind = Some(kind);
+        self.costs.entry(kind).or_default().count += 1;
+    }
+
+    /// Runs statements; the rows are those of the last one.
+    fn ask(&mut self, sql: &str) -> Result<Rows, String> {
+        let mut rows = Rows::new();
+        for reply in self.cluster.run(sql).map_err(|it| it.shown(sql))? {
+            if let Some(cost) = self.kind.and_then(|it| self.costs.get_mut(it)) {
+                cost.rounds += reply.traffic.rounds;
+                cost.messages += reply.traffic.messages;
+                cost.scatters += u64::from(reply.traffic.scatters);
+                cost.rolled_back += u64::from(reply.done == "ROLLBACK");
+                // A commit asks each shard that was changed twice, and gets two answers.
+                cost.distributed += u64::from(reply.done == "COMMIT" && reply.traffic.messages > 4);
+            }
+            rows = reply
+                .rows
+                .iter()
+                .map(|row| row.iter().map(|it| it.shown(Dialect::Postgres)).collect())
+                .collect();
+        }
+        (self.watch)(sql, &rows);
+        Ok(rows)
+    }
+
+    fn run(&mut self, sql: &str) -> Done {
+        self.ask(sql).map(drop)
+    }
+
+    /// The first value of an answer that must have one.
+    fn value(&mut self, sql: &str) -> Result<String, String> {
+        self.ask(sql)?.into_iter().flatten().next().ok_or_else(|| format!("no row: {sql}"))
+    }
+
+    /// A consistency condition: a query that must find nothing.
+    fn check(&mut self, sql: &str) -> Done {
+        self.kind = None;
+        self.ask(sql)?
+            .first()
+            .map_or(Ok(()), |row| Err(format!("inconsistent: {row:?} from {sql}")))
+    }
+
+    fn chance(&mut self, percent: u64) -> bool {
+        self.rng.below(100) < percent
+    }
+}
+
+/// Loads the tables, runs the transactions, and checks that the tables are consistent.
+pub fn run(wish: &Workload, watch: Watch<'_>) -> Result<BTreeMap<&'static str, Cost>, String> {
+    let cluster = Cluster::new(Settings { shards: wish.shards.into(), ..Settings::default() });
+    let mut client = Client {
+        cluster,
+        rng: Rng::derive(wish.seed, 9),
+        costs: BTreeMap::new(),
+        kind: None,
+        watch,
+    };
+    match wish.name {
+        Name::Tpcc => tpcc::run(&mut client, wish)?,
+        Name::Smallbank => smallbank::run(&mut client, wish)?,
+        _ => ycsb::run(&mut client, wish)?,
+    }
+    Ok(client.costs)
+}
+
+/// Runs a workload and prints what it has cost.
+pub fn workload(wish: &Workload) -> Result<bool, String> {
+    if wish.print {
+        return run(wish, &mut |sql, _| println!("{};", sql.trim_end_matches([';', '\n'])))
+            .map(|_| true);
+    }
+    let costs = run(wish, &mut |_, _| {})?;
+    println!(
+        "transaction         count  rolled back  distributed  scatters  rounds each  messages each"
+    );
+    for (kind, Cost { count, rolled_back, distributed, scatters, rounds, messages }) in costs {
+        let [share, rounds, messages] =
+            [100 * distributed, rounds, messages].map(|it| it as f64 / count as f64);
+        println!(
+            "{kind:18}{count:7}{rolled_back:13}{share:11.1} %{scatters:10}{rounds:13.1}{messages:15.1}"
+        );
+    }
+    println!("the tables are consistent");
+    Ok(true)
+}

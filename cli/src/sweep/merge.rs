@@ -1,0 +1,190 @@
+//! `shardlab merge`: joins the lines of several sweeps into one summary and counts every seed once.
+//!
+//! A part that was killed and run again leaves some seeds twice, and perhaps half a line where it was
+//! killed. A run is determined by its text and its seed, so the lines of a seed that came twice must be
+//! equal: they count once, and if they differ, two versions of the engine have been at work.
+
+use std::path::PathBuf;
+
+use super::summary::Summary;
+use crate::terminal;
+
+/// A line of a file, as far as it can be read.
+enum Line {
+    /// The line of a seed, written as a whole.
+    Whole(Summary),
+    /// Half a line that a killed sweep left, and the whole one that its next start appended to it.
+    Torn(Option<Summary>),
+}
+
+impl Line {
+    /// Reads a line; `last` if the file ends without ending it.
+    fn read(bytes: &[u8], last: bool) -> Result<Self, String> {
+        let wrong = match Summary::read(bytes) {
+            Ok(one) => return Ok(Self::Whole(one)),
+            Err(wrong) => wrong,
+        };
+        // Only what begins like a line of a sweep can be half of one.
+        if !bytes.starts_with(b"{") {
+            return Err(wrong);
+        }
+        let starts = bytes.windows(2).enumerate().skip(1).filter(|(_, two)| two == b"{\"");
+        let next = starts.filter_map(|(at, _)| Summary::read(&bytes[at..]).ok()).next();
+        if next.is_none() && !last { Err(wrong) } else { Ok(Self::Torn(next)) }
+    }
+}
+
+/// The seeds of a file, and what was found torn in it, one sentence each.
+fn read(name: &str, bytes: &[u8]) -> Result<(Vec<Summary>, Vec<String>), String> {
+    let (mut found, mut torn) = (Vec::new(), Vec::new());
+    let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
+    while let Some((index, line)) = lines.next() {
+        if line.trim_ascii().is_empty() {
+            continue;
+        }
+        let place = format!("{name}:{}", index + 1);
+        match Line::read(line, lines.peek().is_none()).map_err(|it| format!("{place}: {it}"))? {
+            Line::Whole(one) => found.push(one),
+            Line::Torn(next) => {
+                torn.push(format!(
+                    "{place}: half a line, left by a sweep that was killed: passed over"
+                ));
+                found.extend(next);
+            }
+        }
+    }
+    Ok((found, torn))
+}
+
+/// Joins the seeds of files; an error names the file whose line does not go with those before it.
+fn merged(files: Vec<(String, Vec<Summary>)>) -> Result<Summary, String> {
+    let mut joined: Option<Summary> = None;
+    let mut before = Vec::new();
+    for (name, lines) in files {
+        for one in lines {
+            match &mut joined {
+                None => joined = Some(one),
+                Some(all) => all.take(one).map_err(|problem| match &before[..] {
+                    [] => format!("{name}: {problem}"),
+                    others => format!("{name} beside {}: {problem}", others.join(", ")),
+                })?,
+            }
+        }
+        before.push(name);
+    }
+    joined.ok_or_else(|| format!("there is no line to join in {}", before.join(", ")))
+}
+
+/// Joins files of JSON lines and prints the summary; `Ok(false)` if a seed failed or is missing.
+pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, String> {
+    let mut found = Vec::new();
+    for file in files {
+        let name = file.display().to_string();
+        let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
+        let (some, torn) = read(&name, &bytes)?;
+        torn.iter().for_each(|sentence| terminal::step(sentence));
+        found.push((name, some));
+    }
+    let summary = merged(found)?;
+    if json {
+        println!("{}", summary.json());
+    } else {
+        print!("{}", summary.shown());
+    }
+    Ok(summary.held() && summary.missing().is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::summary::tests::line;
+    use super::*;
+
+    /// The summary of some files, and what was torn in them.
+    fn joined(files: &[&[u8]]) -> Result<(Summary, usize), String> {
+        let (mut found, mut torn) = (Vec::new(), 0);
+        for file in files {
+            let (some, sentences) = read("part.jsonl", file)?;
+            found.extend(some);
+            torn += sentences.len();
+        }
+        Ok((Summary::sum(found.into_iter().map(Ok))?, torn))
+    }
+
+    fn file(lines: &[String]) -> Vec<u8> {
+        lines.iter().flat_map(|line| format!("{line}\n").into_bytes()).collect()
+    }
+
+    #[test]
+    fn a_part_that_was_killed_between_two_lines_and_run_again_counts_once() {
+        let whole = file(&[line(1, true), line(3, false)]);
+        let other = file(&[line(2, true), line(4, true)]);
+        let (once, _) = joined(&[&whole, &other]).unwrap();
+        let killed = file(&[line(1, true)]);
+        let (again, torn) = joined(&[&killed, &whole, &other]).unwrap();
+        assert_eq!((again.counts(), torn), (once.counts(), 0));
+        assert!(again.shown().contains("1 lines were there again and count once"));
+        // Without the second start its seeds are missing.
+        assert_eq!(joined(&[&killed, &other]).unwrap().0.missing(), [3]);
+    }
+
+    #[test]
+    fn a_part_that_was_killed_within_a_line_and_run_again_counts_once() {
+        let [first, third] =
+            [line(1, true), line(3, false)].map(|line| line.replace("\"t\"", "\"é\""));
+        let whole = file(&[first.clone(), third.clone()]);
+        let (once, _) = joined(&[&whole]).unwrap();
+        let full = [first.as_bytes(), b"\n", third.as_bytes()].concat();
+        // Wherever it was killed, also within a letter.
+        for end in first.len() + 2..full.len() {
+            let killed = &full[..end];
+            let (alone, torn) = joined(&[killed]).unwrap();
+            assert_eq!((alone.missing(), torn), (vec![2, 3, 4], 1), "killed at {end}");
+            // The second start writes a file of its own, or goes on in the same one.
+            let appended = [killed, &whole].concat();
+            for again in [joined(&[killed, &whole]).unwrap(), joined(&[&appended]).unwrap()] {
+                assert_eq!((again.0.counts(), again.1), (once.counts(), 1), "killed at {end}");
+            }
+        }
+        // What was killed just before the end of its line is a whole line.
+        assert_eq!(joined(&[&full]).unwrap(), (once, 0));
+    }
+
+    #[test]
+    fn parts_of_different_shares_overlap_and_every_seed_counts_once() {
+        let halves = [file(&[line(1, true), line(3, true)]), file(&[line(2, true), line(4, true)])];
+        let third = line(2, true).replace("[1,5]", "[2,9]");
+        let (all, _) = joined(&[&halves[0], &halves[1], &file(&[third])]).unwrap();
+        assert_eq!((all.seeds.len(), all.missing()), (4, vec![5, 6, 7, 8]));
+    }
+
+    #[test]
+    fn a_line_that_is_broken_elsewhere_is_no_half_line() {
+        let broken = [b"{\"seed\":\n".as_slice(), &file(&[line(1, true)])].concat();
+        let told = joined(&[&broken]).unwrap_err();
+        assert!(told.starts_with("part.jsonl:1: this is no line of"), "{told}");
+        assert!(joined(&[b"title  Four shards"]).is_err());
+    }
+
+    #[test]
+    fn a_file_that_does_not_go_with_the_others_is_named() {
+        let of = |line: String| vec![Summary::read(line.as_bytes()).unwrap()];
+        let other = line(2, true).replace("a1", "b2");
+        let files = vec![
+            ("one.jsonl".to_owned(), of(line(1, true))),
+            ("two.jsonl".to_owned(), of(line(3, true))),
+            ("six.jsonl".to_owned(), of(other)),
+        ];
+        let told = merged(files).unwrap_err();
+        assert!(told.starts_with("six.jsonl beside one.jsonl, two.jsonl: these are two"), "{told}");
+        let told = merged(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err();
+        assert_eq!(told, "there is no line to join in one.jsonl");
+    }
+
+    #[test]
+    fn missing_seeds_of_a_long_range_are_counted_without_a_list() {
+        let far = line(7, true).replace("[1,5]", "[1,9000000000000000000]");
+        let (summary, _) = joined(&[far.as_bytes()]).unwrap();
+        assert_eq!(summary.missing_count(), 8_999_999_999_999_999_998);
+        assert!(summary.shown().contains("21 and 8999999999999999978 more"), "{}", summary.shown());
+    }
+}

@@ -1,0 +1,68 @@
+//! Node processes answer Maelstrom's transactions, and the router judges them.
+
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
+
+/// The exit code of a short run, and what it printed.
+fn route(arguments: &str) -> (Option<i32>, String) {
+    let all = format!("route --rate 300 --cuts 0 {arguments}");
+    let output = Command::new(env!("CARGO_BIN_EXE_shardlab"))
+        .args(all.split(' '))
+        .output()
+        .expect("it runs");
+    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+#[test]
+fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_not() {
+    std::thread::scope(|scope| {
+        for workload in ["txn-list-append", "txn-rw-register"] {
+            scope.spawn(move || {
+                let (code, told) = route(&format!("--seconds 2 --workload {workload}"));
+                assert_eq!(code, Some(0), "{told}");
+            });
+        }
+        // The clock is real, so a short run may have no stale read.
+        let is_caught = |_| {
+            let (code, told) = route(
+                "--seconds 2 --workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
+            );
+            code == Some(1) && told.contains("G-single-item-")
+        };
+        assert!((0..5).any(is_caught));
+    });
+}
+
+#[test]
+fn shards_move_between_processes_and_clients_see_one_store() {
+    for way in ["catch-up", "on-demand"] {
+        // The clock is real: on a busy machine a short run may end before anything has moved.
+        let has_moved = |seconds| {
+            let arguments = format!(
+                "--seconds {seconds} --nodes 4 --moves 0.1 --loss 1 -- --shards 4 --way {way} --snapshot 2000"
+            );
+            let (code, told) = route(&arguments);
+            assert!(told.lines().any(|line| line == "linearizable"), "{told}");
+            code == Some(0) && !told.contains(": 0 ")
+        };
+        assert!([3, 10, 30].into_iter().any(has_moved), "{way}");
+    }
+}
+
+#[test]
+fn a_sharded_store_refuses_transactions_of_one_operation_too() {
+    let mut node = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+    node.args(["node", "--shards", "4"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut node = node.spawn().expect("it runs");
+    let mut input = node.stdin.take().expect("it listens");
+    for body in [
+        r#""type": "init", "msg_id": 1, "node_id": "n1", "node_ids": ["n1"]"#,
+        r#""type": "txn", "msg_id": 2, "txn": [["r", 1, null]]"#,
+    ] {
+        writeln!(input, r#"{{"src": "c1", "dest": "n1", "body": {{{body}}}}}"#).expect("it reads");
+    }
+    let mut lines = BufReader::new(node.stdout.take().expect("it speaks")).lines();
+    let answer = lines.find(|it| it.as_ref().is_ok_and(|it| it.contains(r#""in_reply_to":2"#)));
+    drop((node.kill(), node.wait()));
+    assert!(answer.expect("it answers").expect("it is a line").contains("no transactions"));
+}

@@ -1,0 +1,19 @@
+//! Integration tests of the command line, linked as one binary.
+
+mod deploy;
+mod histories;
+mod maelstrom;
+mod tables;
+mod vectors;
+
+use std::path::Path;
+
+/// The root of the repository.
+fn root() -> &'static Path {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+}
+
+/// A directory for files that tests create.
+fn scratch() -> &'static Path {
+    Path::new(env!("CARGO_TARGET_TMPDIR"))
+}
