@@ -1,4 +1,4 @@
-// Keeps the page for when there is no connection. `cargo lab build` writes above which build this is, and its files.
+// Service worker for offline use. Trunk's post-build hook prepends the constants BUILD and FILES.
 
 const shelf = `shardlab-page-${BUILD}`;
 

@@ -1,6 +1,6 @@
 // Runs many seeds away from the page: loads the same engine and answers in small portions.
 //
-// In:  { load: { module, wasm, later, build, files } } once, then { job, text, from, to } or { cancel: job }.
+// In:  { load: { module, wasm, files } } once, then { job, text, from, to } or { cancel: job }.
 // Out: { ready } once, then { job, seeds: [...], done, total } for each portion, { job, end } at last,
 //      or { job, error } when something is wrong.
 
@@ -121,55 +121,14 @@ function rehearse({ job, rehearse: { text, at, person, sql } }) {
   postMessage({ job, end: true, rows, took: performance.now() - began, answered, said });
 }
 
-// { unpack: { portion } } for each portion of a packed file, and { unpack: {} } at its end, gives { plain }.
-let file = null;
-
-function unpack({ unpack: { portion } }) {
-  file ??= unpacker();
-  if (portion) file.push(portion);
-  file.step(Infinity, !portion);
-  if (!portion) postMessage({ plain: file.plain() }, [file.plain().buffer]);
-}
-
-/** The first part as the finished page has it. */
-const unpacked = async (address) => {
-  const answer = await fetch(address);
-  if (!answer.ok) throw new Error(`${address}: ${answer.status} ${answer.statusText}`);
-  return unpacker().whole(new Uint8Array(await answer.arrayBuffer()));
-};
-
-/** Later parts of the engine: their addresses, and whether they have joined the first. */
-let parts = [];
-
-/** Joins a part to the first; a call into one that is not there comes here. */
-globalThis.shardlabPart = (number) => {
-  const part = parts[number - 1];
-  if (!part || part.joined) return;
-  // What all labs may need comes before the engine of one.
-  if (number > 1) shardlabPart(1);
-  const ask = new XMLHttpRequest();
-  ask.open("GET", part.address, false);
-  ask.responseType = "arraybuffer";
-  ask.send();
-  if (ask.status !== 200) throw new Error(`${part.address}: ${ask.status} ${ask.statusText}`);
-  const module = new WebAssembly.Module(unpacker().whole(new Uint8Array(ask.response)));
-  new WebAssembly.Instance(module, { [part.build]: part.first });
-  part.joined = true;
-};
-
 onmessage = async ({ data }) => {
   try {
     if (data.load) {
-      const { module, wasm, later, build, files } = data.load;
+      const { module, wasm, files } = data.load;
       engine = await import(module);
-      const first = await engine.default({ module_or_path: wasm.endsWith(".lzma") ? await unpacked(wasm) : wasm });
-      const all = JSON.parse(later ?? "[]");
-      parts = all.map(([address]) => ({ address: new URL(address, location.href).href, build, first }));
-      shardlabPart(1);
+      await engine.default({ module_or_path: wasm });
       if (files) engine.give_files(files);
       postMessage({ ready: true });
-    } else if (data.unpack) {
-      unpack(data);
     } else if (data.cancel !== undefined) {
       cancelled.add(data.cancel);
     } else if (data.table) {

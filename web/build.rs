@@ -1,5 +1,4 @@
-//! Gathers the scenarios of the gallery in the order of their names: what their cards say, which comes with the first
-//! view, and their texts, which are asked for later. Those of a lab whose engine is a part of its own come with that.
+//! Embeds the gallery scenarios, sorted by file name, with the metadata for their cards.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -9,17 +8,6 @@ use std::path::{Path, PathBuf};
 const PLAYED: usize = 20;
 const READ: usize = 2;
 const LOOKED: usize = 3;
-
-/// The labs whose engines are parts of their own: the word that begins their lines, and the folder of their tenant, by
-/// which the build of the page knows what belongs to them.
-const LABS: [(&str, &str); 6] = [
-    ("database", "transactions"),
-    ("engine", "storage"),
-    ("sql", "sql"),
-    ("shards", "shards"),
-    ("transfers", "commit"),
-    ("quorum", "quorum"),
-];
 
 fn main() -> std::io::Result<()> {
     let folder = Path::new("../static/scenarios");
@@ -35,7 +23,6 @@ fn main() -> std::io::Result<()> {
         assert_ne!(pair[0].file_name(), pair[1].file_name(), "duplicate scenario name");
     }
     let mut headers = String::from("static HEADERS: &[Header] = &[\n");
-    let mut arms = vec![String::new(); LABS.len() + 1];
     for file in files {
         println!("cargo:rerun-if-changed={}", file.display());
         let name = file.file_stem().and_then(|name| name.to_str()).unwrap_or_default();
@@ -45,39 +32,14 @@ fn main() -> std::io::Result<()> {
         let captions = text.lines().filter_map(|line| line.split_once("say \""));
         let said = captions.map(|line| words(line.1) / READ + LOOKED).sum::<usize>();
         let seconds = PLAYED + words(summary) / READ + said;
-        let begins = |(word, _): &(&str, &str)| {
-            text.lines().any(|line| line.split(' ').next() == Some(word))
-        };
-        let lab = LABS.iter().position(begins);
-        let word = lab.map_or("", |lab| LABS[lab].0);
-        // What the card says is not downloaded twice.
-        let rest =
-            text.strip_prefix(&format!("title    {title}\nsummary  {summary}\ntags     {tags}\n"));
-        let (is_cut, text) = (rest.is_some(), rest.unwrap_or(&text));
         // Writing to a string cannot fail.
         let _ = writeln!(
             headers,
-            "    Header {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, seconds: {seconds}, word: {word:?}, is_cut: {is_cut} }},"
+            "    Header {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, seconds: {seconds}, text: {text:?} }},"
         );
-        let _ = writeln!(arms[lab.unwrap_or(LABS.len())], "        {name:?} => {text:?},");
     }
-    let text = |arms: &String| {
-        format!(
-            "#[inline(never)]\npub(crate) fn text(name: &str) -> &'static str {{\n    match name {{\n{arms}        _ => \"\",\n    }}\n}}\n"
-        )
-    };
-    let mut texts = text(&arms[LABS.len()]);
-    texts += "mod tenant {\n";
-    for ((_, folder), arms) in LABS.iter().zip(&arms) {
-        let _ = write!(texts, "pub(crate) mod {folder} {{\n{}}}\n", text(arms));
-    }
-    texts += "}\nfn text_of(header: &Header) -> &'static str {\n    match header.word {\n";
-    for (word, folder) in LABS {
-        let _ = writeln!(texts, "        {word:?} => tenant::{folder}::text(header.name),");
-    }
-    texts += "        _ => text(header.name),\n    }\n}\n";
     let out = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();
-    std::fs::write(out.join("scenarios.rs"), format!("{headers}];\n\n{texts}"))
+    std::fs::write(out.join("scenarios.rs"), format!("{headers}];\n"))
 }
 
 /// What a text says of itself behind a word.

@@ -1,14 +1,13 @@
-//! `cargo lab look`: pictures of the page in given states, for people who want to see it.
+//! `cargo xtask look`: pictures of the page in given states, for people who want to see it.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::json;
 
+use crate::place;
 use crate::site::Site;
-use crate::tool::Toolbox;
 use crate::webdriver::{Engine, Window};
-use crate::{page, place, say};
 
 /// Which pictures to take.
 #[derive(Debug, Clone, clap::Args)]
@@ -41,15 +40,14 @@ pub struct Look {
 
 /// Takes the pictures and prints where they are, and what the page wrote to its console.
 pub fn look(wish: &Look) -> Result<(), String> {
-    let dist = wish.dist.clone().map_or_else(page::quick, Ok)?;
+    let dist = wish.dist.as_deref().ok_or("pass --dist, or use `cargo xtask look`")?;
     if !dist.join("index.html").is_file() {
         return Err(format!("{} holds no page: there is no index.html", dist.display()));
     }
-    let toolbox = Toolbox::open()?;
-    let site = Site::open(&dist)?;
+    let site = Site::open(dist)?;
     let out = wish.out.clone().unwrap_or_else(|| place::scratch().join("look"));
     let states = if wish.states.is_empty() { vec![String::new()] } else { wish.states.clone() };
-    let window = Window::open(Engine::Chromium, &toolbox)?;
+    let window = Window::open(Engine::Chromium)?;
     for (number, state) in states.iter().enumerate() {
         for width in &wish.width {
             for theme in &wish.theme {
@@ -58,7 +56,7 @@ pub fn look(wish: &Look) -> Result<(), String> {
                 // A change behind `#` alone would not load the page anew.
                 window.visit("about:blank")?;
                 window.visit(&format!("{}{state}", site.address()))?;
-                started(&window).unwrap_or_else(|error| say::step(&format!("{name}: {error}")));
+                started(&window).unwrap_or_else(|error| eprintln!("{name}: {error}"));
                 std::thread::sleep(Duration::from_millis(wish.settle));
                 let shot = |suffix: &str| -> Result<(), String> {
                     let file = out.join(format!("{name}{suffix}.png"));

@@ -1,4 +1,4 @@
-//! Where things stand: the repository, the build folder, the tool cache.
+//! Where things stand: the repository, the build folder.
 
 use std::path::{Path, PathBuf};
 
@@ -25,15 +25,6 @@ pub fn target() -> PathBuf {
 #[must_use]
 pub fn is_superuser() -> bool {
     std::process::Command::new("id").arg("-u").output().is_ok_and(|it| it.stdout == b"0\n")
-}
-
-/// The folder of this user in which tools are kept between runs and checkouts.
-pub fn cache() -> Result<PathBuf, String> {
-    let base = std::env::var_os("XDG_CACHE_HOME")
-        .map(PathBuf::from)
-        .or_else(|| std::env::var_os("HOME").map(|home| Path::new(&home).join(".cache")))
-        .ok_or("neither XDG_CACHE_HOME nor HOME is set: no place to keep tools")?;
-    Ok(base.join("shardlab"))
 }
 
 /// Makes a folder and those above it; says which one could not be made.

@@ -12,14 +12,12 @@ use std::time::Duration;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-use crate::page::repack;
 use crate::place;
 
 /// The page must work in any folder of any host; this is the folder we try it in.
 const FOLDER: &str = "/some/folder/";
 
-/// The same page with something wrong: in the folder `/bad/cut/lab-/`, files whose names begin with `lab-` end in the
-/// middle.
+/// Serves the page with an injected fault: under `/bad/cut/wasm/`, files ending in `wasm` are truncated.
 pub const BAD: &str = "/bad/";
 
 /// A page of the same host that is always there and always empty.
@@ -124,14 +122,13 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
     let fault = fault.flatten();
     let found = found.filter(|_| fault != Some(Fault::Gone));
     let found = found.and_then(|file| Some((std::fs::read(&file).ok()?, file)));
-    let renewed = renewed || fault == Some(Fault::Other);
-    let found = found.map(|(body, file)| match renewed {
-        // The part that comes later names its build inside.
-        true if file.extension().is_some_and(|it| it == "lzma") => {
-            (repack(&body, |inside| other_build(inside, dist)).unwrap_or_default(), file)
+    let found = found.map(|(mut body, file)| {
+        if fault == Some(Fault::Other) {
+            body = String::from_utf8_lossy(&body).replace("__wbg_", "__old_").into_bytes();
+        } else if renewed && (file.ends_with("index.html") || file.ends_with("offline.js")) {
+            body = other_build(&body, dist);
         }
-        true => (other_build(&body, dist), file),
-        false => (body, file),
+        (body, file)
     });
     let (status, kind, mut body) = match &found {
         // A page without anything, for a visitor who first clears what an earlier one left behind.
@@ -155,6 +152,7 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
         body.len()
     );
     let body = if request.starts_with("HEAD ") { &[] } else { body };
+    let body = if fault == Some(Fault::Dropped) { &body[..body.len() / 2] } else { body };
     let (one, other) =
         body.split_at(if fault == Some(Fault::Stalled) { body.len() / 2 } else { 0 });
     let begun = stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(one));
@@ -165,7 +163,7 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
 }
 
 /// Bytes as a host sends them.
-pub fn packed(content: &[u8]) -> Result<Vec<u8>, String> {
+fn packed(content: &[u8]) -> Result<Vec<u8>, String> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
     encoder.write_all(content).map_err(|error| error.to_string())?;
     encoder.finish().map_err(|error| error.to_string())
@@ -178,11 +176,13 @@ enum Fault {
     Gone,
     /// It ends in the middle, and its length says the same.
     Cut,
+    /// The connection closes in the middle of the body.
+    Dropped,
     /// It comes late.
     Late,
     /// Half of it comes, and the rest late.
     Stalled,
-    /// It is that of another build.
+    /// The bindings are from another build, whose imports have other names.
     Other,
 }
 
@@ -198,14 +198,15 @@ fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
             let fault = match parts.next()? {
                 "gone" => Fault::Gone,
                 "cut" => Fault::Cut,
+                "dropped" => Fault::Dropped,
                 "late" => Fault::Late,
                 "stalled" => Fault::Stalled,
                 "other" => Fault::Other,
                 _ => return None,
             };
-            let start = parts.next()?;
+            let suffix = parts.next()?;
             let path = parts.next()?;
-            (path, path.starts_with(start).then_some(fault))
+            (path, path.ends_with(suffix).then_some(fault))
         }
         None => (path.strip_prefix(FOLDER)?, None),
     };
@@ -262,8 +263,8 @@ mod tests {
         let dist = Path::new("dist");
         let found = |path| locate(dist, path);
         assert_eq!(found("/some/folder/a.js?x=1"), Some((dist.join("a.js"), None)));
-        assert_eq!(found("/bad/cut/a/a.js"), Some((dist.join("a.js"), Some(Fault::Cut))));
-        assert_eq!(found("/bad/cut/b/a.js"), Some((dist.join("a.js"), None)));
+        assert_eq!(found("/bad/cut/js/a.js"), Some((dist.join("a.js"), Some(Fault::Cut))));
+        assert_eq!(found("/bad/cut/wasm/a.js"), Some((dist.join("a.js"), None)));
         assert_eq!(found("/a.js"), None);
         assert_eq!(found("/some/folder/../secret"), None);
     }

@@ -29,8 +29,8 @@ enum Page {
     Start,
     /// Which column of a table should be its key.
     Choose,
-    /// The lab is asked for, and its part of the engine is still on its way.
-    Coming,
+    /// Shown for one task while a large scenario opens.
+    Opening,
     Lab {
         player: Player,
         told: Option<Notice>,
@@ -47,6 +47,7 @@ pub fn App() -> View {
     let root = Owner::current();
     // Where the start page stood when it was left.
     let left = StoredValue::new(0.0);
+    let returning = StoredValue::new(false);
     let visit = move |address: Address| {
         if address.link.is_empty() {
             shown.set_value(String::new());
@@ -60,6 +61,10 @@ pub fn App() -> View {
                 renew();
             }
             return;
+        }
+        if matches!(page.get_untracked(), Page::Start) {
+            left.set_value(window().scroll_y().unwrap_or(0.0));
+            returning.set_value(true);
         }
         if address.link == url::CHOOSE {
             shown.set_value(address.link);
@@ -105,7 +110,7 @@ pub fn App() -> View {
                 move || url::present().link == link && player.clock.try_get_untracked().is_some();
             let leave = move || {
                 if is_meant() {
-                    page.set(Page::Coming);
+                    page.set(Page::Opening);
                     let show = move || {
                         if is_meant() {
                             page.set(lab);
@@ -128,54 +133,6 @@ pub fn App() -> View {
         if !address.embed && address.at.is_none() {
             player.play();
         }
-    };
-    let visit = move |address: Address| {
-        if address.link.is_empty() {
-            return visit(address);
-        }
-        // The engine of a lab may have to come first.
-        let again = visit.clone();
-        // The text of a scenario comes with its lab.
-        let word = url::in_gallery(&address.link).and_then(scenarios::header).map(|it| it.word);
-        let come = move || {
-            // Who has gone back in the meantime is not called forward again.
-            if matches!(page.get_untracked(), Page::Coming) {
-                again(url::present());
-            }
-        };
-        // Its text may want a further part.
-        let has_all = {
-            let (link, come) = (address.link.clone(), come.clone());
-            move || crate::shell::has_labs(&unpack(&link).0, come)
-        };
-        let later = has_all.clone();
-        let read = move || {
-            if later() {
-                come();
-            }
-        };
-        if crate::shell::has_labs(word.unwrap_or_default(), read) && has_all() {
-            visit(address);
-        } else {
-            page.set(Page::Coming);
-        }
-    };
-    let whole = RwSignal::new(false);
-    crate::shell::when_whole(false, move || whole.set(true));
-    let visit = move |address: Address| {
-        if !address.link.is_empty() && matches!(page.get_untracked(), Page::Start) {
-            left.set_value(window().scroll_y().unwrap_or(0.0));
-        }
-        if address.link.is_empty() || whole.get_untracked() {
-            return visit(address);
-        }
-        page.set(Page::Coming);
-        let visit = visit.clone();
-        crate::shell::when_whole(true, move || {
-            if matches!(page.get_untracked(), Page::Coming) {
-                visit(url::present());
-            }
-        });
     };
     visit(url::present());
     let on_address = visit.clone();
@@ -214,9 +171,9 @@ pub fn App() -> View {
     );
     view! {
         {move || match page.get() {
-            Page::Start => view! { <Gallery whole=Signal::from(whole) /> },
+            Page::Start => view! { <Gallery returning=returning.get_value() /> },
             Page::Choose => view! { <Choose /> },
-            Page::Coming => view! { <Coming /> },
+            Page::Opening => view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> },
             Page::Lab { player, told, embed } => view! { <Lab player=player told=told embed=embed /> },
         }}
     }
@@ -230,22 +187,6 @@ fn scroll(to: f64, tries: u32) {
     window().scroll_to_with_x_and_y(0.0, to);
     if tries > 0 && window().scroll_y().unwrap_or(to) + 1.0 < to {
         request_animation_frame(move || scroll(to, tries - 1));
-    }
-}
-
-/// The lab before it is there; the page's script says in it how far it is, as in the shell.
-#[component]
-fn Coming() -> View {
-    view! {
-        <main class="shell-body">
-            <div class="shell-words">
-                <h1>"The lab is on its way"</h1>
-                <p class="shell-load" role="status">
-                    <span class="shell-bar" aria-hidden="true"><span id="shell-done"></span></span>
-                    <span id="shell-said">"Loading"</span>
-                </p>
-            </div>
-        </main>
     }
 }
 

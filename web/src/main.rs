@@ -1,6 +1,8 @@
-//! Hands the application to the page's script, which mounts it once all that it needs is there. In a worker nobody
-//! takes it.
+//! Entry point of the wasm module.
 
 fn main() {
-    shardlab_web::shell::hand_over(shardlab_web::start);
+    // Web workers load the same module for its exports, and have no window.
+    if web_sys::window().is_some() {
+        shardlab_web::start();
+    }
 }

@@ -305,15 +305,8 @@ pub(crate) fn hire() -> Option<(Worker, JsValue)> {
     let named = |name: &str| engine.get_attribute(name);
     let options = WorkerOptions::new();
     options.set_type(WorkerType::Module);
-    // Only the finished page has names that change with what is in the files, and an engine in parts.
-    let script = named("data-worker").unwrap_or_else(|| "./worker.js".to_owned());
-    let worker = Worker::new_with_options(&script, &options).ok()?;
-    let load = object(&[
-        ("module", named("data-module")?.into()),
-        ("wasm", named("href")?.into()),
-        ("later", named("data-later").into()),
-        ("build", named("data-build").into()),
-    ]);
+    let worker = Worker::new_with_options(&named("data-worker")?, &options).ok()?;
+    let load = object(&[("module", named("data-module")?.into()), ("wasm", named("href")?.into())]);
     Some((worker, object(&[("load", load)])))
 }
 

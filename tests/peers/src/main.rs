@@ -1,4 +1,4 @@
-//! Measures the engine beside its peers; `cargo lab bench` compiles this for speed and starts it.
+//! Measures the engine beside its peers; `cargo xtask bench` compiles this for speed and starts it.
 
 mod check;
 mod duckdb;

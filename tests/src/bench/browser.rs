@@ -1,14 +1,14 @@
 //! The engine in a browser: the same work, compiled to wasm, in headless Chromium.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 use shardlab::base::Rng;
 use shardlab::session::measure::{GROUP, MILLION};
 use shardlab::tenant::paper::screen::STRATEGIES;
 
-use super::{line, peers};
-use crate::page;
+use super::line;
 use crate::site::Site;
-use crate::tool::Toolbox;
 use crate::webdriver::{Engine, Window};
 
 /// Events of one round.
@@ -25,9 +25,9 @@ const ROUNDS: u64 = 5;
 const SURVEY_ROUNDS: u64 = 3;
 
 /// Compares the kernel in the release page with the native one of the same moment.
-pub(super) fn kernel() -> Result<bool, String> {
+pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
     let native = native("kernel-rate")?;
-    let rate = rate("bench_kernel", &[5.into(), EVENTS.into()])?;
+    let rate = rate(dist, "bench_kernel", &[5.into(), EVENTS.into()])?;
     let share = rate / native;
     let figure = format!("{:.2} M events/s", rate / 1e6);
     let wanted = format!("0.65 of native at least; it is {share:.2} of {:.2} M/s", native / 1e6);
@@ -35,9 +35,9 @@ pub(super) fn kernel() -> Result<bool, String> {
 }
 
 /// Computes a whole session of a replicated store in the release page, beside the native one.
-pub(super) fn group() -> Result<bool, String> {
+pub(super) fn group(dist: &Path) -> Result<bool, String> {
     let native = native("session-rate")?;
-    let rate = rate("bench_session", &[GROUP.into(), SESSION_EVENTS.into()])?;
+    let rate = rate(dist, "bench_session", &[GROUP.into(), SESSION_EVENTS.into()])?;
     let (share, held) = (rate / native, rate >= SESSION_RATE);
     let figure = format!("{:.2} M events/s", rate / 1e6);
     let wanted = format!(
@@ -49,9 +49,9 @@ pub(super) fn group() -> Result<bool, String> {
 }
 
 /// Asks the four questions of SQL in the release page, beside the native engine of the same moment.
-pub(super) fn sql() -> Result<bool, String> {
+pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let native = native("sql-time")?;
-    let (_site, window) = release_page()?;
+    let (_site, window) = release_page(dist)?;
     let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
     let times: Vec<f64> =
         times.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
@@ -66,8 +66,8 @@ pub(super) fn sql() -> Result<bool, String> {
 }
 
 /// Events a second of a function of the release page that gives how many there were.
-fn rate(function: &str, arguments: &[Value]) -> Result<f64, String> {
-    let (_site, window) = release_page()?;
+fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
+    let (_site, window) = release_page(dist)?;
     let script = "const [name, given, rounds] = arguments;
         let best = 0;
         for (let round = 0; round < rounds; round += 1) {
@@ -81,8 +81,8 @@ fn rate(function: &str, arguments: &[Value]) -> Result<f64, String> {
 }
 
 /// Steps to any moment of a million events, and what they hold in memory, in the release page.
-pub(super) fn seek() -> Result<bool, String> {
-    let (_site, window) = release_page()?;
+pub(super) fn seek(dist: &Path) -> Result<bool, String> {
+    let (_site, window) = release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
     let moments: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
     let script = "return [...window.wasmBindings.bench_seek(...arguments)];";
@@ -114,7 +114,7 @@ pub(super) fn seek() -> Result<bool, String> {
 /// Starts a worker, and keeps what it says.
 const WORKER: &str = "
     const engine = document.querySelector('link[rel=engine]');
-    const { module, worker: script, later, build } = engine.dataset;
+    const { module, worker: script } = engine.dataset;
     const worker = new Worker(script, { type: 'module' });
     const heard = [];
     let wake = () => {};
@@ -122,7 +122,7 @@ const WORKER: &str = "
     const until = async (done) => {
         while (!heard.some(done)) await new Promise((go) => (wake = go));
     };
-    worker.postMessage({ load: { module, wasm: engine.href, later, build } });
+    worker.postMessage({ load: { module, wasm: engine.href } });
     await until((data) => data.ready);";
 
 /// A million keys under every strategy, beside the page: what its worker says of itself.
@@ -151,14 +151,14 @@ const SURVEY: &str = "
     return best;";
 
 /// Places a million keys by every strategy in the worker of the release page.
-pub(super) fn survey() -> Result<bool, String> {
+pub(super) fn survey(dist: &Path) -> Result<bool, String> {
     let mut text = String::new();
     for strategy in STRATEGIES {
         let name = strategy.split(',').next().unwrap_or(strategy);
         text += &format!("place {name}: {strategy}, 10 nodes\n");
     }
     text += "load 1000000 keys \"{tenant}:{n}\"\n";
-    let (_site, window) = release_page()?;
+    let (_site, window) = release_page(dist)?;
     let found =
         window.run_async(&format!("{WORKER}{SURVEY}"), &[text.into(), SURVEY_ROUNDS.into()])?;
     let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
@@ -206,8 +206,8 @@ const JUDGE: &str = "
     return heard.at(-1);";
 
 /// Judges 100,000 transactions in the worker of the release page.
-pub(super) fn judge() -> Result<bool, String> {
-    let (_site, window) = release_page()?;
+pub(super) fn judge(dist: &Path) -> Result<bool, String> {
+    let (_site, window) = release_page(dist)?;
     let found = window.run_async(&format!("{WORKER}{JUDGE}"), &[100_000.into()])?;
     let took = found["took"].as_f64().filter(|_| found["story"]["holds"] == true);
     let took = took.ok_or_else(|| format!("a serial history came to: {found:.300}"))?;
@@ -216,19 +216,19 @@ pub(super) fn judge() -> Result<bool, String> {
 }
 
 /// The release page in a window of its own.
-pub(super) fn release_page() -> Result<(Site, Window), String> {
-    let dist = page::release()?;
-    let site = Site::open(&dist)?;
-    let window = Window::open(Engine::Chromium, &Toolbox::open()?)?;
+pub(super) fn release_page(dist: &Path) -> Result<(Site, Window), String> {
+    let site = Site::open(dist)?;
+    let window = Window::open(Engine::Chromium)?;
     window.visit(&site.address())?;
-    window.wait_until("'whole' in document.querySelector('link[rel=engine]').dataset")?;
     window.wait_until("window.wasmBindings")?;
     Ok((site, window))
 }
 
 /// A native rate of the package `peers` by its name, in events a second.
 fn native(name: &str) -> Result<f64, String> {
-    let output = peers("run").args(["--", name]).output();
+    let output = xtask::shell::cargo("run --release --manifest-path tests/peers/Cargo.toml --")
+        .arg(name)
+        .output();
     let output = output.map_err(|error| format!("cargo run: {error}"))?;
     let rate: Value = serde_json::from_slice(&output.stdout).map_err(|error| error.to_string())?;
     rate.as_f64().ok_or_else(|| "no rate".to_owned())

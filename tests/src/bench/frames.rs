@@ -1,5 +1,7 @@
 //! Heavy runs on the page: the distance between frames, and the longest task.
 
+use std::path::Path;
+
 use serde_json::json;
 use shardlab::session::link_of;
 use shardlab::session::measure::MILLION;
@@ -43,16 +45,16 @@ const PAUSE: &str = "
     return performance.now() - began;";
 
 /// Measures eight clusters, two long runs side by side, and crowds.
-pub(super) fn frames() -> Result<bool, String> {
+pub(super) fn frames(dist: &Path) -> Result<bool, String> {
     let mut held = true;
     for (view, role) in [("results", "show-results"), ("nodes", "show-ring")] {
-        held &= at("gallery=reads-laboratory", |window| {
+        held &= at(dist, "gallery=reads-laboratory", |window| {
             window.click(&format!("[data-role='{role}']"))?;
             smooth(window, &format!("  eight clusters, their {view}"))
         })?;
     }
     // A minute of it has more than a million events.
-    held &= at(&link_of(&MILLION.replace("600s", "60s")), |window| {
+    held &= at(dist, &link_of(&MILLION.replace("600s", "60s")), |window| {
         window.click("[data-role='section-branches'] button")?;
         window.click("[data-role='fork']")?;
         window.click("[data-role='branch-compare']")?;
@@ -63,7 +65,7 @@ pub(super) fn frames() -> Result<bool, String> {
         (1..=16).map(|at| format!("place p{at}: ring, 100 nodes, 20 vnodes\n")).collect();
     let maps = format!("end 20s\n{maps}load 10000 keys \"user:{{n}}\"\nat 3s join n101\n");
     for (what, text) in [("1000 nodes", THOUSAND), ("16 placements", &maps)] {
-        held &= at(&format!("{}&view=nodes", link_of(text)), |window| crowd(window, what))?;
+        held &= at(dist, &format!("{}&view=nodes", link_of(text)), |window| crowd(window, what))?;
     }
     Ok(held)
 }
@@ -84,8 +86,12 @@ fn crowd(window: &Window, what: &str) -> Result<bool, String> {
 }
 
 /// Opens a link in a new window, paused after its first second, and measures.
-fn at(link: &str, measure: impl Fn(&Window) -> Result<bool, String>) -> Result<bool, String> {
-    let (_site, window) = release_page()?;
+fn at(
+    dist: &Path,
+    link: &str,
+    measure: impl Fn(&Window) -> Result<bool, String>,
+) -> Result<bool, String> {
+    let (_site, window) = release_page(dist)?;
     window.resize(1440, 900)?;
     window.find(".theme:last-child .card")?;
     window.run(OPEN, &[json!(format!("{link}&at=1000000"))])?;

@@ -6,10 +6,8 @@ use std::path::Path;
 use serde_json::json;
 
 use super::line;
-use crate::page;
 use crate::place;
 use crate::site::Site;
-use crate::tool::Toolbox;
 use crate::webdriver::{Engine, Window};
 
 /// Starts of each page, in turns, every one in a browser of its own.
@@ -52,17 +50,15 @@ const WATCH: &str = "
     look();";
 
 /// Starts the release page again and again and asks the browser when it painted first.
-pub(super) fn shell() -> Result<bool, String> {
-    let dist = page::release()?;
+pub(super) fn shell(dist: &Path) -> Result<bool, String> {
     let plain = place::scratch().join("one-line");
     place::make(&plain)?;
     std::fs::write(plain.join("index.html"), ONE_LINE).map_err(|error| error.to_string())?;
-    let toolbox = Toolbox::open()?;
-    let (plain, page) = (Site::open(&plain)?, Site::open(&dist)?);
+    let (plain, page) = (Site::open(&plain)?, Site::open(dist)?);
     let mut taken = [Vec::new(), Vec::new()];
     for _ in 0..STARTS {
         for (site, taken) in [&plain, &page].into_iter().zip(&mut taken) {
-            let window = Window::open(Engine::Chromium, &toolbox)?;
+            let window = Window::open(Engine::Chromium)?;
             window.resize(1440, 900)?;
             window.visit(&site.address())?;
             let span = window.run_async(PAINTED, &[])?;
@@ -76,15 +72,15 @@ pub(super) fn shell() -> Result<bool, String> {
     let figure = format!("{:.0} ms", page.median);
     let wanted = format!("under {MOST:.0} ms; {page}");
     let painted = line("  the page, first paint after HTML", &figure, &wanted, page.median < MOST);
-    Ok(painted & live(&dist, &toolbox)?)
+    Ok(painted & live(dist)?)
 }
 
 /// Starts the release page on a slow line and machine, as Chromium imitates them, and asks when it was live.
-fn live(dist: &Path, toolbox: &Toolbox) -> Result<bool, String> {
+fn live(dist: &Path) -> Result<bool, String> {
     let site = Site::packed(dist)?;
     let (mut taken, mut longest) = (Vec::new(), Vec::new());
     for _ in 0..FAR_STARTS {
-        let window = Window::open(Engine::Chromium, toolbox)?;
+        let window = Window::open(Engine::Chromium)?;
         window.resize(1440, 900)?;
         window.devtools("Network.enable", &json!({}))?;
         let line = json!({

@@ -1,12 +1,12 @@
 //! The stage under load: how long our own code takes in each frame of a crowded run.
 
+use std::path::Path;
+
 use serde_json::json;
 use shardlab::session::link_of;
 
 use super::line;
-use crate::page;
 use crate::site::Site;
-use crate::tool::Toolbox;
 use crate::webdriver::{Engine, Window};
 
 /// Fifty nodes under a load that keeps about a thousand messages in the air.
@@ -53,10 +53,9 @@ const COUNT: &str = "
             document.querySelector('.speed output').textContent];";
 
 /// Plays the crowd for some seconds in the release page and looks at its frames.
-pub(super) fn stage() -> Result<bool, String> {
-    let dist = page::release()?;
-    let site = Site::open(&dist)?;
-    let window = Window::open(Engine::Chromium, &Toolbox::open()?)?;
+pub(super) fn stage(dist: &Path) -> Result<bool, String> {
+    let site = Site::open(dist)?;
+    let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
     window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
     window.visit(&format!("{}#{}&at=2000000", site.address(), link_of(CROWD)))?;

@@ -1,63 +1,13 @@
-//! The three engines: how each is started, and what it wants to hear first.
+//! Starts the WebDriver server of a browser.
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
-use serde_json::{Value, json};
+use serde_json::Value;
+use xtask::browser::Engine;
 
 use super::process::Process;
-use crate::place;
-use crate::tool::{self, Toolbox};
-
-/// A family of browsers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Engine {
-    /// Chromium and its relatives.
-    Chromium,
-    /// Firefox.
-    Firefox,
-    /// What Safari is made of, here as WebKitGTK.
-    WebKit,
-}
-
-/// All of them, in the order in which they are tried.
-pub const ENGINES: [Engine; 3] = [Engine::Chromium, Engine::Firefox, Engine::WebKit];
-
-impl Engine {
-    /// Its name in reports and on the command line.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Chromium => "chromium",
-            Self::Firefox => "firefox",
-            Self::WebKit => "webkit",
-        }
-    }
-}
-
-/// What Chromium needs to run alone, without a screen, and without talking to anybody.
-const CHROMIUM_OPTIONS: [&str; 10] = [
-    "--headless",
-    "--disable-gpu",
-    "--disable-quic",
-    "--no-first-run",
-    "--disable-background-networking",
-    "--disable-component-update",
-    "--disable-sync",
-    "--disable-dev-shm-usage",
-    "--hide-scrollbars",
-    "--force-color-profile=srgb",
-];
-
-/// What Chromium's driver is told about the browser to start.
-#[must_use]
-pub fn chromium_options(installed: &tool::Browser) -> Value {
-    // As root it starts only without its sandbox; everybody else keeps that.
-    let options =
-        CHROMIUM_OPTIONS.into_iter().chain(place::is_superuser().then_some("--no-sandbox"));
-    json!({ "args": options.collect::<Vec<_>>(), "binary": installed.binary })
-}
 
 /// A running driver, and the screen it draws on where it needs one.
 #[derive(Debug)]
@@ -79,28 +29,23 @@ impl Driver {
 }
 
 /// Starts the driver of an engine; also what to ask it for.
-pub(super) fn start(engine: Engine, toolbox: &Toolbox) -> Result<(Driver, Value), String> {
-    let installed = tool::browser(toolbox, engine.name())?;
+pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
+    let installed = engine.find().ok_or_else(|| {
+        format!("{} is not installed; run `cargo xtask setup --full`", engine.name())
+    })?;
     let port = free_port()?;
-    let mut command = toolbox.command(&installed.driver.to_string_lossy());
+    let mut command = Command::new(&installed.driver);
     let mut screen = None;
-    let capabilities = match engine {
+    match engine {
         Engine::Chromium => {
             command.arg(format!("--port={port}"));
-            json!({
-                "browserName": "chrome",
-                "goog:chromeOptions": chromium_options(&installed),
-                "goog:loggingPrefs": { "browser": "ALL" },
-            })
         }
         Engine::Firefox => {
             command.args(["--port", &port.to_string(), "--websocket-port"]);
             command.arg(free_port()?.to_string());
-            let options = json!({ "args": ["-headless"], "binary": installed.binary });
-            json!({ "browserName": "firefox", "moz:firefoxOptions": options })
         }
         Engine::WebKit => {
-            let (process, display) = open_screen(toolbox)?;
+            let (process, display) = open_screen()?;
             screen = Some(process);
             command.arg(format!("--port={port}"));
             command.env("DISPLAY", display);
@@ -110,12 +55,10 @@ pub(super) fn start(engine: Engine, toolbox: &Toolbox) -> Result<(Driver, Value)
             // Without a graphics card its compositor runs on Mesa's software driver, in which it has crashed with its page.
             command.env("WEBKIT_DISABLE_COMPOSITING_MODE", "1");
             command.env_remove("WAYLAND_DISPLAY").env("GDK_BACKEND", "x11");
-            let options = json!({ "binary": installed.binary, "args": ["--automation"] });
-            json!({ "webkitgtk:browserOptions": options })
         }
-    };
+    }
     let process = Process::start(&mut command)?;
-    Ok((Driver { port, process, _screen: screen }, capabilities))
+    Ok((Driver { port, process, _screen: screen }, installed.capabilities()))
 }
 
 /// A port that nobody used a moment ago.
@@ -125,8 +68,8 @@ fn free_port() -> Result<u16, String> {
 }
 
 /// A screen in memory; the X server itself picks a free number and says which.
-fn open_screen(toolbox: &Toolbox) -> Result<(Process, String), String> {
-    let mut command = toolbox.command("Xvfb");
+fn open_screen() -> Result<(Process, String), String> {
+    let mut command = Command::new("Xvfb");
     command.args(["-displayfd", "1", "-screen", "0", "1600x1200x24", "-nolisten", "tcp"]);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut process = Process(command.spawn().map_err(|error| format!("Xvfb: {error}"))?);

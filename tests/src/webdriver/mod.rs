@@ -18,7 +18,7 @@ use wire::{agent, await_driver, call};
 use crate::place;
 use patience::Patience;
 
-pub use engine::{ENGINES, Engine, chromium_options};
+pub use xtask::browser::Engine;
 
 /// How long one command may take, such as a script or a page that loads.
 const COMMAND: Duration = Duration::from_secs(180);
@@ -86,8 +86,8 @@ pub struct Element(String);
 
 impl Window {
     /// Starts the engine and opens one empty window.
-    pub fn open(engine: Engine, toolbox: &crate::tool::Toolbox) -> Result<Self, String> {
-        let (mut driver, capabilities) = engine::start(engine, toolbox)?;
+    pub fn open(engine: Engine) -> Result<Self, String> {
+        let (mut driver, capabilities) = engine::start(engine)?;
         let agent = agent(COMMAND + Duration::from_secs(20));
         let address = driver.address();
         await_driver(&agent, &address, || driver.runs())?;

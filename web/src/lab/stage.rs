@@ -98,12 +98,6 @@ pub fn Preparing(
                 <button type="button" class="button small" title="Cancel (Esc)" data-role="preparing-cancel" on:click=move |_| player.cancel()>"Cancel"</button>
             </div>
         </Show>
-        <Show when=move || !waits.get() && player.coming.with(Option::is_some)>
-            <div class="preparing" role="status" data-role="lab-coming">
-                <p>"The lab for your text is on its way …"</p>
-                <progress aria-label="Loading"></progress>
-            </div>
-        </Show>
     }
 }
 

@@ -28,14 +28,13 @@ thread_local! {
 /// The start page.
 #[component]
 pub fn Gallery(
-    /// Whether the engine is all there: the gallery comes with its second part, the run above it does not.
-    whole: Signal<bool>,
+    /// Renders all cards at once, so that the scroll position can be restored.
+    returning: bool,
 ) -> View {
-    // Who comes back finds the page as it was; who comes for the first time has the hero at once.
-    let before = whole.get_untracked();
-    let painted = RwSignal::new(before);
+    // On the first visit the hero is painted before the cards are built.
+    let painted = RwSignal::new(returning);
     request_animation_frame(move || set_timeout(move || painted.set(true), Duration::ZERO));
-    let found = Signal::memo(move || painted.get() && whole.get());
+    let found = Signal::memo(move || painted.get());
     // Who skips to a gallery that is on its way gets there when it has come.
     let skipped = RwSignal::new(false);
     effect(move || {
@@ -59,7 +58,7 @@ pub fn Gallery(
             <main>
                 <Hero text=scenarios::HERO />
                 <p class="quiet gallery-comes" role="status" hidden=move || found.get()>"The gallery is on its way."</p>
-                <Show when=move || found.get()><Found at_once=before /></Show>
+                <Show when=move || found.get()><Found at_once=returning /></Show>
             </main>
             <footer class="footer quiet">
                 <p>"Everything runs in this page. A link carries the whole text of a run; nothing is sent to a server."</p>

@@ -15,10 +15,7 @@ pub struct Header {
     tags: &'static str,
     /// How long it takes to see and to read.
     seconds: u32,
-    /// The word of the lab with whose engine its text comes; none if that of all labs is enough.
-    pub word: &'static str,
-    /// Its text is kept without the first three lines, which say what stands here.
-    is_cut: bool,
+    text: &'static str,
 }
 
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
@@ -129,26 +126,14 @@ pub fn next(title: &str) -> Option<&'static Header> {
     steps.and_then(|name| header(name))
 }
 
-/// The text of a scenario by its name; empty if there is none. It is a function of its own, so that the texts come with
-/// the second part of the engine.
+/// The text of a scenario by its name; empty if there is none.
 #[must_use]
-#[inline(never)]
 pub fn named(name: &str) -> String {
-    let Some(header @ Header { title, summary, tags, .. }) = header(name) else {
-        return String::new();
-    };
-    let text = text_of(header);
-    if header.is_cut {
-        format!("title    {title}\nsummary  {summary}\ntags     {tags}\n{text}")
-    } else {
-        text.to_owned()
-    }
+    header(name).map_or("", |header| header.text).to_owned()
 }
 
-/// What is said about a scenario by its name. As a function of its own it comes with the second part of the engine, and so
-/// does what all scenarios say.
+/// Looks up a scenario's card by name.
 #[must_use]
-#[inline(never)]
 pub fn header(name: &str) -> Option<&'static Header> {
     HEADERS.iter().find(|header| header.name == name)
 }
@@ -335,7 +320,6 @@ mod tests {
         let shown: usize = themes().iter().map(|theme| theme.1.len()).sum();
         assert_eq!(shown, HEADERS.len());
         assert!(HEADERS.iter().all(|header| named(header.name).contains(header.title)));
-        assert_eq!(header("sql-tail").map(|header| header.word), Some("sql"));
         for first in FIRST {
             assert!(header(first).is_some(), "{first} is not there");
         }

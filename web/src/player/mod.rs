@@ -61,8 +61,6 @@ pub struct Player {
     pub preparing: RwSignal<Option<Progress>>,
     /// The moment before which the run waits, as what is due then would hold the page.
     pub halted: RwSignal<Option<Time>>,
-    /// A text that is to run once the engines of its labs have come.
-    pub coming: RwSignal<Option<String>>,
     /// The key that is looked for, if one is.
     pub key: RwSignal<String>,
     /// Whether the verdicts may be seen: a story does not begin with how it ends.
@@ -112,7 +110,6 @@ impl Player {
             shared: StoredValue::new_local(Shared { owner: Owner::new(), facts: Vec::new() }),
             preparing: RwSignal::new(preparing),
             halted: RwSignal::new(halted),
-            coming: RwSignal::new(None),
             key: RwSignal::new(String::new()),
             revealed: RwSignal::new(false),
             session,
@@ -260,19 +257,9 @@ impl Player {
         self.nudge();
     }
 
-    /// Puts another text in place of the one that runs; the moment stays. If it speaks of a lab whose engine is not here, the
-    /// old one goes on until that has come.
+    /// Puts another text in place of the one that runs; the moment stays.
     pub fn edit(self, text: &str) {
         crate::shell::keep_text(text);
-        let later = move || {
-            if let Some(text) = self.coming.try_get_untracked().flatten() {
-                self.edit(&text);
-            }
-        };
-        if !crate::shell::has_labs(text, later) {
-            return self.coming.set(Some(text.to_owned()));
-        }
-        self.coming.set(None);
         self.change(|session| session.edit(text));
         self.follow_text();
     }

@@ -12,21 +12,7 @@ pub fn Script(
     /// The run.
     player: Player,
 ) -> View {
-    // Colors and offers come from reading the text, which takes the engines of its labs.
-    let come = RwSignal::new(0_u32);
-    let can_read = move |text: &str| {
-        let count = move || come.try_get_untracked().into_iter().for_each(|it| come.set(it + 1));
-        let is_here = crate::shell::has_labs(text, count);
-        if !is_here {
-            crate::shell::keep_text(text);
-        }
-        is_here
-    };
     let stretches = Callback::new(move |text: String| {
-        come.track();
-        if !can_read(&text) {
-            return Vec::new();
-        }
         player.read(|session| {
             session
                 .highlight(&text)
@@ -61,9 +47,6 @@ pub fn Script(
         })
     });
     let offers = Callback::new(move |(text, at): (String, usize)| {
-        if !can_read(&text) {
-            return Vec::new();
-        }
         player.read(|session| {
             session
                 .complete(&text, at as u32)

@@ -1,7 +1,6 @@
 //! A field for a statement: who runs it adds a line to the text, at the present moment. All gateways are asked, so that their
 //! answers can be compared. It takes the schema of another database, too, as its tools write it.
 
-use crate::shell::has_labs;
 use shardlab_view::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
@@ -54,13 +53,6 @@ pub fn run(player: Player, person: &str, text: &str) {
         player.rewrite(&Edit::End(Time(now + LONGER)));
     }
     player.act_at(now + 1, &order::written(person, text));
-}
-
-/// Does something once the part is there that few need: it has the reader of schemas, and some more.
-pub fn with_rare(then: impl Fn() + Clone + 'static) {
-    if has_labs("schemas", then.clone()) {
-        then();
-    }
 }
 
 /// How long a text is to a browser.
@@ -157,14 +149,7 @@ pub fn field(
         }
     };
     let run = move || {
-        let Some(area) = element(area) else { return };
-        let waiting = area.clone();
-        let later = move || {
-            if waiting.is_connected() {
-                send(waiting);
-            }
-        };
-        if !order::may_be_foreign(&area.value()) || has_labs("schemas", later) {
+        if let Some(area) = element(area) {
             send(area);
         }
     };

@@ -51,8 +51,6 @@ fn sheet(player: Player, party: usize, small: bool) -> View {
 
 /// The run waits before a statement that takes long: a worker runs the text instead.
 fn halted(player: Player) -> View {
-    let is_here = RwSignal::new(false);
-    ask::with_rare(move || is_here.set(true));
     let decide = move |is_wanted: bool| {
         // The button goes, and the keyboard stays near.
         let stage = document().get_element_by_id("stage");
@@ -66,7 +64,7 @@ fn halted(player: Player) -> View {
     };
     let panel = move || {
         player.text.track();
-        is_here.get().then(|| untrack(|| rehearsal::panel(player, None, decide.into())))
+        untrack(|| rehearsal::panel(player, None, decide.into()))
     };
     let said = move || {
         let at = unit::moment(player.halted.get()?.0);

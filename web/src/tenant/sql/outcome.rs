@@ -151,8 +151,7 @@ fn one(desk: Desk, ended: &Ended, small: bool) -> View {
         view! { <button type="button" class="button small" data-role="sql-edit" on:click=move |_| ask::write(area, &text)>"Edit statement"</button> }
 });
     let save = (fact.rows > 0).then(|| {
-        let write = move || export::file("answer.csv", "text/csv", &all.csv());
-        let save = move |_| ask::with_rare(write.clone());
+        let save = move |_| export::file("answer.csv", "text/csv", &all.csv());
         view! { <button type="button" class="button small" on:click=save>"Export CSV"</button> }
     });
     let took = unit::time(fact.took.0 as f64);

@@ -118,7 +118,6 @@ fn begin(player: Player, long: Option<&Long>, now: RwSignal<State>) -> Option<()
 
 /// How far it is, and what can be done; `decide` is told whether it is to be in the run. Without a statement, it is about the one
 /// before which the run waits.
-#[inline(never)]
 pub fn panel(player: Player, long: Option<&Long>, decide: Callback<bool>) -> View {
     let now = RwSignal::new(State::Begins);
     if begin(player, long, now).is_none() {

@@ -1,0 +1,11 @@
+name: Cache
+description: Caches compiled dependencies and the tools that `cargo xtask` installs.
+
+runs:
+  using: composite
+  steps:
+    - uses: Swatinem/rust-cache@v2
+    - uses: actions/cache@v4
+      with:
+        path: ~/.cache/shardlab
+        key: tools-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('Cargo.lock', 'xtask/src/tools.rs') }}

@@ -1,0 +1,28 @@
+name: Full tests
+
+on:
+  schedule:
+    - cron: "17 3 * * 1"
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    env:
+      CARGO_INCREMENTAL: 0
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/cache
+      - run: cargo xtask test --full
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: screenshots
+          path: target/lab/failed
+          if-no-files-found: ignore

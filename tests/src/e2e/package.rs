@@ -1,0 +1,84 @@
+//! Uses the JavaScript package from Node, TypeScript and Vite.
+
+use std::path::Path;
+
+use serde_json::json;
+use xtask::shell;
+use xtask::tools::NpmPackage;
+
+use super::ensure;
+use super::report::Report;
+use crate::place;
+use crate::scenario::traced;
+use crate::site::Site;
+use crate::webdriver::{Engine, Window};
+
+/// Tests the built package in `dist` and returns whether all tests passed.
+pub fn run(dist: &Path) -> Result<bool, String> {
+    let project = place::scratch().join("node");
+    shell::recreate_dir(&project).map_err(|error| format!("{error:#}"))?;
+    copy_files(dist, &project.join("node_modules/shardlab"))?;
+    copy_files(&place::root().join("web/package/tests"), &project)?;
+
+    let report = Report::default();
+    match shell::which("node") {
+        Some(node) => report.test("node", || runs_in_node(&node, &project)),
+        None => report.skip("node", "Node is not installed"),
+    }
+    let with_tool = |package: NpmPackage, name, test: fn(&Path, &Path) -> Result<(), String>| {
+        let program = package.install().and_then(|modules| {
+            let program = modules.join(".bin").join(name);
+            shell::stdout(shell::command(&program).arg("--version")).map(|_| program)
+        });
+        match program {
+            Ok(program) => report.test(name, || test(&program, &project)),
+            Err(error) => report.skip(name, &format!("{error:#}")),
+        }
+    };
+    with_tool(NpmPackage::TYPESCRIPT, "tsc", type_checks);
+    with_tool(NpmPackage::VITE, "vite", bundles);
+    Ok(report.finish())
+}
+
+/// Runs the API tests, which also compare every gallery scenario with its native trace hash.
+fn runs_in_node(node: &Path, project: &Path) -> Result<(), String> {
+    let scenarios = traced::gallery()?.iter();
+    let scenarios =
+        scenarios.map(|it| json!({ "name": it.name, "text": it.text, "hash": it.hash }));
+    place::write(
+        &project.join("scenarios.json"),
+        json!(scenarios.collect::<Vec<_>>()).to_string(),
+    )?;
+    execute(node, "node.mjs scenarios.json", project)
+}
+
+/// The declarations need neither DOM nor Node types.
+fn type_checks(tsc: &Path, project: &Path) -> Result<(), String> {
+    execute(tsc, "--noEmit --strict --module nodenext --lib es2022 typed.mts", project)
+}
+
+/// An unconfigured bundler produces a page that computes the native trace hash.
+fn bundles(vite: &Path, project: &Path) -> Result<(), String> {
+    const SCENARIO: &str = "raft 3 nodes\nat 1s c1: put x 1\nend 2s\n";
+    execute(vite, "build --base ./", project)?;
+    let site = Site::open(&project.join("dist"))?;
+    let window = Window::open(Engine::Chromium)?;
+    window.visit(&site.address())?;
+    window.wait_until("window.hashOf")?;
+    let actual = window.run_async("return await hashOf(arguments[0])", &[SCENARIO.into()])?;
+    let native = shardlab_cli::scenario::report::report("bundle", SCENARIO);
+    let native = format!("{:016x}", native.map_err(|error| error.to_string())?.hash);
+    ensure(actual == native, format!("expected trace hash {native}, found {actual}"))
+}
+
+fn execute(program: &Path, args: &str, dir: &Path) -> Result<(), String> {
+    shell::run(shell::command(program).args(args.split(' ')).current_dir(dir))
+        .map_err(|error| format!("{error:#}"))
+}
+
+fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
+    place::files(from)
+        .iter()
+        .try_for_each(|file| shell::copy(file, &to.join(file.file_name().unwrap_or_default())))
+        .map_err(|error| format!("{error:#}"))
+}

@@ -1,0 +1,305 @@
+//! The page for everybody: by keys alone, on a narrow screen, and clean under axe-core.
+
+use serde_json::Value;
+
+use super::lab::{self, Lab};
+use super::{RESTED, RING, Visit, ensure};
+use crate::webdriver::Engine;
+
+pub(super) fn works_by_keys_alone(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, RING)?;
+    lab.0.window.run("document.activeElement.blur()", &[])?;
+    lab.0.window.key("Space")?;
+    lab.until("time to pass", |lab| Ok(lab.moment()? > 100_000))?;
+    lab.0.window.key("Space")?;
+    lab.until("time to stand", |lab| Ok(!lab.plays()?))?;
+    lab.0.window.key("2")?;
+    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    lab.0.window.key("c")?;
+    lab.until_text_has("crash n2")?;
+    lab.0.window.key("Control+z")?;
+    lab.until("the text without it", |lab| Ok(!lab.text()?.contains("crash n2")))?;
+    lab.0.window.key("?")?;
+    lab.0.window.find("[data-role='keys']")?;
+    lab.0.window.key("Escape")?;
+    lab.until("no list of keys", |lab| Ok(lab.0.window.all("[data-role='keys']")?.is_empty()))?;
+    // From the top of the page, Tab reaches a node, and Enter opens it.
+    let mut steps = 0;
+    loop {
+        lab.0.window.key("Tab")?;
+        let role = lab.0.window.run("return document.activeElement.dataset.role ?? ''", &[])?;
+        if role == "storage" {
+            break;
+        }
+        steps += 1;
+        ensure(steps < 80, "80 tabs do not reach a node on the stage")?;
+    }
+    lab.0.window.key("Enter")?;
+    lab.0.window.find("[data-role='node-panel']").map(drop)
+}
+
+pub(super) fn fits_a_narrow_screen(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.window.resize(360, 740)?;
+    // What a window leaves to the page differs by engine: each meets a low phone and a high one among these.
+    let seen = narrow(visit).and_then(|()| {
+        [660, 820, 900].into_iter().try_for_each(|high| panels_have_room(visit, high))
+    });
+    visit.window.resize(1400, 900)?;
+    seen
+}
+
+/// A tab that is pressed shows a good piece of its panel.
+fn panels_have_room(visit: &mut Visit<'_>, height: u32) -> Result<(), String> {
+    visit.window.resize(360, height)?;
+    let Lab(visit) = lab::open(visit, RING)?;
+    let in_sight = "return Math.max(...[...document.querySelectorAll('.lab .side')]
+        .map(it => it.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
+    for tab in ["results", "script"] {
+        visit.window.run("scrollTo(0, 0)", &[])?;
+        visit.window.click(&format!("#tab-{tab}"))?;
+        let seen = visit.window.run_async(&format!("await {RESTED}; {in_sight}"), &[])?;
+        let words = format!("in a window {height} px high, {seen} px of the tab {tab} are seen");
+        ensure(seen.as_f64() >= Some(200.0), words)?;
+    }
+    Ok(())
+}
+
+/// At 400 % a window of 1280 by 1024 has 320 by 256 pixels; a frame is that small in every engine. Nothing scrolls
+/// aside, and nothing covers a control that was scrolled to.
+pub(super) fn works_zoomed(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.leave()?;
+    let open = "const frame = document.body.appendChild(document.createElement('iframe'));
+        Object.assign(frame, { width: 320, height: 256, src: arguments[0] + '#gallery=raft-election&at=1000000' });";
+    visit.window.run(open, &[visit.address.clone().into()])?;
+    visit.window.wait_until("['.editor-field', '[data-role=replica]', '[data-role=logs]'].every(it => frames[0].document.querySelector(it))")?;
+    visit.alive = true;
+    let look = "const page = frames[0].document;
+        const roles = ['share', 'play', 'show-results', 'replica'].map(it => `[data-role=${it}]`);
+        const covered = [...roles, '#tab-log', '.editor-field'].filter(words => {
+            const control = page.querySelector(words);
+            control.scrollIntoView({ block: 'center', inline: 'center', behavior: 'instant' });
+            const box = control.getBoundingClientRect();
+            return !control.contains(page.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
+        });
+        return [...covered, ...(page.documentElement.scrollWidth > 320 ? ['it scrolls aside'] : [])].join(', ');";
+    let wrong = visit
+        .window
+        .run_async(&format!("await new Promise(go => setTimeout(go, 500)); {look}"), &[])?;
+    ensure(wrong == "", format!("out of reach: {wrong}"))
+}
+
+/// The start page, and a scenario of each lab at a moment, in milliseconds.
+const TOUCHED: [(&str, u64); 11] = [
+    ("", 0),
+    ("rendezvous-joins", 1_200),
+    ("paper-eight-to-nine", 1_000),
+    ("raft-election", 1_000),
+    ("ids-clock-back", 2_000),
+    ("quorum-siblings", 2_000),
+    ("txn-queue", 3_000),
+    ("storage-bug-ack", 1_000),
+    ("sql-wrong-key", 4_000),
+    ("shards-join", 3_000),
+    ("commit-by-hand", 2_000),
+];
+
+pub(super) fn suits_fingers(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.leave()?;
+    // The others lay controls out as it does, and are asked about the lab that draws most.
+    let is_first = visit.window.engine == Engine::Chromium;
+    let mut small = Vec::new();
+    for (name, millis) in TOUCHED.into_iter().filter(|it| is_first || it.0 == "shards-join") {
+        let wish = [visit.address.clone().into(), name.into(), (millis * 1_000).into()];
+        let found = visit.window.run_async(include_str!("touch.js"), &wish)?;
+        visit.alive = true;
+        small.extend(found.as_array().into_iter().flatten().map(ToString::to_string));
+    }
+    ensure(small.is_empty(), format!("under 24 pixels:\n{}", small.join("\n")))
+}
+
+/// A system that forces its colours takes grounds away: what was told by one is told all the same.
+pub(super) fn bears_forced_colors(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, super::group::GROUP)?;
+    let window = &lab.0.window;
+    if window.engine != Engine::Chromium {
+        lab.0.remarks.push("only Chromium can be told to force its colours".to_owned());
+        return Ok(());
+    }
+    window.press(".lanes")?;
+    window.find(".log-key .cell.committed")?;
+    let force = |value: &str| {
+        let features =
+            serde_json::json!({ "features": [{ "name": "forced-colors", "value": value }] });
+        window.devtools("Emulation.setEmulatedMedia", &features)
+    };
+    force("active")?;
+    let look = "if (!matchMedia('(forced-colors: active)').matches) return 'nothing is forced';
+        const look = (words) => {
+            const style = getComputedStyle(document.querySelector(words));
+            return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle].join();
+        };
+        const pairs = [['.switch [aria-pressed=true]', '.switch [aria-pressed=false]'],
+            ['.log-key .cell.committed:not(.applied)', '.log-key .cell:not(.committed)']];
+        const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
+        const isLost = playhead === getComputedStyle(document.body).backgroundColor;
+        return [...pairs.filter(([one, other]) => look(one) === look(other)), ...(isLost ? ['the playhead'] : [])].join('; ');";
+    let alike = window.run_async(&format!("await {RESTED}; {look}"), &[]);
+    force("")?;
+    let alike = alike?;
+    ensure(alike == "", format!("not to be told apart: {alike}"))
+}
+
+fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
+    let wide = "return [innerWidth, document.documentElement.scrollWidth]";
+    visit.open("")?;
+    let sizes = visit.window.run(wide, &[])?;
+    ensure(
+        sizes[1].as_u64() <= sizes[0].as_u64(),
+        format!("the start page scrolls aside: {sizes}"),
+    )?;
+    let lab = lab::open(visit, RING)?;
+    let sizes = lab.0.window.run(wide, &[])?;
+    ensure(sizes[1].as_u64() <= sizes[0].as_u64(), format!("the lab scrolls aside: {sizes}"))?;
+    lab.0.window.click("#tab-results")?;
+    lab.0.window.find("[data-role='verdicts'] li")?;
+    lab.0.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
+    lab.0.window.click("[data-role='play']")?;
+    lab.until("time to pass", |lab| Ok(lab.moment()? > 0))?;
+    lab.rewind()?;
+    // What the transport has no room for stands elsewhere, and works.
+    let choose = "const course = document.querySelector('[data-role=course]');
+        const box = course.getBoundingClientRect();
+        if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== course) return 'covered';
+        course.value = course.options[course.options.length - 1].value;
+        course.dispatchEvent(new Event('change', { bubbles: true }));
+        return course.value;";
+    let chosen = lab.0.window.run(choose, &[])?;
+    ensure(chosen != "covered" && chosen != "", format!("the choice of a number is {chosen}"))?;
+    let beside = "const box = words => document.querySelector(words).getBoundingClientRect();
+        return box('[data-role=course]').bottom <= box('.lane-course svg').top + 1";
+    ensure(lab.0.window.run(beside, &[])? == true, "the choice of a number lies over its curve")?;
+    lab.0.window.click("#tab-log")?;
+    lab.0.window.find("[data-role='section-log'] .fold-body")?;
+    lab.0.window.click("[data-role='until-log']")?;
+    lab.0.window.type_text("delivered")?;
+    lab.0.window.key("Enter")?;
+    lab.until("the run to stop at an event", |lab| Ok(lab.moment()? > 0 && !lab.plays()?))?;
+    lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
+    lab.0.window.wait_until(
+        "document.querySelectorAll('.stages [data-role=survey]:has(rect, circle)').length === 6",
+    )?;
+    captions_cover_nothing(lab.0)
+}
+
+/// On a phone the words of a caption stand below the stage's nodes and their labels.
+fn captions_cover_nothing(visit: &mut Visit<'_>) -> Result<(), String> {
+    let words = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
+    let lab = lab::open(visit, &format!("{RING}at 0s say {words:?}\n"))?;
+    lab.0.window.find("[data-role='caption']")?;
+    let script = "const words = document.querySelector('[data-role=caption]').getBoundingClientRect();
+        const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-figure)')];
+        if (!marks.length) return ['no marks'];
+        if (words.left < 0 || words.right > innerWidth) return ['the caption is cut off'];
+        const [steps, sights] = ['.steps', '.switch'].map(it => document.querySelector(it).getBoundingClientRect());
+        if (steps.right > sights.left) return ['the steps, which reach under the switch'];
+        return marks.map(it => [it.closest('[data-node]').dataset.node, it.getBoundingClientRect()])
+            .filter(([, box]) => box.bottom > words.top && box.right > words.left && box.left < words.right)
+            .map(([name]) => name);";
+    let covered = lab.0.window.run(script, &[])?;
+    ensure(covered == serde_json::json!([]), format!("the caption covers {covered}"))
+}
+
+pub(super) fn start_page_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.open("")?;
+    visit.window.find("[data-scenario]")?;
+    clean(visit)?;
+    // The checker is shown one wrong page that it must refuse.
+    visit.window.run("document.querySelector('main').append(new Image())", &[])?;
+    let refused = !visit.remarks.is_empty() || clean(visit).is_err();
+    ensure(refused, "axe-core does not mind a picture without words")
+}
+
+pub(super) fn lab_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, RING)?;
+    lab.unfold("book")?;
+    let Lab(visit) = lab;
+    clean_in_both(visit)
+}
+
+pub(super) fn history_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, super::history::STALE)?;
+    lab.0.window.click("[data-role='show-history']")?;
+    lab.0.window.find("[data-role='history-all']")?;
+    lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;
+    lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
+    lab.0.window.find(".history-detail h2")?;
+    let Lab(visit) = lab;
+    clean_in_both(visit)
+}
+
+pub(super) fn paper_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, super::place::PAPER)?;
+    for name in ["where", "keys", "ids", "compare"] {
+        lab.unfold(name)?;
+    }
+    lab.0.window.click("[data-role='where-key']")?;
+    lab.0.window.type_text("k")?;
+    lab.0.window.find("[data-role='key-mark']")?;
+    lab.0.window.click("[data-role='id-bench'] .button")?;
+    lab.0.window.click("[data-role='compare-start']")?;
+    lab.0.window.find("[data-role='compare-csv']")?;
+    let Lab(visit) = lab;
+    clean_in_both(visit)
+}
+
+pub(super) fn group_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
+    let lab = lab::open(visit, super::group::GROUP)?;
+    lab.0.window.press(".lanes")?;
+    lab.until("a later moment", |lab| Ok(lab.moment()? > 0))?;
+    lab.0.window.press("[data-role='replica'][data-node='n2'] .node-disk")?;
+    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    let Lab(visit) = lab;
+    clean_in_both(visit)
+}
+
+/// Asks axe-core in both themes.
+pub(super) fn clean_in_both(visit: &mut Visit<'_>) -> Result<(), String> {
+    clean(visit)?;
+    visit.window.run("document.documentElement.dataset.theme = 'dark'", &[])?;
+    clean(visit)
+}
+
+/// Asks axe-core; what it finds fails the visit.
+pub(super) fn clean(visit: &mut Visit<'_>) -> Result<(), String> {
+    let modules = xtask::tools::NpmPackage::AXE.install();
+    let axe = match modules.and_then(|dir| xtask::shell::read(&dir.join("axe-core/axe.min.js"))) {
+        Ok(axe) => axe,
+        Err(problem) => {
+            visit.remarks.push(format!("skipped axe-core: {problem:#}"));
+            return Ok(());
+        }
+    };
+    visit.window.run(&axe, &[])?;
+    // Colours on their way from one theme to the other are neither.
+    visit.window.run_async(&format!("await {RESTED}"), &[])?;
+    let found = visit.window.run_async(
+        "const found = await axe.run(document, { resultTypes: ['violations'] });
+         return found.violations.map(one =>
+           `${one.id} (${one.impact}): ${one.help}: ${one.nodes.slice(0, 4).map(node =>
+             `${node.target} ${node.any[0]?.message ?? ''}`).join(' | ')}`);",
+        &[],
+    )?;
+    let found: Vec<&str> =
+        found.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    ensure(
+        found.is_empty(),
+        format!("axe-core finds {}:\n    {}", found.len(), found.join("\n    ")),
+    )
+}
+
+pub(super) fn choice_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.open("#choose-key")?;
+    visit.window.click("[data-role='choose-example']")?;
+    visit.window.find("[data-role='choose-answer'] tbody tr")?;
+    clean_in_both(visit)
+}

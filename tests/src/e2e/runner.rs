@@ -1,0 +1,121 @@
+//! Runs end-to-end flows, with one thread per browser.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::report::Report;
+use super::{Flow, MAIN_FLOWS, OTHER_FLOWS, TIMED, Visit};
+use crate::place;
+use crate::site::Site;
+use crate::webdriver::{Engine, Window};
+
+/// Retries per run, for browser hangs only.
+const MAX_RETRIES: u64 = 3;
+/// A browser that runs timers but renders no frame for this long has hung.
+const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Selects flows and browsers.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// Directory of the built page.
+    dist: PathBuf,
+    /// Browsers to use.
+    #[arg(long, value_delimiter = ',', default_value = "chromium")]
+    engine: Vec<Engine>,
+    /// Run only the main flows, as CI does.
+    #[arg(long)]
+    main: bool,
+    /// Run only flows whose name contains this text. Repeatable.
+    #[arg(long, default_value = "")]
+    only: Vec<String>,
+    /// Throttle Chromium's CPU by this factor.
+    #[arg(long, default_value_t = 1)]
+    slower: u32,
+}
+
+/// Returns whether all selected flows passed.
+pub fn run(options: &Options) -> Result<bool, String> {
+    if !options.dist.join("index.html").is_file() {
+        return Err(format!("no index.html in {}", options.dist.display()));
+    }
+    let (exclusive, concurrent): (Vec<Flow>, Vec<Flow>) = MAIN_FLOWS
+        .iter()
+        .chain(if options.main { &[] } else { OTHER_FLOWS })
+        .filter(|(name, _)| options.only.iter().any(|text| name.contains(text)))
+        .partition(|(name, _)| *name == TIMED);
+    if exclusive.is_empty() && concurrent.is_empty() {
+        return Err(format!("no flow matches {:?}", options.only));
+    }
+    let runner = Runner { options, report: Report::default(), retries: AtomicU64::new(0) };
+    std::thread::scope(|scope| {
+        for engine in &options.engine {
+            scope.spawn(|| runner.run_flows(*engine, &concurrent));
+        }
+    });
+    for engine in &options.engine {
+        runner.run_flows(*engine, &exclusive);
+    }
+    Ok(runner.report.finish())
+}
+
+struct Runner<'a> {
+    options: &'a Options,
+    report: Report,
+    retries: AtomicU64,
+}
+
+impl Runner<'_> {
+    fn run_flows(&self, engine: Engine, flows: &[Flow]) {
+        let mut session = None;
+        for &(name, flow) in flows {
+            let name = format!("{}: {name}", engine.name());
+            self.report.test(&name, || {
+                let mut retried = false;
+                loop {
+                    // A failed flow may leave any state behind, so its session is not reused.
+                    let (window, site) = session.take().map_or_else(|| self.open(engine), Ok)?;
+                    let mut visit = Visit::new(&window, site.address());
+                    let result = flow(&mut visit);
+                    visit.remarks.iter().for_each(|remark| println!("note: {name}: {remark}"));
+                    let Err(error) = result else {
+                        session = Some((window, site));
+                        return Ok(());
+                    };
+                    let hung = !visit.alive || !window.draws(FRAME_TIMEOUT);
+                    let error = format!("{error}\n{}", diagnostics(&window, &name));
+                    if !hung
+                        || retried
+                        || self.retries.fetch_add(1, Ordering::Relaxed) >= MAX_RETRIES
+                    {
+                        return Err(error);
+                    }
+                    println!("note: {name}: retrying, the page did not start or render: {error}");
+                    retried = true;
+                }
+            });
+        }
+    }
+
+    fn open(&self, engine: Engine) -> Result<(Window, Site), String> {
+        let window = Window::open(engine)?;
+        window.resize(1400, 900).ok();
+        let rate = self.options.slower;
+        if rate > 1 && engine == Engine::Chromium {
+            window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": rate }))?;
+        }
+        Ok((window, Site::open(&self.options.dist)?))
+    }
+}
+
+/// Saves a screenshot and describes the window's URL and console.
+fn diagnostics(window: &Window, name: &str) -> String {
+    let stem = name.replace(|c: char| !c.is_alphanumeric(), "-");
+    let file = place::scratch().join(format!("failed/{stem}.png"));
+    let screenshot = window.picture(&file).err().unwrap_or_else(|| file.display().to_string());
+    let url = window.address().unwrap_or_default();
+    let console: String = window.console().iter().map(|line| format!("\n  {line}")).collect();
+    format!("  screenshot: {screenshot}\n  url: {url}{console}")
+}

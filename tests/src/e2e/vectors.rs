@@ -1,0 +1,46 @@
+//! The wasm build must reproduce the test vectors and the known verdicts on histories.
+
+use std::path::PathBuf;
+
+use super::ensure;
+use super::report::Report;
+use crate::check::Known;
+use crate::place;
+use crate::vector::Asked;
+use crate::webdriver::Engine;
+
+/// Selects vectors and browsers.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// Directory with wasm-bindgen's output for the oracle crate.
+    oracle: PathBuf,
+    /// Additional vector files, or directories of them.
+    paths: Vec<PathBuf>,
+    /// Browsers to use.
+    #[arg(long, value_delimiter = ',', default_value = "chromium")]
+    engine: Vec<Engine>,
+}
+
+/// Runs one test per browser and returns whether all passed.
+pub fn run(options: &Options) -> Result<bool, String> {
+    let mut paths = options.paths.clone();
+    paths.push(place::root().join("tests/golden/vectors"));
+    let files = shardlab_cli::vectors::files(&paths).map_err(|error| error.to_string())?;
+    let report = Report::default();
+    let mut histories = Known::own();
+    match Known::outside() {
+        Some(external) => histories.extend(external),
+        None => report.skip("external histories", "the corpus is not available"),
+    }
+    for &engine in &options.engine {
+        report.test(&format!("{}: vectors and histories", engine.name()), || {
+            let mut browser = Asked::in_browser(engine, &options.oracle)?;
+            let mut failures = browser.check_vectors(&files)?;
+            for history in &histories {
+                failures.extend(history.check(&mut browser)?);
+            }
+            ensure(failures.is_empty(), failures.join("\n"))
+        });
+    }
+    Ok(report.finish())
+}

@@ -1,0 +1,100 @@
+//! Where the core is asked: in this process, or compiled to wasm in a browser.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use shardlab_cli::vectors::File;
+
+use crate::place;
+use crate::site::Site;
+use crate::webdriver::{Engine, Window};
+
+/// The core, ready to be asked.
+#[derive(Debug)]
+pub enum Asked {
+    /// In this process.
+    Native,
+    /// In a page of a browser.
+    Browser {
+        /// The window, with the oracle in it.
+        window: Box<Window>,
+        /// What serves the page.
+        site: Site,
+    },
+}
+
+/// Questions that go into the page at once.
+const BATCH: usize = 500;
+
+impl Asked {
+    /// Loads the wasm build of the oracle from `dir` into a browser.
+    pub fn in_browser(engine: Engine, dir: &Path) -> Result<Self, String> {
+        place::write(&dir.join("index.html"), PAGE)?;
+        let site = Site::open(dir)?;
+        let window = Window::open(engine)?;
+        window.visit(&site.address())?;
+        window.wait_until("window.oracle")?;
+        Ok(Self::Browser { window: Box::new(window), site })
+    }
+
+    /// Checks vector files and describes each vector that does not match.
+    pub fn check_vectors(&mut self, paths: &[PathBuf]) -> Result<Vec<String>, String> {
+        let mut failures = Vec::new();
+        for path in paths {
+            let file = File::read(path).map_err(|error| error.to_string())?;
+            let answers = self.ask(&file.requests())?;
+            failures.extend(file.grade(&answers).map_err(|error| error.to_string())?.failures);
+        }
+        Ok(failures)
+    }
+
+    /// The answers to some questions, in their order.
+    pub fn ask(&mut self, questions: &[String]) -> Result<Vec<String>, String> {
+        match self {
+            Self::Native => Ok(questions.iter().map(|question| oracle::answer(question)).collect()),
+            Self::Browser { window, .. } => {
+                let mut answers = Vec::new();
+                for some in questions.chunks(BATCH) {
+                    let script = "return arguments[0].map(question => window.oracle(question));";
+                    let given = window.run(script, &[json!(some)])?;
+                    let given = given.as_array().ok_or("the oracle gives no list")?;
+                    answers
+                        .extend(given.iter().map(|it| it.as_str().unwrap_or_default().to_owned()));
+                }
+                Ok(answers)
+            }
+        }
+    }
+
+    /// What the judge says of a history of some kind; its answer is a JSON object.
+    pub fn judge(&mut self, kind: &str, bytes: &[u8], budget: u64) -> Result<String, String> {
+        match self {
+            Self::Native => Ok(oracle::judge(kind, bytes, budget)),
+            Self::Browser { window, .. } => {
+                // Bytes travel as letters of one byte each, so that what is no text stays what it is.
+                let letters: String = bytes.iter().map(|byte| char::from(*byte)).collect();
+                let script = "
+                    const bytes = Uint8Array.from(arguments[1], letter => letter.charCodeAt(0));
+                    const began = performance.now();
+                    const answer = JSON.parse(window.judge(arguments[0], bytes, BigInt(arguments[2])));
+                    if (!answer.problem) {
+                        answer.microseconds = Math.round(1000 * (performance.now() - began));
+                    }
+                    return JSON.stringify(answer);";
+                let given = window.run(script, &[json!(kind), json!(letters), json!(budget)])?;
+                Ok(given.as_str().ok_or("the judge gives no text")?.to_owned())
+            }
+        }
+    }
+}
+
+const PAGE: &str = r#"<!doctype html>
+<meta charset="utf-8">
+<title>Oracle</title>
+<script type="module">
+  import init, { answer, judge } from "./oracle.js";
+  await init();
+  window.judge = judge;
+  window.oracle = answer;
+</script>
+"#;

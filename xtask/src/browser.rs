@@ -1,0 +1,177 @@
+//! Browsers and their WebDriver servers.
+
+use std::env::consts::{ARCH, OS};
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::{Value, json};
+
+use crate::shell::{self, command, stdout, tool_dir, which};
+use crate::tools::{self, Tool};
+
+/// A browser engine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[value(rename_all = "lower")]
+pub enum Engine {
+    /// Chromium or Chrome; `CHROME_BIN` selects the binary.
+    Chromium,
+    /// Firefox.
+    Firefox,
+    /// WebKitGTK (Linux only).
+    WebKit,
+}
+
+/// An installed browser.
+#[derive(Debug, Clone)]
+pub struct Browser {
+    /// The browser's engine.
+    pub engine: Engine,
+    /// Path of the WebDriver server.
+    pub driver: PathBuf,
+    binary: PathBuf,
+}
+
+impl Engine {
+    /// All supported engines.
+    pub const ALL: [Self; 3] = [Self::Chromium, Self::Firefox, Self::WebKit];
+
+    /// The name used in reports and on the command line.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Chromium => "chromium",
+            Self::Firefox => "firefox",
+            Self::WebKit => "webkit",
+        }
+    }
+
+    /// Finds the browser and its driver without installing anything.
+    pub fn find(self) -> Option<Browser> {
+        let (driver, binary) = match self {
+            Self::Chromium => find_system_chrome().or_else(find_cached_chrome)?,
+            Self::Firefox => {
+                let macos = "/Applications/Firefox.app/Contents/MacOS/firefox";
+                (which("geckodriver")?, ["firefox-esr", "firefox", macos].iter().find_map(which)?)
+            }
+            Self::WebKit => (which("Xvfb").and(which("WebKitWebDriver"))?, find_mini_browser()?),
+        };
+        Some(Browser { engine: self, driver, binary })
+    }
+
+    /// Finds or installs the browser. System packages are the last resort.
+    pub fn install(self) -> Result<Browser> {
+        if let Some(browser) = self.find() {
+            return Ok(browser);
+        }
+        let packages = match self {
+            Self::Chromium => {
+                download_chrome().unwrap_or_else(|error| eprintln!("  {error}"));
+                "chromium chromium-driver"
+            }
+            Self::Firefox => {
+                Tool::Geckodriver.install()?;
+                "firefox-esr"
+            }
+            Self::WebKit => "webkit2gtk-driver xvfb",
+        };
+        let advice = || format!("{} is not installed (Debian packages: {packages})", self.name());
+        if self.find().is_none() {
+            apt_install(packages).with_context(advice)?;
+        }
+        self.find().with_context(advice)
+    }
+}
+
+/// Headless, with reproducible rendering and no background network traffic.
+const CHROMIUM_FLAGS: [&str; 10] = [
+    "--headless",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--disable-dev-shm-usage",
+    "--hide-scrollbars",
+    "--force-color-profile=srgb",
+];
+
+impl Browser {
+    /// WebDriver capabilities that start this browser for testing.
+    pub fn capabilities(&self) -> Value {
+        let binary = self.binary.to_string_lossy();
+        match self.engine {
+            Engine::Chromium => {
+                let mut args = CHROMIUM_FLAGS.to_vec();
+                // Chromium refuses to run its sandbox as root.
+                args.extend(shell::is_root().then_some("--no-sandbox"));
+                json!({
+                    "goog:chromeOptions": { "binary": binary, "args": args },
+                    "goog:loggingPrefs": { "browser": "ALL" },
+                })
+            }
+            Engine::Firefox => {
+                json!({ "moz:firefoxOptions": { "binary": binary, "args": ["-headless"] } })
+            }
+            Engine::WebKit => {
+                json!({ "webkitgtk:browserOptions": { "binary": binary, "args": ["--automation"] } })
+            }
+        }
+    }
+}
+
+fn find_system_chrome() -> Option<(PathBuf, PathBuf)> {
+    let chosen = std::env::var("CHROME_BIN").unwrap_or_default();
+    let macos = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
+    let names = [&chosen, "chromium", "chromium-browser", "google-chrome", macos];
+    which("chromedriver").zip(names.iter().find_map(which))
+}
+
+fn find_cached_chrome() -> Option<(PathBuf, PathBuf)> {
+    let files = shell::files(&tool_dir().join("chrome")).ok()?;
+    let find = |name| {
+        let file = files.iter().find(|file| file.ends_with(name))?;
+        // A minimal Linux system may lack the shared libraries.
+        stdout(command(file).arg("--version")).is_ok().then(|| file.clone())
+    };
+    find("chromedriver").zip(find("chrome-headless-shell"))
+}
+
+/// Downloads the stable Chrome for Testing and its matching driver.
+fn download_chrome() -> Result<()> {
+    const STABLE: &str =
+        "https://googlechromelabs.github.io/chrome-for-testing/LATEST_RELEASE_STABLE";
+    const DOWNLOADS: &str = "https://storage.googleapis.com/chrome-for-testing-public";
+    let platform = match (OS, ARCH) {
+        ("linux", "x86_64") => "linux64",
+        ("macos", "x86_64") => "mac-x64",
+        ("macos", "aarch64") => "mac-arm64",
+        _ => bail!("no Chrome for Testing build for this platform"),
+    };
+    let _lock = tools::lock_cache()?;
+    eprintln!("Installing Chrome for Testing into {}", tool_dir().display());
+    let version = stdout(&mut tools::curl(STABLE))?;
+    for name in ["chrome-headless-shell", "chromedriver"] {
+        let url = format!("{DOWNLOADS}/{version}/{platform}/{name}-{platform}.zip");
+        tools::download(&url, &tool_dir().join("chrome"))?;
+    }
+    Ok(())
+}
+
+fn find_mini_browser() -> Option<PathBuf> {
+    let dirs = [&format!("/usr/lib/{ARCH}-linux-gnu"), "/usr/lib", "/usr/libexec"];
+    let in_dirs = |version| dirs.map(|dir| format!("{dir}/{version}/MiniBrowser"));
+    ["webkit2gtk-4.1", "webkitgtk-6.0"].into_iter().flat_map(in_dirs).find_map(which)
+}
+
+/// Installs system packages if that needs no password, as in containers and CI.
+fn apt_install(packages: &str) -> Result<()> {
+    ensure!(which("apt-get").is_some(), "apt-get is not available");
+    eprintln!("Installing {packages} with apt-get");
+    let sudo = if shell::is_root() { "" } else { "sudo -n" };
+    let apt = |action: &str| {
+        let line = format!("{sudo} env DEBIAN_FRONTEND=noninteractive apt-get -y -q {action}");
+        stdout(command("env").args(line.split_whitespace())).map(drop)
+    };
+    let install = format!("install --no-install-recommends {packages}");
+    apt(&install).or_else(|_| apt("update").and_then(|()| apt(&install)))
+}

@@ -1,0 +1,91 @@
+//! `cargo xtask`: builds, serves, tests and benchmarks Shardlab.
+
+mod task;
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use clap::Parser;
+
+use task::{bench, build, post_build, test};
+
+/// Development commands for Shardlab. Each installs the tools it needs into ~/.cache/shardlab.
+#[derive(Parser)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask", disable_help_subcommand = true)]
+enum Task {
+    /// Serve the page locally and rebuild it on every change.
+    Serve {
+        /// Defaults to 8080, or to a free port if 8080 is taken.
+        #[arg(long)]
+        port: Option<u16>,
+    },
+    /// Build the release page into `dist/`, for any directory of a static host.
+    Build {
+        /// Build the JavaScript package into `dist-package/` instead.
+        #[arg(long)]
+        package: bool,
+        /// Public URL of the page. Only needed for the image in link previews.
+        #[arg(long, conflicts_with = "package", value_parser = build::parse_public_url)]
+        address: Option<String>,
+    },
+    /// Run the CI checks, or every check with --full.
+    Test(test::Options),
+    /// Benchmark the engine against other implementations.
+    Bench(bench::Options),
+    /// Take screenshots of the page, narrow and wide, light and dark.
+    #[command(disable_help_flag = true)]
+    Look {
+        /// Passed to `harness look`; see `cargo xtask look --help`.
+        #[arg(allow_hyphen_values = true)]
+        args: Vec<String>,
+    },
+    /// Install the tools for `serve`, `build` and `test` ahead of time.
+    Setup {
+        /// Also install the tools for `test --full`.
+        #[arg(long)]
+        full: bool,
+    },
+    /// Trunk's post-build hook.
+    #[command(hide = true)]
+    PostBuild,
+}
+
+fn main() -> Result<()> {
+    match Task::parse() {
+        Task::Serve { port } => build::serve(port),
+        Task::Build { package: true, .. } => build::package().map(drop),
+        Task::Build { address, .. } => build::release_page(address.as_deref()).map(drop),
+        Task::Test(options) => test::run(&options),
+        Task::Bench(options) => bench::run(&options),
+        Task::Look { args } => task::look(&args),
+        Task::Setup { full } => task::setup(full),
+        Task::PostBuild => post_build::run(&PathBuf::from(std::env::var("TRUNK_STAGING_DIR")?)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use xtask::shell::{files, read, root};
+
+    #[test]
+    fn workflows_use_valid_commands() -> Result<()> {
+        for file in files(&root().join(".github/workflows"))? {
+            let workflow = read(&file)?.replace("\"$PAGE_URL\"", "https://example.org/lab");
+            for (_, args) in workflow.lines().filter_map(|line| line.split_once("run: cargo xtask"))
+            {
+                Task::try_parse_from(["xtask"].into_iter().chain(args.split_whitespace()))?;
+            }
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn the_published_page_is_the_tested_one() -> Result<()> {
+        let workflow = read(&root().join(".github/workflows/pages.yml"))?;
+        let steps = ["xtask build", "e2e --dist dist", "path: dist", "needs: build"];
+        let positions = steps.map(|step| workflow.find(step).expect(step));
+        assert!(positions.is_sorted());
+        Ok(())
+    }
+}

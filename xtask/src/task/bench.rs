@@ -1,0 +1,124 @@
+//! `cargo xtask bench`. Native benchmarks are in `tests/peers`, the others in `tests/src/bench`.
+
+use std::path::PathBuf;
+
+use anyhow::{Result, ensure};
+use clap::ValueEnum;
+use xtask::browser::Engine;
+use xtask::shell::{self, cargo};
+
+use super::{build, harness, value_name};
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Run only these benchmarks.
+    benchmarks: Vec<Benchmark>,
+    /// Also build the release page and measure it in Chromium.
+    #[arg(long)]
+    browser: bool,
+    /// Like --browser, with the release page that is already in this directory.
+    #[arg(long)]
+    dist: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Benchmark {
+    /// Simulator events per second with 5, 50 and 1,000 nodes, against a bare heap.
+    Kernel,
+    /// Ring lookups, joins and Maglev tables against six crates (thread time including hashing,
+    /// median ratio per round); a million keys under every strategy (best of three).
+    Placement,
+    /// Three in-memory nodes against raft-rs, in batches of 1 and 64 (CPU time, seven rounds);
+    /// events per second of a simulated cluster.
+    Raft,
+    /// Many Raft groups on three machines against one group, idle and under load.
+    Groups,
+    /// Events per second with 100 groups, 1,000 shards and 50 clients (best of seven).
+    Shards,
+    /// Commit protocols in simulated time, against their formulas and Spanner's latencies.
+    Commit,
+    /// The slowest of 200 random seeks in a trace of a million events, and its memory use.
+    Seek,
+    /// Linearizability checking against Porcupine, which is skipped without Go and its module
+    /// (from the Go proxy, or the directory in PORCUPINE_SOURCE).
+    Check,
+    /// The LSM tree and B-tree against fjall and redb: 100,000 random writes and reads on files,
+    /// with and without fsync (CPU time, median of five).
+    Store,
+    /// In-memory transactions against a `BTreeMap`, serializable against repeatable read, and the
+    /// isolation checker on 100,000 transactions.
+    Txn,
+    /// Queries on a million rows against SQLite (CPU time, median of nine); TPC-H against DuckDB
+    /// and the sqllogictest corpus, if available.
+    Sql,
+    /// Browser only: frame rate and longest task, with up to 1,000 nodes or messages.
+    Stage,
+    /// Browser only: first paint, and time to interactive at 10 Mbit/s with a 4x slower CPU.
+    Shell,
+}
+
+impl Benchmark {
+    fn runs_natively(self) -> bool {
+        !matches!(self, Self::Stage | Self::Shell)
+    }
+
+    fn runs_in_browser(self) -> bool {
+        !matches!(self, Self::Groups | Self::Shards | Self::Commit | Self::Check | Self::Store)
+    }
+}
+
+impl Options {
+    /// The benchmarks to run natively and those to run in the browser.
+    fn select(&self) -> (Vec<Benchmark>, Vec<Benchmark>) {
+        let named = !self.benchmarks.is_empty();
+        let selected = if named { &self.benchmarks } else { Benchmark::value_variants() };
+        let wants_browser = self.browser || self.dist.is_some();
+        let native = selected.iter().filter(|benchmark| benchmark.runs_natively());
+        let browser = selected.iter().filter(|benchmark| {
+            benchmark.runs_in_browser() && (wants_browser || named && !benchmark.runs_natively())
+        });
+        (native.copied().collect(), browser.copied().collect())
+    }
+}
+
+pub(crate) fn run(options: &Options) -> Result<()> {
+    const PEERS: &str = "--release --manifest-path tests/peers/Cargo.toml";
+    let (native, browser) = options.select();
+    if native.iter().any(|benchmark| *benchmark != Benchmark::Commit) {
+        shell::run(&mut cargo(&format!("build {PEERS}")))?;
+    }
+    let mut success = true;
+    // One process each, so that no benchmark inherits another's heap.
+    for benchmark in native {
+        let mut command = match benchmark {
+            Benchmark::Commit => harness("bench")?,
+            _ => cargo(&format!("run --quiet {PEERS} --")),
+        };
+        success &= command.arg(value_name(&benchmark)).status()?.success();
+    }
+    if !browser.is_empty() {
+        Engine::Chromium.install()?;
+        let dist = options.dist.clone().map_or_else(|| build::release_page(None), Ok)?;
+        let mut bench = harness("bench")?;
+        bench.arg("--dist").arg(dist).args(browser.iter().map(value_name));
+        success &= bench.status()?.success();
+    }
+    ensure!(success, "a benchmark failed or missed its target");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Benchmark::{Raft, Shards, Stage};
+    use super::*;
+
+    #[test]
+    fn the_page_is_needed_only_on_request() {
+        let in_browser =
+            |benchmarks, browser| Options { benchmarks, browser, dist: None }.select().1;
+        assert!(in_browser(vec![], false).is_empty());
+        assert!(in_browser(vec![Raft, Shards], false).is_empty());
+        assert!(in_browser(vec![Raft, Shards], true) == [Raft]);
+        assert!(in_browser(vec![Raft, Stage], false) == [Stage]);
+    }
+}

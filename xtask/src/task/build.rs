@@ -1,0 +1,179 @@
+//! Builds the page with Trunk, and the JavaScript package with wasm-bindgen.
+
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
+
+use anyhow::{Context, Result, ensure};
+use xtask::shell::{self, cargo, command, root, run, target_dir};
+use xtask::tools::{self, Tool};
+
+use super::WASM_TARGET;
+use super::post_build::{attribute, replace_once};
+
+const DEFAULT_PORT: u16 = 8080;
+
+pub(super) fn install_wasm_tools() -> Result<()> {
+    tools::install_target(WASM_TARGET)?;
+    Tool::WasmBindgen.install()
+}
+
+fn trunk(subcommand: &str, dist: &Path) -> Result<Command> {
+    install_wasm_tools()?;
+    Tool::Trunk.install()?;
+    fs::create_dir_all(dist)?;
+    let mut trunk = command("trunk");
+    trunk.args([subcommand, "--skip-version-check", "--dist"]).arg(dist);
+    // Trunk parses NO_COLOR as a boolean and rejects the conventional `1`.
+    if env::var_os("NO_COLOR").is_some() {
+        trunk.env("NO_COLOR", "true");
+    }
+    Ok(trunk)
+}
+
+pub(crate) fn serve(port: Option<u16>) -> Result<()> {
+    // Probe the port first: Trunk would report a conflict only after the build.
+    let probe = |port| TcpListener::bind(("127.0.0.1", port))?.local_addr();
+    let address = match port {
+        Some(port) => probe(port).with_context(|| format!("cannot listen on port {port}"))?,
+        None => probe(DEFAULT_PORT).or_else(|_| probe(0))?,
+    };
+    let mut trunk = trunk("serve", &target_dir().join("xtask/serve"))?;
+    eprintln!("Shardlab will be at http://{address}/. The first build takes a few minutes.");
+    run(trunk.arg(format!("--port={}", address.port())))
+}
+
+/// Builds the page with the dev profile and returns its directory.
+pub(super) fn dev_page() -> Result<PathBuf> {
+    let dist = target_dir().join("xtask/page");
+    run(&mut trunk("build", &dist)?)?;
+    Ok(dist)
+}
+
+/// Builds the optimized page and returns its directory.
+pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
+    Tool::WasmOpt.install()?;
+    let dist = root().join("dist");
+    run(remap_paths(trunk("build", &dist)?.arg("--release")))?;
+    if let Some(url) = public_url {
+        let index = dist.join("index.html");
+        shell::write(&index, with_link_preview(&shell::read(&index)?, url)?)?;
+        shell::copy(&root().join("static/picture/lab.png"), &dist.join("picture.png"))?;
+    }
+    inspect_artifacts(&dist)?;
+    Ok(dist)
+}
+
+/// Builds the JavaScript package and returns its directory.
+pub(crate) fn package() -> Result<PathBuf> {
+    install_wasm_tools()?;
+    Tool::WasmOpt.install()?;
+    let mut build = cargo("build --package shardlab-js --profile wasm-release --target");
+    run(remap_paths(build.arg(WASM_TARGET)))?;
+
+    let dist = root().join("dist-package");
+    // The package has hand-written types and entry points, which locate the wasm file.
+    let mut bind = wasm_bindgen("wasm-release/shardlab_js.wasm", &dist)?;
+    run(bind.args(["--omit-default-module-path", "--out-name", "glue"]))?;
+    let page = shell::read(&root().join("static/index.html"))?;
+    let mut optimize = command("wasm-opt");
+    optimize.arg(format!("-O{}", attribute(&page, "data-wasm-opt")?));
+    optimize.args(attribute(&page, "data-wasm-opt-params")?.split_whitespace());
+    run(optimize.args(["glue_bg.wasm", "-o", "engine.wasm"]).current_dir(&dist))?;
+    fs::remove_file(dist.join("glue_bg.wasm"))?;
+
+    let licenses = ["LICENSE-MIT", "LICENSE-APACHE"].map(|name| root().join(name));
+    for file in shell::files(&root().join("web/package/js"))?.iter().chain(&licenses) {
+        shell::copy(file, &dist.join(file.file_name().unwrap_or_default()))?;
+    }
+    // Edited as text because the key order of `exports` is significant.
+    let (manifest, version) = (dist.join("package.json"), env!("CARGO_PKG_VERSION"));
+    shell::write(&manifest, replace_once(&shell::read(&manifest)?, "0.0.0", version)?)?;
+    inspect_artifacts(&dist)?;
+    Ok(dist)
+}
+
+/// Builds the module that checks test vectors and histories in a browser.
+pub(super) fn oracle() -> Result<PathBuf> {
+    install_wasm_tools()?;
+    run(cargo("build --package oracle --lib --target").arg(WASM_TARGET))?;
+    let dist = target_dir().join("xtask/oracle");
+    run(&mut wasm_bindgen("debug/oracle.wasm", &dist)?)?;
+    Ok(dist)
+}
+
+fn wasm_bindgen(artifact: &str, out_dir: &Path) -> Result<Command> {
+    shell::recreate_dir(out_dir)?;
+    let mut bind = command("wasm-bindgen");
+    bind.arg(target_dir().join(WASM_TARGET).join(artifact));
+    bind.args(["--target", "web", "--no-typescript", "--out-dir"]).arg(out_dir);
+    Ok(bind)
+}
+
+/// Cargo's directory of dependency sources, if a compiler flag can name it.
+fn registry_dir() -> Option<String> {
+    let home = env::var_os("CARGO_HOME").map(PathBuf::from);
+    let dir = home.or_else(|| Some(env::home_dir()?.join(".cargo")))?.join("registry/src");
+    dir.to_str().filter(|dir| !dir.contains([' ', '='])).map(str::to_owned)
+}
+
+/// Keeps the builder's home directory out of the panic messages in published files.
+fn remap_paths(build: &mut Command) -> &mut Command {
+    let flag = registry_dir().map(|dir| format!("--remap-path-prefix={dir}=crates"));
+    build.envs(flag.map(|flag| ("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS", flag)))
+}
+
+/// Prints file sizes and verifies that [`remap_paths`] took effect.
+fn inspect_artifacts(dist: &Path) -> Result<()> {
+    for file in shell::files(dist)? {
+        let (content, name) = (fs::read(&file)?, file.strip_prefix(root())?.display());
+        println!("{:>9.1} kB  {name}", content.len() as f64 / 1e3);
+        if let Some(dir) = registry_dir() {
+            let leaked = String::from_utf8_lossy(&content).contains(&dir);
+            ensure!(!leaked, "{name} contains the local path {dir}; is RUSTFLAGS set?");
+        }
+    }
+    Ok(())
+}
+
+/// Validates the URL of a directory and adds the trailing slash.
+pub(crate) fn parse_public_url(url: &str) -> Result<String> {
+    let absolute = url.starts_with("https://") || url.starts_with("http://");
+    let special = url.contains(|c: char| c.is_whitespace() || "\"'<>&#?".contains(c));
+    ensure!(absolute && !special, "expected a URL such as https://example.org/lab/");
+    Ok(format!("{}/", url.trim_end_matches('/')))
+}
+
+/// Adds the Open Graph tags that require absolute URLs.
+fn with_link_preview(html: &str, url: &str) -> Result<String> {
+    let tags = format!(
+        r#"<link rel="canonical" href="{url}" />
+    <meta property="og:url" content="{url}" />
+    <meta property="og:image" content="{url}picture.png" />
+    <meta property="og:image:alt" content="A running lab with nodes, messages and verdicts" />
+    <meta name="twitter:card" content="summary_large_image" />"#
+    );
+    replace_once(html, r#"<link rel="canonical" href="./" />"#, &tags)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn link_preview_uses_the_public_url() -> Result<()> {
+        let url = parse_public_url("https://example.org/lab")?;
+        let html = with_link_preview(&shell::read(&root().join("static/index.html"))?, &url)?;
+        assert!(html.contains(r#"content="https://example.org/lab/picture.png""#));
+        assert!(with_link_preview("<head>", &url).is_err());
+        Ok(())
+    }
+
+    #[test]
+    fn rejects_invalid_public_urls() {
+        for url in ["example.org", "./lab", "https://a b", "https://a/\"><b>", "https://a/#x"] {
+            assert!(parse_public_url(url).is_err(), "{url}");
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Subcommand implementations.
+
+pub(crate) mod bench;
+pub(crate) mod build;
+pub(crate) mod post_build;
+pub(crate) mod test;
+
+use std::process::Command;
+
+use anyhow::Result;
+use clap::ValueEnum;
+use xtask::browser::Engine;
+use xtask::shell::{cargo, command, run, target_dir, tool_dir};
+use xtask::tools::{self, NpmPackage, Tool};
+
+const WASM_TARGET: &str = "wasm32-unknown-unknown";
+/// This target has no `std`, so any dependency on it fails to compile.
+const NO_STD_TARGET: &str = "wasm32v1-none";
+
+/// Builds `harness`, the binary in `tests/` for tasks that need the engine.
+fn harness(subcommand: &str) -> Result<Command> {
+    // `--workspace --examples` resolves features as `cargo test --workspace` does, including
+    // dev-dependencies, so both share one build of the engine.
+    run(&mut cargo("build --workspace --examples --bin harness"))?;
+    let mut harness = command(target_dir().join("debug/harness"));
+    harness.arg(subcommand).current_dir(std::env::current_dir()?);
+    Ok(harness)
+}
+
+/// The command-line spelling of an enum value.
+fn value_name(value: &impl ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+}
+
+pub(crate) fn look(args: &[String]) -> Result<()> {
+    let has = |flag| args.iter().any(|arg| arg.split('=').next() == Some(flag));
+    let mut look = harness("look")?;
+    if !has("--help") && !has("-h") {
+        Engine::Chromium.install()?;
+        if !has("--dist") {
+            look.arg("--dist").arg(build::dev_page()?);
+        }
+    }
+    run(look.args(args))
+}
+
+pub(crate) fn setup(full: bool) -> Result<()> {
+    [WASM_TARGET, NO_STD_TARGET].into_iter().try_for_each(tools::install_target)?;
+    [Tool::Trunk, Tool::WasmBindgen, Tool::WasmOpt].into_iter().try_for_each(Tool::install)?;
+    Engine::Chromium.install()?;
+    let mut missing = vec![NpmPackage::AXE.install().err()];
+    if full {
+        missing.extend([Engine::Firefox, Engine::WebKit].map(|engine| engine.install().err()));
+        missing.extend([NpmPackage::TYPESCRIPT, NpmPackage::VITE].map(|npm| npm.install().err()));
+    }
+    for error in missing.into_iter().flatten() {
+        eprintln!("warning: some tests will be skipped: {error:#}");
+    }
+    println!("To run `trunk` directly, add {} to PATH.", tool_dir().join("bin").display());
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! Trunk's post-build hook. Adds everything that depends on the built files: the download size
+//! for the progress bar, the Content-Security-Policy and the service worker's file list.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use xtask::shell::{self, root};
+
+pub(crate) fn run(dist: &Path) -> Result<()> {
+    let index = dist.join("index.html");
+    // Browsers normalize line endings before hashing inline elements.
+    let html = merge_styles(&shell::read(&index)?.replace("\r\n", "\n"));
+
+    // Trunk puts content hashes only in the names of files that the HTML loads directly.
+    let worker = shell::read(&root().join("static/worker.js"))?;
+    let worker_url = format!("./worker-{}.js", short_hash(&worker));
+    shell::write(&dist.join(&worker_url), worker)?;
+
+    let (mut urls, mut wasm_bytes, mut fingerprint) = (Vec::new(), 0, html.clone());
+    for file in shell::files(dist)?.iter().filter(|file| **file != index) {
+        urls.push(format!("./{}", file.strip_prefix(dist)?.display()));
+        if file.extension().is_some_and(|extension| extension == "wasm") {
+            // The HTML already contains the module's hash.
+            wasm_bytes = fs::metadata(file)?.len();
+        } else {
+            fingerprint += &short_hash(fs::read(file)?);
+        }
+    }
+    let build = short_hash(fingerprint);
+
+    let link = r#"<link rel="engine""#;
+    let data =
+        format!(r#"data-bytes="{wasm_bytes}" data-worker="{worker_url}" data-build="{build}""#);
+    let html = replace_once(&html, link, &format!("{link} {data}"))?;
+    let meta =
+        format!(r#"<meta http-equiv="Content-Security-Policy" content="{}" />"#, policy(&html));
+    shell::write(&index, replace_once(&html, "<!-- Content-Security-Policy -->", &meta)?)?;
+
+    let constants = format!("const BUILD = \"{build}\";\nconst FILES = {};\n", json!(urls));
+    let service_worker = shell::read(&root().join("static/offline.js"))?;
+    shell::write(&dist.join("offline.js"), constants + &service_worker)
+}
+
+/// Allows only same-origin files and the page's own inline scripts and styles.
+fn policy(html: &str) -> String {
+    // `trunk serve` rewrites its live-reload script per request, so it has no fixed hash.
+    let live_reload = html.contains("__TRUNK_ADDRESS__");
+    let [scripts, styles] = ["script", "style"].map(|tag| {
+        if live_reload { " 'unsafe-inline'".to_owned() } else { inline_hashes(html, tag) }
+    });
+    format!(
+        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'{scripts}; \
+         style-src 'self'{styles}; img-src 'self' data: blob:; connect-src 'self'; \
+         worker-src 'self'; manifest-src 'self'; font-src 'self'; base-uri 'none'; \
+         form-action 'none'"
+    )
+}
+
+fn inline_hashes(html: &str, tag: &str) -> String {
+    let (open, close) = (format!("<{tag}"), format!("</{tag}>"));
+    html.split(&close)
+        .filter_map(|chunk| Some(chunk.split_once(&open)?.1.split_once('>')?.1))
+        .filter(|content| !content.is_empty())
+        .map(|content| format!(" 'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(content))))
+        .collect()
+}
+
+/// Joins adjacent style elements, so that the policy needs one hash for all of them.
+fn merge_styles(html: &str) -> String {
+    let mut chunks = html.split("</style>");
+    let first = chunks.next().unwrap_or_default().to_owned();
+    chunks.fold(first, |merged, chunk| {
+        match chunk.trim_start().strip_prefix("<style").and_then(|rest| rest.split_once('>')) {
+            Some((_, css)) => merged + css,
+            None => merged + "</style>" + chunk,
+        }
+    })
+}
+
+fn short_hash(content: impl AsRef<[u8]>) -> String {
+    Sha256::digest(content).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
+pub(super) fn replace_once(text: &str, from: &str, to: &str) -> Result<String> {
+    ensure!(text.contains(from), "expected `{from}` in the built file");
+    Ok(text.replacen(from, to, 1))
+}
+
+/// The value of the first attribute with this name.
+pub(super) fn attribute<'a>(html: &'a str, name: &str) -> Result<&'a str> {
+    let value = html.split_once(&format!("{name}=\"")).and_then(|(_, rest)| rest.split('"').next());
+    value.with_context(|| format!("the page has no `{name}` attribute"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn policy_lists_the_hashes_of_inline_elements() {
+        let policy = policy("<script>alert(1)</script><script src=a></script><style>p{}</style>");
+        // The hash that browsers report when they block `alert(1)`.
+        let hash = "'wasm-unsafe-eval' 'sha256-bhHHL3z2vDgxUt0W3dWQOrprscmda2Y5pLsLg4GF+pI=';";
+        assert!(policy.contains(hash) && !policy.contains("unsafe-inline"), "{policy}");
+        assert_eq!(policy.matches("sha256-").count(), 2);
+    }
+
+    #[test]
+    fn policy_allows_live_reload() {
+        // Browsers ignore `unsafe-inline` next to a hash.
+        let policy = policy("<script>connect('{{__TRUNK_ADDRESS__}}')</script>");
+        assert!(policy.contains("unsafe-inline") && !policy.contains("sha256"), "{policy}");
+    }
+
+    #[test]
+    fn merges_only_adjacent_styles() {
+        let html = "<style>a{}</style>\n <style>b>c{}</style><p><style>d{}</style>";
+        assert_eq!(merge_styles(html), "<style>a{}b>c{}</style><p><style>d{}</style>");
+    }
+}

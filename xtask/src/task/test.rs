@@ -1,0 +1,268 @@
+//! `cargo xtask test`: the CI tier and the full tier.
+
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use clap::ValueEnum;
+use xtask::browser::{Browser, Engine};
+use xtask::shell::{self, cargo, target_dir};
+use xtask::tools;
+
+use super::{NO_STD_TARGET, WASM_TARGET, build, harness, value_name};
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Run only these parts.
+    parts: Vec<Part>,
+    /// Add long sweeps, external oracles, Firefox and WebKit, and every flow on the release page.
+    #[arg(long)]
+    full: bool,
+    /// Use these browsers instead of the tier's.
+    #[arg(long, value_delimiter = ',')]
+    engine: Vec<Engine>,
+    /// Run the end-to-end flows whose name contains this text; "" selects all. Repeatable.
+    #[arg(long)]
+    only: Vec<String>,
+    /// Throttle Chromium's CPU by this factor, to expose races in end-to-end flows.
+    #[arg(long, default_value_t = 1)]
+    slower: u32,
+    /// Test the page in this directory instead of building it.
+    #[arg(long)]
+    dist: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Part {
+    /// Formatting.
+    Fmt,
+    /// Lints, with warnings denied.
+    Clippy,
+    /// The engine compiles without the standard library.
+    NoStd,
+    /// Native tests of the whole workspace.
+    Native,
+    /// wasm-bindgen tests in a browser.
+    Wasm,
+    /// End-to-end flows through the page.
+    E2e,
+    /// Rustdoc, with warnings denied (full tier).
+    Doc,
+    /// Test vectors and histories in a browser (full tier).
+    Vectors,
+    /// The JavaScript package under Node, TypeScript and Vite (full tier).
+    Package,
+}
+
+impl Options {
+    fn includes(&self, part: Part) -> bool {
+        if self.parts.is_empty() {
+            self.full || !matches!(part, Part::Doc | Part::Vectors | Part::Package)
+        } else {
+            self.parts.contains(&part)
+        }
+    }
+}
+
+/// Runs all selected parts, even after a failure, and ends with a summary.
+pub(crate) fn run(options: &Options) -> Result<()> {
+    let started = Instant::now();
+    let mut runner = Runner { options, report: Report::default() };
+    let (mut summary, mut failed_parts) = (Vec::new(), Vec::new());
+    for &part in Part::value_variants().iter().filter(|part| options.includes(**part)) {
+        let (name, started) = (value_name(&part), Instant::now());
+        println!("\n==> {name}");
+        let outcome = match runner.run_part(part) {
+            Ok(()) => "ok".to_owned(),
+            Err(error) => {
+                failed_parts.push(name.clone());
+                format!("FAILED: {error:#}")
+            }
+        };
+        summary.push(format!("{name:<8} {:>7}  {outcome}", elapsed(started)));
+        summary.extend(runner.report.notes.drain(..).map(|note| format!("    {note}")));
+    }
+    let Report { passed, failed, skipped, .. } = runner.report;
+    println!("\n{}", summary.join("\n"));
+    println!("{passed} passed, {failed} failed, {skipped} skipped in {}", elapsed(started));
+    ensure!(failed_parts.is_empty(), "failed parts: {}", failed_parts.join(", "));
+    Ok(())
+}
+
+fn elapsed(since: Instant) -> String {
+    let seconds = since.elapsed().as_secs();
+    format!("{}m{:02}s", seconds / 60, seconds % 60)
+}
+
+struct Runner<'a> {
+    options: &'a Options,
+    report: Report,
+}
+
+impl Runner<'_> {
+    fn run_part(&mut self, part: Part) -> Result<()> {
+        match part {
+            Part::Fmt => shell::run(&mut cargo("fmt --all --check")),
+            Part::Clippy => self.clippy(),
+            Part::NoStd => {
+                tools::install_target(NO_STD_TARGET)?;
+                shell::run(cargo("check --package shardlab --target").arg(NO_STD_TARGET))
+            }
+            Part::Native => self.native(),
+            Part::Wasm => self.wasm(),
+            Part::E2e => self.e2e(),
+            Part::Doc => {
+                shell::run(cargo("doc --workspace --no-deps").env("RUSTDOCFLAGS", "-D warnings"))
+            }
+            Part::Vectors => {
+                let engines = self.engine_args()?;
+                self.run_tests(harness("vectors")?.arg(build::oracle()?).args(engines))
+            }
+            Part::Package => {
+                Engine::Chromium.install()?;
+                self.run_tests(harness("package")?.arg(build::package()?))
+            }
+        }
+    }
+
+    fn clippy(&self) -> Result<()> {
+        let clippy = |args| shell::run(&mut cargo(&format!("clippy {args} -- -D warnings")));
+        clippy("--workspace --all-targets".to_owned())?;
+        if self.options.full {
+            tools::install_target(WASM_TARGET)?;
+            clippy(format!("{WEB_PACKAGES} --all-targets --target {WASM_TARGET}"))?;
+        }
+        Ok(())
+    }
+
+    fn native(&mut self) -> Result<()> {
+        let mut test = cargo("test --workspace --no-fail-fast");
+        if self.options.full {
+            test.env("SHARDLAB_TEST_SCALE", "full").args(["--", "--include-ignored"]);
+        }
+        self.run_tests(&mut test)
+    }
+
+    fn wasm(&mut self) -> Result<()> {
+        build::install_wasm_tools()?;
+        let mut result = Ok(());
+        for browser in self.browsers()? {
+            let driver_variable = match browser.engine {
+                Engine::Chromium => "CHROMEDRIVER",
+                Engine::Firefox => "GECKODRIVER",
+                // wasm-bindgen-test-runner cannot drive WebKitGTK.
+                Engine::WebKit => continue,
+            };
+            let capabilities = target_dir().join("xtask/webdriver.json");
+            shell::write(&capabilities, browser.capabilities().to_string())?;
+            let mut test = cargo(&format!("test {WEB_PACKAGES} --test * --no-fail-fast"));
+            test.args(["--target", WASM_TARGET])
+                .env_remove("GECKODRIVER")
+                .env(driver_variable, &browser.driver)
+                .env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", capabilities)
+                .env("WASM_BINDGEN_USE_BROWSER", "1")
+                .env("WASM_BINDGEN_TEST_TIMEOUT", "600");
+            result = result.and(self.run_tests(&mut test));
+        }
+        result
+    }
+
+    fn e2e(&mut self) -> Result<()> {
+        let Options { full, only, slower, dist, .. } = self.options;
+        let engines = self.engine_args()?;
+        let dist = match dist {
+            Some(dist) => dist.clone(),
+            None if *full => build::release_page(None)?,
+            None => build::dev_page()?,
+        };
+        let mut e2e = harness("e2e")?;
+        e2e.arg(dist).args(engines).arg(format!("--slower={slower}"));
+        e2e.args(only.iter().map(|text| format!("--only={text}")));
+        e2e.args((!full && only.is_empty()).then_some("--main"));
+        self.run_tests(&mut e2e)
+    }
+
+    /// Chromium and browsers named by `--engine` are required; others are skipped if unavailable.
+    fn browsers(&mut self) -> Result<Vec<Browser>> {
+        if !self.options.engine.is_empty() {
+            return self.options.engine.iter().map(|engine| engine.install()).collect();
+        }
+        let mut browsers = vec![Engine::Chromium.install()?];
+        if self.options.full {
+            for engine in [Engine::Firefox, Engine::WebKit] {
+                match engine.install() {
+                    Ok(browser) => browsers.push(browser),
+                    Err(error) => {
+                        self.report.skipped += 1;
+                        self.report.notes.push(format!("skipped: {error:#}"));
+                    }
+                }
+            }
+        }
+        Ok(browsers)
+    }
+
+    fn engine_args(&mut self) -> Result<Vec<String>> {
+        let browsers = self.browsers()?;
+        Ok(browsers.iter().map(|browser| format!("--engine={}", browser.engine.name())).collect())
+    }
+
+    /// Runs a command that prints libtest's format, echoing and counting its results.
+    fn run_tests(&mut self, command: &mut Command) -> Result<()> {
+        let mut child = command.stdout(Stdio::piped()).spawn()?;
+        for line in BufReader::new(child.stdout.take().context("no stdout")?).split(b'\n') {
+            let line = String::from_utf8_lossy(&line?).into_owned();
+            println!("{line}");
+            self.report.record(&line);
+        }
+        let status = child.wait()?;
+        ensure!(status.success(), "`{}` ({status})", shell::describe(command));
+        Ok(())
+    }
+}
+
+/// Always selected together, so that Cargo resolves the page's features and reuses its build.
+const WEB_PACKAGES: &str = "-p shardlab-web -p shardlab-js -p shardlab-view";
+
+#[derive(Default)]
+struct Report {
+    passed: u64,
+    failed: u64,
+    skipped: u64,
+    /// Failures and skipped checks, repeated in the summary.
+    notes: Vec<String>,
+}
+
+impl Report {
+    fn record(&mut self, line: &str) {
+        if let Some(result) = line.strip_prefix("test result: ") {
+            let count = |label| {
+                let mut fields = result.split([';', '.']);
+                fields.find_map(|field| field.strip_suffix(label)?.trim().parse().ok()).unwrap_or(0)
+            };
+            self.passed += count("passed");
+            self.failed += count("failed");
+            self.skipped += count("ignored");
+        } else if line.contains("... FAIL") || line.starts_with("note: ") {
+            self.notes.extend((!line.contains("RUST_BACKTRACE")).then(|| line.to_owned()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn report_sums_results_and_keeps_failures() {
+        let mut report = Report::default();
+        report.record("test one ... ok");
+        report.record("test two ... FAILED");
+        report.record("test result: ok. 10 passed; 0 failed; 1 ignored; finished in 0.00s");
+        report.record("test result: FAILED. 2 passed; 3 failed; 0 ignored; 0 filtered out");
+        assert_eq!((report.passed, report.failed, report.skipped), (12, 3, 1));
+        assert_eq!(report.notes, ["test two ... FAILED"]);
+    }
+}

@@ -1,0 +1,292 @@
+//! Installs pinned tools into the user's cache.
+//!
+//! A tool counts as installed only if it runs and reports a suitable version, so an interrupted
+//! installation is repeated.
+
+use std::env::consts::{ARCH, OS};
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::shell::{self, cargo, command, root, run, stdout, tool_dir, which};
+
+/// A native program needed to build or test the page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tool {
+    /// Bundles and serves the page.
+    Trunk,
+    /// Generates JavaScript bindings and runs wasm tests.
+    WasmBindgen,
+    /// Optimizes release builds.
+    WasmOpt,
+    /// WebDriver server for Firefox.
+    Geckodriver,
+}
+
+impl Tool {
+    /// Installs the tool unless a suitable version is in the cache or on `PATH`.
+    ///
+    /// Tries conda-forge, then the project's GitHub release, then a language package manager.
+    pub fn install(self) -> Result<()> {
+        let (package, version) = (self.package(), self.version()?);
+        let _lock = lock_cache()?;
+        if self.is_installed(&version) {
+            return Ok(());
+        }
+        eprintln!("Installing {package} {version} into {}", tool_dir().display());
+        let prefix = tool_dir().join(format!("{package}-{version}"));
+        for source in [Self::install_conda, Self::install_release, Self::install_fallback] {
+            if prefix.exists() {
+                fs::remove_dir_all(&prefix)?;
+            }
+            match source(self, &version, &prefix).and_then(|dir| self.link(&dir)) {
+                Ok(()) if self.is_installed(&version) => return Ok(()),
+                Ok(()) => eprintln!("  the installed program does not run on this machine"),
+                Err(error) => eprintln!("  {error}"),
+            }
+        }
+        bail!("cannot install {package} {version}; install it by hand and put it on PATH")
+    }
+
+    fn package(self) -> &'static str {
+        match self {
+            Self::Trunk => "trunk",
+            Self::WasmBindgen => "wasm-bindgen-cli",
+            Self::WasmOpt => "binaryen",
+            Self::Geckodriver => "geckodriver",
+        }
+    }
+
+    fn programs(self) -> &'static [&'static str] {
+        match self {
+            Self::Trunk => &["trunk"],
+            Self::WasmBindgen => &["wasm-bindgen", "wasm-bindgen-test-runner"],
+            Self::WasmOpt => &["wasm-opt"],
+            Self::Geckodriver => &["geckodriver"],
+        }
+    }
+
+    fn version(self) -> Result<String> {
+        Ok(match self {
+            Self::Trunk => "0.21.14".to_owned(),
+            Self::WasmOpt => "121".to_owned(),
+            Self::Geckodriver => "0.37.1".to_owned(),
+            Self::WasmBindgen => {
+                let lockfile = shell::read(&root().join("Cargo.lock"))?;
+                let version = locked_version(&lockfile, "wasm-bindgen");
+                version.context("wasm-bindgen is not in Cargo.lock")?.to_owned()
+            }
+        })
+    }
+
+    fn is_installed(self, version: &str) -> bool {
+        self.programs().iter().all(|program| {
+            stdout(command(program).arg("--version")).is_ok_and(|text| self.accepts(&text, version))
+        })
+    }
+
+    fn accepts(self, reported: &str, pinned: &str) -> bool {
+        let (reported, pinned) = (parse_version(reported), parse_version(pinned));
+        // The bindings format is unstable, so the program must match the crate exactly.
+        if self == Self::WasmBindgen { reported == pinned } else { reported >= pinned }
+    }
+
+    fn release_url(self, version: &str, os: &str, arch: &str) -> Option<String> {
+        let triple = match (os, arch) {
+            ("linux", "x86_64") => "x86_64-unknown-linux-musl",
+            ("linux", "aarch64") => "aarch64-unknown-linux-gnu",
+            ("macos", "x86_64") => "x86_64-apple-darwin",
+            ("macos", "aarch64") => "aarch64-apple-darwin",
+            _ => return None,
+        };
+        let (repository, asset) = match self {
+            Self::Trunk => ("trunk-rs/trunk", format!("v{version}/trunk-{triple}")),
+            Self::WasmBindgen => {
+                ("wasm-bindgen/wasm-bindgen", format!("{version}/wasm-bindgen-{version}-{triple}"))
+            }
+            Self::WasmOpt => {
+                let arch = if (os, arch) == ("macos", "aarch64") { "arm64" } else { arch };
+                let tag = format!("version_{version}");
+                ("WebAssembly/binaryen", format!("{tag}/binaryen-{tag}-{arch}-{os}"))
+            }
+            Self::Geckodriver => {
+                let suffix = match (os, arch) {
+                    (_, "aarch64") => "-aarch64",
+                    ("linux", _) => "64",
+                    _ => "",
+                };
+                ("mozilla/geckodriver", format!("v{version}/geckodriver-v{version}-{os}{suffix}"))
+            }
+        };
+        Some(format!("https://github.com/{repository}/releases/download/{asset}.tar.gz"))
+    }
+
+    fn install_conda(self, version: &str, prefix: &Path) -> Result<PathBuf> {
+        ensure!(self != Self::WasmBindgen, "conda-forge: not packaged");
+        let mut create = command(which("micromamba").context("conda-forge: needs micromamba")?);
+        create.args(["create", "--yes", "--override-channels", "--channel", "conda-forge"]);
+        stdout(create.arg("--prefix").arg(prefix).arg(format!("{}={version}", self.package())))?;
+        Ok(prefix.join("bin"))
+    }
+
+    fn install_release(self, version: &str, prefix: &Path) -> Result<PathBuf> {
+        let url = self.release_url(version, OS, ARCH).context("no release for this platform")?;
+        download(&url, prefix)?;
+        Ok(prefix.to_owned())
+    }
+
+    fn install_fallback(self, version: &str, prefix: &Path) -> Result<PathBuf> {
+        let options = match self {
+            Self::WasmOpt => {
+                npm_install(&format!("binaryen@{version}"), prefix)?;
+                return Ok(prefix.join("node_modules/.bin"));
+            }
+            Self::Trunk => "--locked --no-default-features --features rustls",
+            Self::Geckodriver => "--locked",
+            // Not `--locked`: the published lockfile names yanked crates. The default feature is
+            // TLS for remote WebDriver servers, which is slow to compile.
+            Self::WasmBindgen => "--no-default-features",
+        };
+        eprintln!("  compiling from source; this takes a few minutes, once");
+        let mut install = cargo(&format!("install {}@{version} {options}", self.package()));
+        install.args(self.programs().iter().map(|program| format!("--bin={program}")));
+        // Optimize only the crates that process the wasm module on every page build.
+        let mut profile =
+            ["opt-level=0", "lto=false", "codegen-units=16"].map(String::from).to_vec();
+        if self == Self::WasmBindgen {
+            let hot = ["walrus", "wasm-bindgen-cli-support", "wasmparser", "wasm-encoder"];
+            profile.extend(hot.map(|name| format!("package.{name}.opt-level=1")));
+        }
+        install.args(profile.iter().map(|setting| format!("--config=profile.release.{setting}")));
+        run(install.arg("--root").arg(prefix))?;
+        Ok(prefix.join("bin"))
+    }
+
+    /// Links rather than moves the programs, which may load libraries by relative path.
+    fn link(self, dir: &Path) -> Result<()> {
+        let files = shell::files(dir)?;
+        for program in self.programs() {
+            let file = files.iter().find(|file| file.ends_with(program));
+            let file = file.with_context(|| format!("{program} is not in {}", dir.display()))?;
+            run(command("ln").arg("-sf").arg(file).arg(tool_dir().join("bin").join(program)))?;
+        }
+        Ok(())
+    }
+}
+
+/// An npm package used by the tests, as `name@version`.
+#[derive(Debug, Clone, Copy)]
+pub struct NpmPackage(&'static str);
+
+impl NpmPackage {
+    /// Accessibility checker.
+    pub const AXE: Self = Self("axe-core@4.14.1");
+    /// Checks the JavaScript package's type declarations.
+    pub const TYPESCRIPT: Self = Self("typescript@7.1.2");
+    /// Bundles the JavaScript package as a user would.
+    pub const VITE: Self = Self("vite@8.4.5");
+
+    /// Installs the package if necessary and returns its `node_modules` directory.
+    pub fn install(self) -> Result<PathBuf> {
+        let _lock = lock_cache()?;
+        let prefix = tool_dir().join(self.0);
+        // npm writes the lockfile last.
+        if !prefix.join("package-lock.json").exists() {
+            eprintln!("Installing {} into {}", self.0, tool_dir().display());
+            npm_install(self.0, &prefix)?;
+        }
+        Ok(prefix.join("node_modules"))
+    }
+}
+
+fn npm_install(package: &str, prefix: &Path) -> Result<()> {
+    let mut npm = command(which("npm").context("npm is not installed")?);
+    shell::recreate_dir(prefix)?;
+    npm.args(["install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix"]);
+    stdout(npm.arg(prefix).arg(package)).map(drop)
+}
+
+/// Adds a compilation target to the toolchain unless it is present.
+pub fn install_target(target: &str) -> Result<()> {
+    let libdir = stdout(command("rustc").args(["--print", "target-libdir", "--target", target]))?;
+    if Path::new(&libdir).is_dir() {
+        return Ok(());
+    }
+    run(command("rustup").args(["target", "add", target]))
+}
+
+/// Serializes installations across processes until the file is dropped.
+pub(crate) fn lock_cache() -> Result<File> {
+    let dir = tool_dir();
+    let lock = fs::create_dir_all(dir.join("bin")).and_then(|()| File::create(dir.join("lock")));
+    let lock = lock.with_context(|| format!("cannot write to {}", dir.display()))?;
+    if lock.try_lock().is_err() {
+        eprintln!("Waiting for the lock on {}", dir.display());
+        lock.lock()?;
+    }
+    Ok(lock)
+}
+
+pub(crate) fn curl(url: &str) -> Command {
+    let mut curl = command("curl");
+    curl.args(["-fsSL", "--connect-timeout", "10", "--speed-time", "30", url]);
+    curl
+}
+
+/// Downloads a `.tar.gz` or `.zip` archive and unpacks it into `dir`.
+pub(crate) fn download(url: &str, dir: &Path) -> Result<()> {
+    let archive = dir.join("archive");
+    stdout(curl(url).args(["--create-dirs", "--output"]).arg(&archive))?;
+    let (program, flags) = if url.ends_with(".zip") { ("unzip", "-qo") } else { ("tar", "-xzf") };
+    run(command(program).arg(flags).arg(&archive).current_dir(dir))?;
+    Ok(fs::remove_file(archive)?)
+}
+
+/// The components of the first dotted number in `text`.
+fn parse_version(text: &str) -> Option<Vec<u32>> {
+    text.split_whitespace().find_map(|word| word.split('.').map(|part| part.parse().ok()).collect())
+}
+
+fn locked_version<'a>(lockfile: &'a str, package: &str) -> Option<&'a str> {
+    let name = format!("name = \"{package}\"");
+    let line = lockfile.lines().skip_while(|line| *line != name).nth(1)?;
+    line.strip_prefix("version = \"")?.strip_suffix('"')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_versions_from_the_lockfile() {
+        let lockfile = "name = \"a\"\nversion = \"1.2.3\"\n\nname = \"ab\"\nversion = \"2.0.0\"\n";
+        assert_eq!(locked_version(lockfile, "ab"), Some("2.0.0"));
+        assert_eq!(locked_version(lockfile, "b"), None);
+    }
+
+    #[test]
+    fn only_wasm_bindgen_needs_an_exact_version() {
+        assert!(Tool::WasmOpt.accepts("wasm-opt version 123 (version_123)", "121"));
+        assert!(!Tool::Trunk.accepts("trunk 0.21.9", "0.21.14"));
+        assert!(!Tool::Trunk.accepts("error", "0.21.14"));
+        assert!(Tool::WasmBindgen.accepts("wasm-bindgen 0.2.13", "0.2.13"));
+        assert!(!Tool::WasmBindgen.accepts("wasm-bindgen 0.2.130", "0.2.13"));
+    }
+
+    #[test]
+    fn release_urls_use_each_projects_platform_names() {
+        for (tool, os, arch, asset) in [
+            (Tool::Trunk, "macos", "aarch64", "v1/trunk-aarch64-apple-darwin"),
+            (Tool::WasmOpt, "macos", "aarch64", "version_1/binaryen-version_1-arm64-macos"),
+            (Tool::WasmOpt, "linux", "aarch64", "version_1/binaryen-version_1-aarch64-linux"),
+            (Tool::Geckodriver, "linux", "x86_64", "v1/geckodriver-v1-linux64"),
+            (Tool::Geckodriver, "macos", "x86_64", "v1/geckodriver-v1-macos"),
+        ] {
+            let url = tool.release_url("1", os, arch).unwrap();
+            assert!(url.ends_with(&format!("/download/{asset}.tar.gz")), "{url}");
+        }
+        assert_eq!(Tool::Trunk.release_url("1", "freebsd", "x86_64"), None);
+    }
+}
