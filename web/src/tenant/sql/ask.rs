@@ -134,7 +134,7 @@ pub fn field(
                 let it = Long { person, text, statements };
                 match is_long(player, &it) {
                     Ok(false) => add(it),
-                    Ok(true) => with_rare(move || long.set(Some(it.clone()))),
+                    Ok(true) => long.set(Some(it)),
                     Err(message) => {
                         left.set(Vec::new());
                         wrong.set(Some(message));
