@@ -52,7 +52,6 @@ mod sweep_shards;
 mod sweep_transfers;
 mod theory;
 mod told;
-mod toy;
 mod transactions;
 mod transfers;
 mod transfers_audited;

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;
-use shardlab::unique::layout::pack;
-use shardlab::unique::{Kind, Maker, Parts, civil, decode, snowflake, ulid, uuid};
+use shardlab::ids::layout::pack;
+use shardlab::ids::{Kind, Maker, Parts, civil, decode, snowflake, ulid, uuid};
 
 use crate::Said;
 use crate::vector::{Vector, bytes, hex, number};

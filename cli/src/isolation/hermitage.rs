@@ -5,11 +5,12 @@
 
 use std::path::Path;
 
+use shardlab::LABS;
+use shardlab::labs::transactions::Process;
+use shardlab::labs::transactions::fact::{DatabaseFact, database};
+use shardlab::labs::transactions::hermitage::{ANOMALIES, cell, reason};
+use shardlab::labs::transactions::level::{BOOKS, LEVELS};
 use shardlab::session::Session;
-use shardlab::tenant::transactions::Process;
-use shardlab::tenant::transactions::fact::{DatabaseFact, database};
-use shardlab::tenant::transactions::hermitage::{ANOMALIES, cell, reason};
-use shardlab::tenant::transactions::level::{BOOKS, LEVELS};
 
 use super::listing;
 use crate::fs;
@@ -30,7 +31,7 @@ const PRODUCTS: [(&str, &str); 8] = [
 /// The database of a text at its end; nothing if the text is wrong.
 #[must_use]
 pub fn played(text: &str) -> Option<DatabaseFact> {
-    let mut session = Session::open(text);
+    let mut session = Session::open(LABS, text);
     while !session.compute(100_000) {}
     session.seek(session.end());
     let fact = session.views::<Process>().find_map(database);

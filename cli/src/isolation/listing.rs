@@ -1,9 +1,9 @@
 //! The listings of Hermitage's files: statements of SQL, each with its session and a remark on what the product did.
 
-use shardlab::tenant::transactions::hermitage::{reason, scenario};
-use shardlab::tenant::transactions::level::Book;
-use shardlab::tenant::transactions::message::{Came, Trouble};
-use shardlab::txn::Level;
+use shardlab::isolation::Level;
+use shardlab::labs::transactions::hermitage::{reason, scenario};
+use shardlab::labs::transactions::level::Book;
+use shardlab::labs::transactions::message::{Came, Trouble};
 
 use super::hermitage::played;
 

@@ -24,11 +24,11 @@ use service::{PLACES, Replicated, Service, Sharded};
 use shardlab::base::NodeId;
 use shardlab::client::Op;
 use shardlab::client::{Outcome, Reply, Verb};
+use shardlab::labs::raft::read_mode::ReadMode;
+use shardlab::labs::shards::Spec;
+use shardlab::labs::shards::way::WAYS;
 use shardlab::machine::RequestId;
-use shardlab::store::{Key, Value};
-use shardlab::tenant::replicated::read_mode::ReadMode;
-use shardlab::tenant::shards::Spec;
-use shardlab::tenant::shards::way::WAYS;
+use shardlab::storage::{Key, Value};
 
 /// How to run the node.
 #[derive(Debug, Clone, clap::Args)]

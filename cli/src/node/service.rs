@@ -5,19 +5,19 @@ use std::rc::Rc;
 use shardlab::base::carry::Carry;
 use shardlab::base::{NodeId, Span};
 use shardlab::client::{Noted, Op, Reply};
+use shardlab::labs::raft::kv::Rules;
+use shardlab::labs::raft::read_mode::ReadMode;
+use shardlab::labs::raft::replica::ReplicaConfig;
+use shardlab::labs::shards::bugs::Bugs;
+use shardlab::labs::shards::build::Built;
+use shardlab::labs::shards::configuration::ShardId;
+use shardlab::labs::shards::controller::Order;
+use shardlab::labs::shards::estate::Zones;
+use shardlab::labs::shards::{Happened, Spec};
+use shardlab::labs::{raft as replicated, shards};
 use shardlab::machine::Machine;
 use shardlab::raft::host::GroupId;
 use shardlab::raft::{self, Membership};
-use shardlab::tenant::replicated::kv::Rules;
-use shardlab::tenant::replicated::read_mode::ReadMode;
-use shardlab::tenant::replicated::replica::ReplicaConfig;
-use shardlab::tenant::shards::bugs::Bugs;
-use shardlab::tenant::shards::build::Built;
-use shardlab::tenant::shards::configuration::ShardId;
-use shardlab::tenant::shards::controller::Order;
-use shardlab::tenant::shards::estate::Zones;
-use shardlab::tenant::shards::{Happened, Spec};
-use shardlab::tenant::{replicated, shards};
 
 /// A process has a machine with the number of its place, and those with so much more.
 pub(super) const PLACES: u32 = 500;
@@ -33,7 +33,7 @@ pub(super) trait Service {
     /// What its machines let be seen.
     type Note;
     /// Its machines.
-    type Process: Machine<Reply = Reply, Note = Noted<Self::Note>, Message: Carry>;
+    type Process: Machine<Reply = Reply, Note = Noted<Self::Note>, Message: Carry, Timer: Copy + Ord>;
 
     /// True if it has transactions, be it of one operation.
     const TRANSACTS: bool = true;

@@ -4,7 +4,7 @@
 
 use serde_json::Value as Json;
 use shardlab::client::{Op, Outcome, Verb};
-use shardlab::store::{Key, Value};
+use shardlab::storage::{Key, Value};
 
 /// The operations of a transaction; nothing if it is malformed.
 pub(super) fn operations(txn: &Json) -> Option<Vec<Op>> {

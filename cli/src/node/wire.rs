@@ -20,11 +20,12 @@ mod tests {
     use std::hash::Hash;
 
     use super::*;
+    use shardlab::LABS;
     use shardlab::base::hash::Fold;
+    use shardlab::labs::{raft, shards};
     use shardlab::scenario::parse;
     use shardlab::session::script::Script;
     use shardlab::session::timeline::Timeline;
-    use shardlab::tenant::Message;
 
     fn returns<M: Carry + Hash + std::fmt::Debug>(message: &M) {
         let json = encode(message);
@@ -34,10 +35,13 @@ mod tests {
 
     /// Carries every message of a run, and gives their kinds.
     fn kinds(store: &str, orders: &str) -> BTreeSet<&'static str> {
-        let (scenario, _) = parse(&format!(
-            "{store}, snapshot every 1kB\nload 40 keys\ntraffic c: 60/s, 40% get 40% put 20% cas\n\
+        let (scenario, _) = parse(
+            LABS,
+            &format!(
+                "{store}, snapshot every 1kB\nload 40 keys\ntraffic c: 60/s, 40% get 40% put 20% cas\n\
              at 1s crash n2\nat 3s restart n2\n{orders}\nend 5s"
-        ));
+            ),
+        );
         let script = Script::new(scenario, Default::default(), Default::default());
         let mut timeline = Timeline::new(&script);
         let (mut kinds, mut seen) = (BTreeSet::new(), 0);
@@ -45,10 +49,10 @@ mod tests {
         while !timeline.extend(&script, 1) {
             let world = &timeline.front().world;
             for (_, message) in world.flights().filter(|(flight, _)| flight.sent >= seen) {
-                if let Message::Replicated(message) = message {
+                if let Some(message) = message.get::<raft::Process>() {
                     returns(message);
                     kinds.insert(message.kind());
-                } else if let Message::Shards(message) = message {
+                } else if let Some(message) = message.get::<shards::Process>() {
                     returns(message);
                     kinds.insert(message.kind());
                 }
@@ -83,7 +87,7 @@ mod tests {
     fn what_is_torn_is_no_message() {
         for text in ["{}", "[]", "null", r#""""#, r#""AA==""#, r#""?""#] {
             let json = serde_json::from_str(text).expect("it is JSON");
-            assert!(decode::<shardlab::tenant::shards::Message>(&json).is_none(), "{text}");
+            assert!(decode::<shardlab::labs::shards::Message>(&json).is_none(), "{text}");
         }
     }
 }

@@ -8,11 +8,12 @@ use std::rc::Rc;
 use std::time::Instant;
 
 use serde_json::{Value, json};
+use shardlab::LABS;
+use shardlab::labs::placement;
+use shardlab::labs::placement::screen::{RowFact, STRATEGIES, SurveyFact};
 use shardlab::session::Session;
 use shardlab::session::csv::column_of;
 use shardlab::session::source::{FILE_KEYS_MAX, Files};
-use shardlab::tenant::paper;
-use shardlab::tenant::paper::screen::{RowFact, STRATEGIES, SurveyFact};
 
 use crate::scenario::diagnostic::Mark;
 
@@ -132,7 +133,7 @@ fn text(wish: &Place, strategy: &str) -> String {
 
 fn found(wish: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, String> {
     let text = text(wish, strategy);
-    let mut session = Session::open_with(&text, files.clone());
+    let mut session = Session::open_with(LABS, &text, files.clone());
     let problems: String = session
         .diagnostics()
         .iter()
@@ -147,15 +148,16 @@ fn found(wish: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, Strin
         return Err(problems);
     }
     let nothing = || format!("{strategy} is not placed on paper\n");
-    let before = paper::screen::survey_of(session.site(0)).ok_or_else(nothing)?;
+    let before = placement::screen::survey_of(session.site(0)).ok_or_else(nothing)?;
     while !session.compute(100_000) {}
     session.seek(session.end());
-    let after = paper::screen::survey_of(session.site(0)).ok_or_else(nothing)?;
-    let row = paper::screen::row(session.site(0)).ok_or_else(nothing)?;
+    let after = placement::screen::survey_of(session.site(0)).ok_or_else(nothing)?;
+    let row = placement::screen::row(session.site(0)).ok_or_else(nothing)?;
     let nanos = (0..5)
         .map(|_| {
             let started = Instant::now();
-            let (count, _) = std::hint::black_box(paper::screen::lookups(session.site(0), LOOKUPS));
+            let (count, _) =
+                std::hint::black_box(placement::screen::lookups(session.site(0), LOOKUPS));
             started.elapsed().as_nanos() as f64 / count.max(1) as f64
         })
         .fold(f64::MAX, f64::min);

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use shardlab::LABS;
+use shardlab::labs::transactions::Process;
+use shardlab::labs::transactions::fact::database;
+use shardlab::labs::transactions::outcome::{Outcome, Tally};
 use shardlab::scenario::{Interleavings, link_of};
 use shardlab::session::Session;
-use shardlab::tenant::transactions::Process;
-use shardlab::tenant::transactions::fact::database;
-use shardlab::tenant::transactions::outcome::{Outcome, Tally};
 
 use crate::fs;
 use crate::scenario::report::aligned;
@@ -44,14 +45,14 @@ impl Found {
 
 /// Runs the orders of a text; an error if it has none.
 pub fn find(text: &str, most: u64) -> Result<Found, String> {
-    let all = Interleavings::of(text).ok_or(
+    let all = Interleavings::of(LABS, text).ok_or(
         "the text has problems, or fewer than two sessions whose steps have no time of their own",
     )?;
     let run = all.total().min(most);
     let is_drawn = run < all.total();
     let mut databases: Vec<(String, Tally)> = Vec::new();
     for number in 0..run {
-        let mut session = Session::open(&all.text(number, is_drawn));
+        let mut session = Session::open(LABS, &all.text(number, is_drawn));
         while !session.compute(10_000) {}
         session.seek(session.end());
         for (at, fact) in session.views::<Process>().filter_map(database).enumerate() {

@@ -1,12 +1,13 @@
 //! `shardlab words`: the language to look up, as the page has it.
 
+use shardlab::LABS;
 use shardlab::session::{BookEntry, Chapter, book_on};
 
 /// What speaks of all that is looked for; where nothing does, what speaks of any of it. Words that belong
 /// together, as in quotes, are one thing.
 fn found(sought: &[String]) -> Vec<Chapter> {
-    let all = book_on("");
-    let speak: Vec<Vec<Chapter>> = sought.iter().map(|one| book_on(one)).collect();
+    let all = book_on(LABS, "");
+    let speak: Vec<Vec<Chapter>> = sought.iter().map(|one| book_on(LABS, one)).collect();
     // What speaks of at least so many of the things that are looked for.
     let such = |least: usize| -> Vec<Chapter> {
         let kept = all.iter().map(|chapter| {
@@ -53,7 +54,10 @@ mod tests {
 
     #[test]
     fn several_words_are_looked_for_together_and_else_one_by_one() {
-        assert_eq!(all(&[]).len(), book_on("").iter().map(|one| one.entries.len()).sum::<usize>());
+        assert_eq!(
+            all(&[]).len(),
+            book_on(LABS, "").iter().map(|one| one.entries.len()).sum::<usize>()
+        );
         // Something speaks of both.
         let both = all(&["disk", "full"]);
         assert!(both.contains(&"full") && !both.contains(&"crash"), "{both:?}");

@@ -3,12 +3,13 @@
 use std::path::Path;
 use std::rc::Rc;
 
+use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::source::Files;
 
 /// A session of a text whose files lie in the folder of `file`; the error names what is missing.
 pub fn open(file: &str, text: &str) -> Result<Session, String> {
-    let session = Session::open(text);
+    let session = Session::open(LABS, text);
     let missing = session.missing_files();
     if missing.is_empty() {
         return Ok(session);
@@ -21,7 +22,7 @@ pub fn open(file: &str, text: &str) -> Result<Session, String> {
             .map_err(|error| format!("{file}: it reads keys from {}: {error}\n", path.display()))?;
         files.insert(name, bytes.into());
     }
-    let session = Session::open_with(text, Rc::new(files));
+    let session = Session::open_with(LABS, text, Rc::new(files));
     match session.missing_columns().first() {
         Some((name, column)) => Err(format!("{file}: {name} has no keys in the column {column}\n")),
         None => Ok(session),

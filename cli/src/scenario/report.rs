@@ -298,6 +298,7 @@ fn marked(file: &str, text: &str, session: &Session, mild: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab::LABS;
 
     #[test]
     fn a_report_says_who_fell_and_what_was_said() {
@@ -366,7 +367,7 @@ mod tests {
             told.json()["remarks"].as_array().unwrap().iter().map(|it| it["line"].clone()).collect()
         };
         assert_eq!(lines(&told), [6, 4, 5]);
-        let seeded = Session::open(text).text_with_seed(3);
+        let seeded = Session::open(LABS, text).text_with_seed(3);
         let mut told = report("a.lab", &seeded).unwrap();
         told.tell_of(text, &seeded);
         assert_eq!(lines(&told), [6, 4, 5], "{seeded}");

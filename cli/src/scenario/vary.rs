@@ -1,5 +1,6 @@
 //! The runs of a text in which a quantity varies, as a table: a line for each value.
 
+use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::family::{Family, Member};
 
@@ -15,13 +16,13 @@ const SLICE: u32 = 100_000;
 /// The table; nothing if nothing varies.
 #[must_use]
 pub fn table(file: &str, text: &str) -> Option<String> {
-    let session = Session::open_in_steps(text);
+    let session = Session::open_in_steps(LABS, text);
     let scenario = session.scenario();
     let varied = &scenario.vary.as_ref()?.word;
     let files = super::load::open(file, text).ok()?.files();
     let words: &[&str] = match scenario.varies_places() {
         true => &PLACES,
-        false if scenario.asked().any(|spec| spec.kind.is_busy()) => &COMMITS,
+        false if scenario.asked().any(|spec| spec.kind.capabilities().is_busy()) => &COMMITS,
         false => &ANSWERS,
     };
     let names: Vec<&str> = scenario.asked().map(|spec| spec.name.as_str()).collect();
@@ -35,7 +36,7 @@ pub fn table(file: &str, text: &str) -> Option<String> {
         }
     };
     let mut lines = vec![std::iter::once(varied.clone()).chain(figures.iter().cloned()).collect()];
-    let mut family = Family::of(text).reading(files);
+    let mut family = Family::of(LABS, text).reading(files);
     while !family.is_done() {
         if let Some(member) = family.step(SLICE) {
             lines.push(line(&member, &figures));

@@ -10,9 +10,9 @@ use std::io::{IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use shardlab::labs::sql::order;
 use shardlab::sql::adopt::{Left, adopt, is_foreign};
 use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread, Value, csv};
-use shardlab::tenant::sql::order;
 
 use crate::{fs, terminal};
 

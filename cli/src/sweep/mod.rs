@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 
 use serde_json::{Value, json};
+use shardlab::LABS;
 use shardlab::base::hash::position;
 use shardlab::session::shrink::Shrink;
 use shardlab::session::{Session, Verdict, with_seed};
@@ -126,7 +127,7 @@ fn shrunk(mut session: Session) -> String {
     let Some(broken) = verdicts.iter().find(fails) else {
         return String::new();
     };
-    let mut shrink = Shrink::new(session.text(), &broken.text).reading(session.files());
+    let mut shrink = Shrink::new(LABS, session.text(), &broken.text).reading(session.files());
     let bar = terminal::spinner("shrinking");
     while !shrink.step() {
         bar.set_message(format!(
@@ -252,7 +253,7 @@ mod tests {
     fn remarks_are_told_once_with_the_number_of_their_seeds() {
         let text =
             "raft 3 nodes\nend 3s\nat 1s drop n1 -> c9\nat 2s c9: get x\nnemesis jump, until 3s\n";
-        let session = Session::open(text);
+        let session = Session::open(LABS, text);
         let range = Range { start: 0, end: 5 };
         let lines = (0..5).map(|seed| {
             line("a.lab", text, &session.text_with_seed(seed), "a", range).unwrap().to_string()

@@ -13,6 +13,7 @@
 //! After a failed write or sync nobody knows what the disk holds, so a machine that relies on its
 //! disk says [`Effect::Halt`]: its process stops, and reads its disk anew when it is restarted.
 
+use crate::hash::Digest;
 use crate::{NodeId, Rng, Span, Time};
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -27,15 +28,15 @@ pub trait Machine: Clone + Debug + Sized {
     /// One change to what survives.
     type Write: Clone + Debug;
     /// What travels between nodes.
-    type Message: Clone + Debug + Hash;
+    type Message: Clone + Debug + Digest;
     /// Alarms by name: a closed enum.
-    type Timer: Copy + Ord + Debug + Hash;
+    type Timer: Clone + Eq + Debug + Digest;
     /// What comes from outside: an operation, an order of the operator.
-    type Request: Clone + Debug + Hash;
+    type Request: Clone + Debug + Digest;
     /// The answer to a request.
     type Reply: Clone + Debug + PartialEq + Hash;
     /// What the node wants seen: "became leader".
-    type Note: Clone + Debug + Hash;
+    type Note: Clone + Debug + Digest;
 
     /// Starts from what survived.
     fn boot(config: &Self::Config, durable: &Self::Durable, turn: &mut Turn<'_, Self>) -> Self;
@@ -45,8 +46,12 @@ pub trait Machine: Clone + Debug + Sized {
     fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>);
     /// What is left of a write when the power goes in the middle of it; nothing if none of it counts.
     fn tear(write: Self::Write, rng: &mut Rng) -> Option<Self::Write>;
-    /// A disk that somebody has emptied. It may differ from that of a node which has never run.
-    fn blank() -> Self::Durable {
+    /// The disk of a node that has never run.
+    fn new_disk(_config: &Self::Config) -> Self::Durable {
+        Self::Durable::default()
+    }
+    /// The disk after a wipe. Some protocols must tell it from a new one.
+    fn wiped_disk(_config: &Self::Config) -> Self::Durable {
         Self::Durable::default()
     }
     /// Damages something on the disk; false if there was nothing to damage.
@@ -157,17 +162,20 @@ pub enum Effect<M: Machine> {
     Halt,
 }
 
+/// A machine that runs machine `N` inside itself; see [`Turn::within`].
+pub trait Embeds<N: Machine>:
+    Machine<Message: From<N::Message>, Timer: From<N::Timer>, Write: From<N::Write>>
+{
+    /// Converts a trace event of the inner machine.
+    fn lift_note(note: N::Note) -> Self::Note;
+    /// Converts a reply of the inner machine.
+    fn lift_reply(reply: N::Reply) -> Self::Reply;
+}
+
 impl<M: Machine> Effect<M> {
-    /// What a machine inside another one says, in the other one's words.
+    /// Converts the effect to one of the enclosing machine.
     #[inline]
-    pub fn lift<O: Machine>(self) -> Effect<O>
-    where
-        O::Message: From<M::Message>,
-        O::Timer: From<M::Timer>,
-        O::Write: From<M::Write>,
-        O::Reply: From<M::Reply>,
-        O::Note: From<M::Note>,
-    {
+    fn lift<O: Embeds<M>>(self) -> Effect<O> {
         match self {
             Self::Send { to, message } => Effect::Send { to, message: message.into() },
             Self::Arm { timer, after } => Effect::Arm { timer: timer.into(), after },
@@ -175,8 +183,8 @@ impl<M: Machine> Effect<M> {
             Self::Fetch { timer, bytes } => Effect::Fetch { timer: timer.into(), bytes },
             Self::Save(write) => Effect::Save(write.into()),
             Self::Fence => Effect::Fence,
-            Self::Reply { id, reply } => Effect::Reply { id, reply: reply.into() },
-            Self::Note(note) => Effect::Note(note.into()),
+            Self::Reply { id, reply } => Effect::Reply { id, reply: O::lift_reply(reply) },
+            Self::Note(note) => Effect::Note(O::lift_note(note)),
             Self::Halt => Effect::Halt,
         }
     }
@@ -286,15 +294,20 @@ impl<'a, M: Machine> Turn<'a, M> {
     /// Runs a machine inside this one: what it says comes out in this one's words.
     pub fn within<N: Machine, T>(&mut self, run: impl FnOnce(&mut Turn<'_, N>) -> T) -> T
     where
-        M::Message: From<N::Message>,
-        M::Timer: From<N::Timer>,
-        M::Write: From<N::Write>,
-        M::Reply: From<N::Reply>,
-        M::Note: From<N::Note>,
+        M: Embeds<N>,
     {
+        self.mapped(Effect::lift, run)
+    }
+
+    /// Runs a nested machine, converting each of its effects with `convert`.
+    pub fn mapped<N: Machine, T>(
+        &mut self,
+        convert: impl Fn(Effect<N>) -> Effect<M>,
+        run: impl FnOnce(&mut Turn<'_, N>) -> T,
+    ) -> T {
         let (id, now, wall, landed) = (self.id, self.now, self.wall, self.landed);
         let out = &mut self.out;
-        let mut outer = |effect: Effect<N>| out.take(effect.lift());
+        let mut outer = |effect: Effect<N>| out.take(convert(effect));
         let rng = &mut *self.rng;
         run(&mut Turn { id, now, wall, landed, rng, out: Out::Outer(&mut outer) })
     }

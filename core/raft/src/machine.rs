@@ -128,7 +128,7 @@ impl<P: Payload> Machine for Node<P> {
         write.torn(rng)
     }
 
-    fn blank() -> Durable<P> {
+    fn wiped_disk(_: &Self::Config) -> Durable<P> {
         Durable::blank()
     }
 

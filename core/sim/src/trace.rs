@@ -3,8 +3,8 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::hash::Fold;
 use shardlab_base::hash::tagged;
+use shardlab_base::hash::{Digest, Fold};
 use shardlab_base::machine::{Machine, RequestId, WriteError};
 use shardlab_base::{NodeId, Time};
 
@@ -235,12 +235,12 @@ pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind
         Kind::Lost { why } => fold.write_u64(3 << 60 | *why as u64),
         Kind::Rang(timer) => {
             fold.write_u64(4 << 60);
-            timer.hash(&mut fold);
+            timer.digest(&mut fold);
         }
         Kind::Landed { bytes } => fold.write_u64(5 << 60 | u64::from(*bytes)),
         Kind::Requested { id, request } => {
             fold.write_u64(6 << 60 | u64::from(id.0));
-            request.hash(&mut fold);
+            request.digest(&mut fold);
         }
         Kind::Replied { id, reply } => {
             fold.write_u64(7 << 60 | u64::from(id.0));
@@ -248,7 +248,7 @@ pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind
         }
         Kind::Noted(note) => {
             fold.write_u64(8 << 60);
-            note.hash(&mut fold);
+            note.digest(&mut fold);
         }
         Kind::Fault(fault) => {
             fold.write_u64(9 << 60);
@@ -269,9 +269,9 @@ pub(super) fn head(at: Time, node: NodeId, cause: u32) -> Fold {
 
 /// The digest of an event with that head, which sends a message.
 #[inline(always)]
-pub(super) fn sent_digest(mut fold: Fold, to: NodeId, bytes: u32, message: &impl Hash) -> u64 {
+pub(super) fn sent_digest(mut fold: Fold, to: NodeId, bytes: u32, message: &impl Digest) -> u64 {
     fold.write_u64(1 << 60 | u64::from(to.0) << 28 ^ u64::from(bytes));
-    message.hash(&mut fold);
+    message.digest(&mut fold);
     fold.finish()
 }
 

@@ -105,9 +105,9 @@ impl<M: Machine> World<M> {
         let id = NodeId(self.nodes.len() as u32);
         self.network.add(name);
         self.nodes.push(Slot {
+            durable: M::new_disk(&config),
             config,
             machine: None,
-            durable: M::Durable::default(),
             power: Power::Down,
             life: 0,
             rng: Rng::derive(self.seed, name),
@@ -279,7 +279,8 @@ impl<M: Machine> World<M> {
                 let place = slot.alarms.iter().position(|alarm| alarm.1 == number);
                 if let Some(place) = place.filter(|_| slot.life == life) {
                     slot.alarms.swap_remove(place);
-                    let cause = self.trace.write(out, self.now, node, armed, Kind::Rang(timer));
+                    let cause =
+                        self.trace.write(out, self.now, node, armed, Kind::Rang(timer.clone()));
                     self.turn(node, cause, Input::Timer(timer), out);
                 }
             }
@@ -379,7 +380,7 @@ impl<M: Machine> World<M> {
         let number = slot.alarm_count;
         match slot.alarms.iter_mut().find(|alarm| alarm.0 == timer) {
             Some(alarm) => alarm.1 = number,
-            None => slot.alarms.push((timer, number)),
+            None => slot.alarms.push((timer.clone(), number)),
         }
         let life = slot.life;
         self.queue.put(due, Pending::Alarm { node, life, timer, number, armed });

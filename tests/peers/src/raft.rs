@@ -16,6 +16,7 @@ use std::time::Duration;
 use raft::prelude::*;
 use raft::storage::MemStorage;
 use rustix::time::{ClockId, clock_gettime};
+use shardlab::LABS;
 use shardlab::base::{NodeId, Rng, Span, Time};
 use shardlab::machine::{Effect, Turn};
 use shardlab::raft as ours;
@@ -345,5 +346,5 @@ pub(crate) fn raft() -> bool {
 
 /// Events a second of a whole session of a replicated store, as the page computes it.
 pub(crate) fn session_rate() -> f64 {
-    rate(|| u64::from(computed(GROUP, SESSION_EVENTS).event_count()))
+    rate(|| u64::from(computed(LABS, GROUP, SESSION_EVENTS).event_count()))
 }

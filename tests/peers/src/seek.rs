@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use shardlab::LABS;
 use shardlab::base::{Rng, Time};
 use shardlab::session::Session;
 use shardlab::session::measure::{MILLION, computed};
@@ -15,7 +16,7 @@ const MEMORY_MB_MAX: f64 = 200.0;
 
 pub(crate) fn seek() -> bool {
     let before = resident_mb();
-    let mut session = computed(MILLION, EVENTS);
+    let mut session = computed(LABS, MILLION, EVENTS);
     let memory = resident_mb() - before;
     println!("seek: {} events of a ring of 8 nodes with 3 copies", session.event_count());
     let quick = steps(&mut session);

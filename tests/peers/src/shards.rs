@@ -1,5 +1,6 @@
 //! A large sharded store as a whole session: clients, groups, laws, measures and the trace, from opening it to letting it go.
 
+use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::measure::computed;
 
@@ -18,7 +19,7 @@ end 60s
 ";
 
 pub(crate) fn shards() -> bool {
-    let mut session = computed(STORE, u32::MAX);
+    let mut session = computed(LABS, STORE, u32::MAX);
     assert_eq!(session.front(), session.end(), "the run is not cut");
     let events = session.event_count();
     println!(
@@ -29,9 +30,9 @@ pub(crate) fn shards() -> bool {
     let holds = |what: &str, rate: f64| {
         say(what, &format!("{:.2} M events/s", rate / 1e6), "1.5 M/s at least", rate >= 1.5e6)
     };
-    let kept = rate(|| u64::from(computed(STORE, u32::MAX).event_count()));
+    let kept = rate(|| u64::from(computed(LABS, STORE, u32::MAX).event_count()));
     let through = rate(|| {
-        let mut session = Session::open(STORE);
+        let mut session = Session::open(LABS, STORE);
         session.run_through();
         u64::from(session.event_count())
     });

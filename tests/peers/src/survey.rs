@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use shardlab::LABS;
 use shardlab::session::Session;
-use shardlab::tenant::paper;
+use shardlab::labs::placement;
 
 use crate::measure::say;
 
@@ -15,7 +16,7 @@ const ROUNDS: usize = 3;
 /// Strategies as the page compares them, in the order of its table.
 fn text() -> String {
     let mut text = String::new();
-    for word in shardlab::tenant::paper::screen::STRATEGIES {
+    for word in shardlab::labs::placement::screen::STRATEGIES {
         let name = word.split(',').next().unwrap_or(word);
         text += &format!("place {name}: {word}, 10 nodes\n");
     }
@@ -25,9 +26,9 @@ fn text() -> String {
 /// The time to write the keys down, and each strategy's time.
 fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
     let began = Instant::now();
-    let mut session = Session::open_in_steps(text);
+    let mut session = Session::open_in_steps(LABS, text);
     let mut keys = began.elapsed();
-    let mut times = vec![Duration::ZERO; session.of::<paper::Process>().len()];
+    let mut times = vec![Duration::ZERO; session.of::<placement::Process>().len()];
     let mut placed = 0;
     while session.is_underway() {
         let began = Instant::now();
@@ -39,9 +40,9 @@ fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
         *time += began.elapsed();
         placed = now;
     }
-    let rows = session.of::<paper::Process>().into_iter().zip(times).filter_map(|(at, time)| {
+    let rows = session.of::<placement::Process>().into_iter().zip(times).filter_map(|(at, time)| {
         let began = Instant::now();
-        let row = paper::screen::row(session.site(at))?;
+        let row = placement::screen::row(session.site(at))?;
         Some((row.strategy.to_owned(), time + began.elapsed()))
     });
     (keys, rows.collect())

@@ -11,7 +11,7 @@ use std::hint::black_box;
 use shardlab::base::Rng;
 use shardlab::check::isolation::{Fate, Look, Transaction, Transactions, Version, judge_exact};
 use shardlab::check::{ABSENT, OPEN, Symbol, Symbols};
-use shardlab::txn::{Answer, Change, Engine, Filter, Level, Statement, Step, TransactionId};
+use shardlab::isolation::{Answer, Change, Engine, Filter, Level, Statement, Step, TransactionId};
 
 use crate::check::now;
 use crate::measure::say;

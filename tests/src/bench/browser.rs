@@ -4,8 +4,8 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;
+use shardlab::labs::placement::screen::STRATEGIES;
 use shardlab::session::measure::{GROUP, MILLION};
-use shardlab::tenant::paper::screen::STRATEGIES;
 
 use super::line;
 use crate::site::Site;

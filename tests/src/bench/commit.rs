@@ -1,7 +1,8 @@
 //! What a commit across Raft groups costs. All of it is simulated time, so the figures are the same on every machine.
 
+use shardlab::LABS;
+use shardlab::labs::commit::price::SPANNER;
 use shardlab::session::Session;
-use shardlab::tenant::commit::price::SPANNER;
 
 use super::line;
 
@@ -26,7 +27,7 @@ fn measure<const N: usize>(
     let bank =
         format!("transfers {} shards, 32 accounts = 100000, 3 replicas, {how}", shards.max(2));
     let load = format!("every 250ms from 1s until 26s pay 60 from 1 to {to}\nend 27s");
-    let mut session = Session::open(&format!("{world}\n{bank}\n{load}\n"));
+    let mut session = Session::open(LABS, &format!("{world}\n{bank}\n{load}\n"));
     session.run_through();
     let (metrics, mut values) = (session.final_metrics(), [0.0; N]);
     for (value, word) in values.iter_mut().zip(words) {

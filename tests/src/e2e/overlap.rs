@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use serde_json::json;
+use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::scenario::parse;
 
@@ -63,7 +64,7 @@ pub(super) fn no_text_covers_another(visit: &mut Visit<'_>) -> Result<(), String
     ensure(all || files.len() == samples.len(), "a sample is no scenario any more")?;
     for (at, file) in files.iter().enumerate() {
         let name = name(file);
-        let end = parse(&place::read(file)?).0.end.unwrap_or(Time(10_000_000));
+        let end = parse(LABS, &place::read(file)?).0.end.unwrap_or(Time(10_000_000));
         let widths: Vec<u32> = WIDTHS.into_iter().cycle().skip(at * SOME % 7).take(some).collect();
         let wish = [json!(visit.address), json!(name), json!(end.0 / 2), json!(widths)];
         let pairs = visit.window.run_async(LOOK, &wish)?;

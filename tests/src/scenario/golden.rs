@@ -5,6 +5,7 @@
 
 use std::fmt::Write as _;
 
+use shardlab::LABS;
 use shardlab::session::{EventFact, Lane, Session};
 
 /// The line between a scenario and what it gives.
@@ -41,7 +42,7 @@ impl<'a> Golden<'a> {
     /// Runs the scenario and tells what it gives.
     #[must_use]
     pub fn play(&self) -> String {
-        let mut session = Session::open(self.text);
+        let mut session = Session::open(LABS, self.text);
         let mut lines = String::new();
         for problem in session.diagnostics() {
             let _ = writeln!(lines, "! line {}: {}", problem.line, problem.message);

@@ -126,7 +126,7 @@ impl Machine for Replica {
         <Node<Numbers> as Machine>::tear(write, rng)
     }
 
-    fn blank() -> Self::Durable {
+    fn wiped_disk(_: &Self::Config) -> Self::Durable {
         Durable::blank()
     }
 

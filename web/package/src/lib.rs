@@ -7,6 +7,7 @@ pub mod report;
 
 use js_sys::{RangeError, TypeError};
 use serde::Serialize;
+use shardlab::LABS;
 use shardlab::session::source::Files;
 use shardlab::session::{Session, with_seed};
 use std::rc::Rc;
@@ -19,7 +20,7 @@ const SEEDS_MAX: u32 = 100_000;
 
 /// A session that knows its whole run.
 fn complete(text: &str) -> Session {
-    to_its_end(Session::open(text))
+    to_its_end(Session::open(LABS, text))
 }
 
 fn to_its_end(mut session: Session) -> Session {
@@ -58,7 +59,7 @@ pub fn run(text: &JsValue) -> Result<JsValue, JsValue> {
 /// When it is no text, or the answer cannot be given to JavaScript.
 #[wasm_bindgen]
 pub fn parse(text: &JsValue) -> Result<JsValue, JsValue> {
-    to_js(&Parsed::of(&Session::open(&words(text)?)))
+    to_js(&Parsed::of(&Session::open(LABS, &words(text)?)))
 }
 
 /// Runs a text with many seeds.
@@ -92,7 +93,7 @@ pub fn sweep_with(
         .map(|seed| {
             SeedReport::of(
                 seed,
-                &to_its_end(Session::open_with(&with_seed(&text, seed), files.clone())),
+                &to_its_end(Session::open_with(LABS, &with_seed(&text, seed), files.clone())),
             )
         })
         .collect();

@@ -1,5 +1,6 @@
 //! The engine under a stopwatch in a browser, and fallen on purpose: for the harness.
 
+use shardlab::LABS;
 use shardlab::session::{Time, measure};
 use std::arch::wasm32::memory_size;
 use wasm_bindgen::prelude::*;
@@ -20,7 +21,7 @@ pub fn bench_kernel(nodes: u32, events: u32) -> f64 {
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_session(text: &str, events: u32) -> f64 {
-    f64::from(measure::computed(text, events).event_count())
+    f64::from(measure::computed(LABS, text, events).event_count())
 }
 
 /// Asks four questions of a million orders, and gives the least time of each over some rounds, in milliseconds.
@@ -29,7 +30,7 @@ pub fn bench_session(text: &str, events: u32) -> f64 {
 pub fn bench_sql(rounds: u32) -> Vec<f64> {
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
-    let (mut orders, mut least) = (measure::Orders::new(1), vec![f64::MAX; 4]);
+    let (mut orders, mut least) = (shardlab::sql::measure::Orders::new(1), vec![f64::MAX; 4]);
     for at in 0..4 * rounds as usize {
         let began = now();
         if orders.ask(at % 4) {
@@ -45,7 +46,7 @@ pub fn bench_sql(rounds: u32) -> Vec<f64> {
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
-    let mut session = measure::computed(text, events);
+    let mut session = measure::computed(LABS, text, events);
     let mut result = vec![f64::from(session.event_count()), 0.0];
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);

@@ -1,6 +1,7 @@
 //! Texts that differ in one value, or in the seed, run to their ends for a worker: one slice of work a step.
 
 use js_sys::Array;
+use shardlab::LABS;
 use shardlab::session::family;
 use wasm_bindgen::prelude::*;
 
@@ -18,8 +19,8 @@ impl Family {
     #[must_use]
     pub fn new(text: &str, seeds: u32) -> Self {
         let family = match seeds {
-            0 => family::Family::of(text),
-            count => family::Family::seeds(text, count.into()),
+            0 => family::Family::of(LABS, text),
+            count => family::Family::seeds(LABS, text, count.into()),
         };
         Self(family.reading(super::files::given()))
     }

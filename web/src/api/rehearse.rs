@@ -2,8 +2,9 @@
 //! have come.
 
 use js_sys::{Array, Function};
-use shardlab::session::tenant::sql::Process;
-use shardlab::session::tenant::sql::rehearse;
+use shardlab::LABS;
+use shardlab::labs::sql::Process;
+use shardlab::labs::sql::rehearse;
 use shardlab::session::{Patience, Session, Time};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
@@ -26,7 +27,7 @@ fn tell_rows(rows: u32) -> u32 {
 #[wasm_bindgen(skip_typescript)]
 #[must_use]
 pub fn rehearse(text: &str, at: f64, person: &str, sql: &str, tell: Function) -> Option<Array> {
-    let mut session = Session::open(text);
+    let mut session = Session::open(LABS, text);
     session.seek(Time(at as u64));
     TELL.set(Some(tell));
     tell_rows(0);
@@ -44,7 +45,7 @@ pub fn rehearse(text: &str, at: f64, person: &str, sql: &str, tell: Function) ->
 pub fn run_through(text: &str, at: f64, tell: Function) -> Array {
     TELL.set(Some(tell));
     tell_rows(0);
-    let (mut session, mut first) = (Session::open_for(text, &ENDLESS), None);
+    let (mut session, mut first) = (Session::open_for(LABS, text, &ENDLESS), None);
     let mut is_over = false;
     while !is_over {
         is_over = session.compute(50);

@@ -1,5 +1,6 @@
 //! A failing text made short, for a worker: one text tried a step, so that it can be told and stopped.
 
+use shardlab::LABS;
 use shardlab::session::shrink;
 use wasm_bindgen::prelude::*;
 
@@ -13,7 +14,7 @@ impl Shrink {
     #[wasm_bindgen(constructor)]
     #[must_use]
     pub fn new(text: &str, expectation: &str) -> Self {
-        Self(shrink::Shrink::new(text, expectation).reading(super::files::given()))
+        Self(shrink::Shrink::new(LABS, text, expectation).reading(super::files::given()))
     }
 
     /// Tries one text; true once nothing is left to try.

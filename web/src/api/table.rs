@@ -1,7 +1,8 @@
 //! The table of all surveys, row by row, for a worker: what each strategy costs on the same keys.
 
 use js_sys::Array;
-use shardlab::session::tenant::paper;
+use shardlab::LABS;
+use shardlab::labs::placement;
 use shardlab::session::{Session, Time};
 use wasm_bindgen::prelude::*;
 
@@ -21,7 +22,7 @@ impl Table {
     #[wasm_bindgen(constructor)]
     #[must_use]
     pub fn new(text: &str, at: f64) -> Self {
-        let mut session = Session::open_in_steps_with(text, super::files::given());
+        let mut session = Session::open_in_steps_with(LABS, text, super::files::given());
         session.seek(Time(at.max(0.0) as u64));
         Self(session)
     }
@@ -43,21 +44,21 @@ impl Table {
     /// How many rows there are.
     #[must_use]
     pub fn rows(&self) -> u32 {
-        self.0.of::<paper::Process>().len() as u32
+        self.0.of::<placement::Process>().len() as u32
     }
 
     /// One row: its name, its strategy, its cells as they read, and as they are sorted by; nothing
     /// behind the last. `now` is a clock in milliseconds.
     #[must_use]
     pub fn row(&self, index: u32, now: &js_sys::Function) -> Option<Array> {
-        let cluster = self.0.of::<paper::Process>().get(index as usize).copied()?;
-        let row = paper::screen::row(self.0.site(cluster))?;
+        let cluster = self.0.of::<placement::Process>().get(index as usize).copied()?;
+        let row = placement::screen::row(self.0.site(cluster))?;
         let wall = || now.call0(&JsValue::NULL).ok().and_then(|at| at.as_f64()).unwrap_or(0.0);
         let mut best = f64::INFINITY;
         // The best of three: a worker shares its core with others.
         for _ in 0..3 {
             let began = wall();
-            std::hint::black_box(paper::screen::lookups(self.0.site(cluster), LOOKUPS));
+            std::hint::black_box(placement::screen::lookups(self.0.site(cluster), LOOKUPS));
             best = best.min(wall() - began);
         }
         let nanos = best * 1e6 / LOOKUPS as f64;

@@ -39,7 +39,10 @@ impl Luck {
             seeds.total.set(0);
         });
         let matters = player.watch_text(|session| {
-            session.scenario().asked().any(|spec| spec.kind.has_machines() || spec.kind.is_busy())
+            session
+                .scenario()
+                .asked()
+                .any(|spec| spec.kind.lab().has_machines || spec.kind.capabilities().is_busy())
         });
         Self { player, seeds, matters }
     }

@@ -35,13 +35,13 @@ pub fn points(series: &SeriesFact) -> Vec<(u64, f64)> {
 /// What the parties of a run are compared by.
 #[must_use]
 pub fn compared_by(session: &Session) -> &'static Yardstick {
-    let busy = session.scenario().asked().any(|spec| spec.kind.is_busy());
+    let busy = session.scenario().asked().any(|spec| spec.kind.capabilities().is_busy());
     let mut own = tenant::of(session).filter_map(|bench| bench.yardstick);
     match own.find(|by| busy || by.always) {
         Some(own) => own,
         None if busy => &ANSWERS,
         None if tenant::of(session).any(|bench| bench.runs_on) => &READS,
-        None if session.scenario().stores().all(|spec| spec.kind.is_surveyed()) => &PLACES,
+        None if session.scenario().stores().all(|spec| spec.kind.lab().is_surveyed) => &PLACES,
         None => &ANSWERS,
     }
 }

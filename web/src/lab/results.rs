@@ -277,7 +277,7 @@ pub fn Results(
         last.filter(|_| complete.get() && caught.with(Option::is_some) && names.with(Vec::len) == 1)
     });
     let machines = player
-        .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.has_machines()));
+        .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.lab().has_machines));
     // What is laid out as a sheet has no room beside an answer.
     let drawn = player.watch_text(|session| tenant::of(session).all(|bench| bench.sheet.is_none()));
     let sampled = player.watch_text(|session| session.scenario().sampled());

@@ -183,7 +183,7 @@ pub fn Lab(
     let logged = player.watch_text(|session| tenant::of(session).any(|bench| bench.runs_on));
     let machines = player.watch_text(|session| {
         let mut stores = session.scenario().stores();
-        stores.any(|spec| spec.kind.has_machines())
+        stores.any(|spec| spec.kind.lab().has_machines)
     });
     // A lab that says what its messages carry has some.
     let talks = player.watch_text(|session| {

@@ -8,6 +8,7 @@ pub mod pace;
 pub mod run;
 pub mod stage_mode;
 
+use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab_view::prelude::*;
 use std::any::Any;
@@ -80,7 +81,7 @@ impl Player {
     /// Opens a text. Whatever is wrong with it, there is a run.
     #[must_use]
     pub fn open(text: &str) -> Self {
-        Self::of(Session::open_for(text, &PATIENCE))
+        Self::of(Session::open_for(LABS, text, &PATIENCE))
     }
 
     /// Opens another text with the files of this one.

@@ -1,5 +1,6 @@
 //! The words of the language, to look up and to write with: each line of the book can be added to the text.
 
+use shardlab::LABS;
 use shardlab_view::prelude::*;
 use web_sys::Event;
 
@@ -19,7 +20,7 @@ pub fn Book(
 ) -> View {
     let sought = RwSignal::new(String::new());
     let said = RwSignal::new(String::new());
-    let found = Signal::memo(move || sought.with(|sought| book_on(sought)));
+    let found = Signal::memo(move || sought.with(|sought| book_on(LABS, sought)));
     let add = move |line: &str| {
         add_line(player, line);
         said.set(format!("Added: {line}"));

@@ -389,6 +389,7 @@ pub fn Missing(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab::LABS;
 
     #[test]
     fn another_column_of_a_kept_file_is_missed() {
@@ -401,7 +402,8 @@ mod tests {
 
     #[test]
     fn a_run_whose_text_names_another_column_asks_for_the_file() {
-        let mut session = Session::open("place jump, 4 nodes\nload file \"t.csv\" column \"id\"\n");
+        let mut session =
+            Session::open(LABS, "place jump, 4 nodes\nload file \"t.csv\" column \"id\"\n");
         assert_eq!(missing(&session), ["t.csv"]);
         session.give_file("t.csv", b"id\n1\n2\n");
         assert!(missing(&session).is_empty());

@@ -21,8 +21,8 @@ struct Prey {
 fn prey(session: &Session) -> Prey {
     let stores = || session.scenario().stores();
     Prey {
-        machines: stores().any(|spec| spec.kind.has_machines()),
-        grouped: stores().any(|spec| spec.kind.votes()),
+        machines: stores().any(|spec| spec.kind.lab().has_machines),
+        grouped: stores().any(|spec| spec.kind.lab().votes),
     }
 }
 
@@ -101,12 +101,13 @@ pub fn Nemesis(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab::LABS;
 
     #[test]
     fn every_mix_is_understood() {
         let text = "raft 3 nodes\nat 1s crash n1\nend 8s\n";
         for mix in &MIXES {
-            let mut session = Session::open(text);
+            let mut session = Session::open(LABS, text);
             session.rewrite(&Edit::Nemesis(Some(&words(mix, true))));
             assert!(session.text().contains(mix.words), "{}", session.text());
             // A remark that a word does nothing in this text is no error.
@@ -118,7 +119,7 @@ mod tests {
 
     #[test]
     fn paper_cannot_be_troubled() {
-        let session = Session::open("place a: ring, 4 nodes, 10 vnodes\nend 1s\n");
+        let session = Session::open(LABS, "place a: ring, 4 nodes, 10 vnodes\nend 1s\n");
         assert!(!prey(&session).machines);
     }
 }

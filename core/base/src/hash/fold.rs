@@ -10,6 +10,20 @@ use core::ops::Deref;
 /// A hasher with the same answer on every machine: sizes count as 64 bits, whatever the host has.
 pub type Fold = Words<Sum>;
 
+/// [`Hash`] restricted to the trace hasher, so that type-erased values can implement it with one
+/// virtual call per value instead of one per word.
+pub trait Digest {
+    /// Feeds the value to the hasher.
+    fn digest(&self, state: &mut Fold);
+}
+
+impl<T: Hash> Digest for T {
+    #[inline]
+    fn digest(&self, state: &mut Fold) {
+        self.hash(state);
+    }
+}
+
 /// What a value is to a hasher, word by word.
 #[derive(Clone, Debug, Default)]
 pub struct Words<S>(S);

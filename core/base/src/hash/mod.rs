@@ -16,7 +16,7 @@ mod xxhash;
 pub use crc::crc16;
 pub use family::Family;
 pub use fnv::{fnv1a_32, fnv1a_64};
-pub use fold::{Fold, Published};
+pub use fold::{Digest, Fold, Published};
 pub use md5::{md5, random_token};
 pub use murmur3::{Tail, cassandra_token, murmur3};
 pub use siphash::{sip13, sip24};

@@ -47,7 +47,7 @@ impl<A: App> Machine for Host<A> {
         write.torn(rng)
     }
 
-    fn blank() -> Durable<A> {
+    fn wiped_disk(_: &Self::Config) -> Durable<A> {
         Durable::blank()
     }
 

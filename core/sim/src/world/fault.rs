@@ -121,7 +121,8 @@ impl<M: Machine> World<M> {
         if node.index() < self.nodes.len() {
             self.crash(node, out);
             self.fault(node, Fault::Wiped, out);
-            self.nodes[node.index()].durable = M::blank();
+            let slot = &mut self.nodes[node.index()];
+            slot.durable = M::wiped_disk(&slot.config);
         }
     }
 

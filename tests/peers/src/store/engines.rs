@@ -7,7 +7,7 @@ use std::time::Duration;
 use fjall::config::CompressionPolicy;
 use fjall::{CompressionType, KeyspaceCreateOptions, PersistMode};
 use redb::{Durability, ReadableDatabase, ReadableTable, TableDefinition};
-use shardlab::store::disk::{Answer, Engine, Files, Mistakes, Op, Out, Read, Setting, btree, lsm};
+use shardlab::storage::disk::{Answer, Engine, Files, Mistakes, Op, Out, Read, Setting, btree, lsm};
 
 use super::files::{Disk, KEY, VALUE, key, value};
 

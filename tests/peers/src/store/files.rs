@@ -10,9 +10,9 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use shardlab::store::disk::btree::page::{Kind, Page};
-use shardlab::store::disk::files::PAGES;
-use shardlab::store::disk::{Block, Change, Entry, Place, Read};
+use shardlab::storage::disk::btree::page::{Kind, Page};
+use shardlab::storage::disk::files::PAGES;
+use shardlab::storage::disk::{Block, Change, Entry, Place, Read};
 use twox_hash::XxHash3_64;
 
 /// A value has so many bytes, a key too.

@@ -4,10 +4,10 @@ use shardlab_view::prelude::*;
 
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::Forgery;
 use crate::views::action::{Actions, action, kills};
 use crate::views::event::Why;
 use crate::views::row::Rows;
+use shardlab::lab::Forgery;
 
 /// One message in flight.
 #[component]

@@ -4,9 +4,9 @@ use shardlab_view::prelude::*;
 
 use crate::layout::unit;
 use crate::player::fact::Span;
-use crate::player::fact::tenant::commit::fact::BankFact;
-use crate::player::fact::tenant::commit::show::{LaneFact, State, TransferFact};
 use crate::views::word::short_name;
+use shardlab::labs::commit::fact::BankFact;
+use shardlab::labs::commit::show::{LaneFact, State, TransferFact};
 
 /// So many transfers are listed.
 const LISTED: usize = 5;

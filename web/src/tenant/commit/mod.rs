@@ -7,12 +7,12 @@ mod yardstick;
 use shardlab_view::prelude::*;
 
 use crate::layout::unit;
-use crate::player::fact::tenant::commit;
-use crate::player::fact::tenant::commit::fact::{AccountFact, BankFact, NodeFact, ShardFact, bank};
 use crate::player::fact::{Form, Session};
 use crate::player::{Chosen, Player};
 use crate::tenant::Bench;
 use crate::views::word::short_name;
+use shardlab::labs::commit;
+use shardlab::labs::commit::fact::{AccountFact, BankFact, NodeFact, ShardFact, bank};
 
 /// What transactions across shards bring to the page.
 pub const BENCH: Bench = Bench {

@@ -6,9 +6,9 @@ use crate::layout::chart::{Line, Measure, Plot};
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Session;
-use crate::player::fact::tenant::commit::Process;
-use crate::player::fact::tenant::commit::price::{Price, SPANNER};
 use crate::views::chart::{Chart, tables};
+use shardlab::labs::commit::Process;
+use shardlab::labs::commit::price::{Price, SPANNER};
 
 /// A line for each bank.
 fn total(session: &Session) -> Plot {

@@ -6,8 +6,8 @@ use crate::layout::point::{fixed, short};
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Session;
-use crate::player::fact::tenant::ids::{self, fact::IdsFact};
 use crate::tenant::{Bench, Panel};
+use shardlab::labs::ids::{self, fact::IdsFact};
 use shardlab_view::prelude::*;
 
 /// What makers of ids bring to the page.

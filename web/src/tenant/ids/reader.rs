@@ -4,9 +4,9 @@ use shardlab_view::prelude::*;
 use web_sys::Event;
 
 use crate::player::Player;
-use crate::player::fact::tenant::ids;
 use crate::player::fact::{IdPart, IdReading, decode_id, moment_of};
 use crate::widgets::button::Button;
+use shardlab::labs::ids;
 
 /// Ids to begin with, one a kind.
 const EXAMPLES: [(&str, &str); 5] = [

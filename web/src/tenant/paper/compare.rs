@@ -8,11 +8,11 @@ use web_sys::{MessageEvent, Worker};
 use crate::export;
 use crate::layout::survey::order;
 use crate::player::Player;
-use crate::player::fact::tenant::paper::screen::{COLUMNS, all_strategies};
 use crate::player::fact::{Edit, csv};
 use crate::views::chart::Tables;
 use crate::widgets::button::Button;
 use crate::worker::{hire_with, object};
+use shardlab::labs::placement::screen::{COLUMNS, all_strategies};
 
 /// One row, as the worker gives it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -216,8 +216,8 @@ pub fn Compare(
                 <Button label="Compare all strategies on these keys" class="small" role_name="compare-all" on_press=move |()| {
                     // Those of the beginning: who comes and goes later stands in the text already.
                     let nodes = player.read(|session| {
-                        let placed = session.scenario().stores().filter(|spec| spec.kind.is_surveyed());
-                        placed.map(|spec| spec.kind.nodes(&spec.head) as usize).max()
+                        let placed = session.scenario().stores().filter(|spec| spec.kind.lab().is_surveyed);
+                        placed.map(|spec| spec.kind.capabilities().nodes(&spec.head) as usize).max()
                     });
                     player.rewrite(&Edit::Parties("place", all_strategies(nodes.unwrap_or(10))));
                 } />

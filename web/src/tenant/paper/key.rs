@@ -8,9 +8,9 @@ use super::{Desk, picture, words};
 use crate::layout::point::{Frame, Point, short};
 use crate::layout::survey as sheet;
 use crate::player::Player;
-use crate::player::fact::tenant::paper;
-use crate::player::fact::tenant::paper::screen::SurveyFact;
 use crate::views::word::short_name;
+use shardlab::labs::placement;
+use shardlab::labs::placement::screen::SurveyFact;
 
 /// Keys among which the one under the pointer is looked for.
 const NEAR_MAX: usize = 20_000;
@@ -85,7 +85,7 @@ pub(super) fn point(desk: Desk, cluster: usize, center: Point, event: &PointerEv
     let position = (turn * 18_446_744_073_709_551_616.0) as u64;
     let most = (500.0 * lens.zoom) as usize;
     let dots =
-        player.read(|session| paper::screen::dots(session.site(cluster), most.min(NEAR_MAX)));
+        player.read(|session| placement::screen::dots(session.site(cluster), most.min(NEAR_MAX)));
     let near = sheet::nearest(dots.iter().map(|dot| dot.position), position);
     if let Some(dot) = near.and_then(|near| dots.get(near))
         && player.key.with_untracked(|key| *key != dot.key)

@@ -20,16 +20,16 @@ use crate::layout::point::{Frame, short};
 use crate::layout::survey::Lens;
 use crate::layout::{sorted, unit};
 use crate::player::fact::Session;
-use crate::player::fact::tenant::paper::{self, screen::SurveyFact};
 use crate::player::{Chosen, Player};
 use crate::tenant::{Bench, Ground, Layers, Panel};
 use crate::views::chart::Chart;
 use hand::Hand;
 use plan::Plan;
+use shardlab::labs::placement::{self, screen::SurveyFact};
 
 /// What placing on paper brings to the page. It takes no time and sends nothing.
 pub const BENCH: Bench = Bench {
-    parties: Session::of::<paper::Process>,
+    parties: Session::of::<placement::Process>,
     stage,
     foot: |width| if width < 560.0 { FOOT * 2.0 } else { FOOT },
     results: &[
@@ -61,14 +61,16 @@ pub const BENCH: Bench = Bench {
 /// The keys on paper at the present moment, with their places in the text.
 fn surveys(player: Player) -> Signal<Vec<(usize, SurveyFact)>> {
     player.shared(|player| {
-        let parties = |session: &Session| session.of::<paper::Process>().into_iter();
+        let parties = |session: &Session| session.of::<placement::Process>().into_iter();
         // To lay out a hundred thousand keys takes a moment, so it is done when they differ.
         let stamps = player.watch(move |session| {
-            parties(session).map(|at| paper::screen::stamp(session.site(at))).collect::<Vec<_>>()
+            parties(session)
+                .map(|at| placement::screen::stamp(session.site(at)))
+                .collect::<Vec<_>>()
         });
         player.watch_text(move |session| {
             stamps.with(|_| ());
-            let survey = |at| Some((at, paper::screen::survey_of(session.site(at))?));
+            let survey = |at| Some((at, placement::screen::survey_of(session.site(at))?));
             parties(session).filter_map(survey).collect()
         })
     })

@@ -4,16 +4,16 @@ use shardlab_view::prelude::*;
 
 use crate::layout::matrix::Matrix;
 use crate::player::Player;
-use crate::player::fact::tenant::{self, paper};
 use crate::views::matrix::{self, matrices};
+use shardlab::{lab, labs::placement};
 
 /// The matrix of a survey that has moved keys.
-fn of(view: tenant::View<'_, paper::Process>) -> Option<(String, Matrix)> {
+fn of(view: lab::View<'_, placement::Process>) -> Option<(String, Matrix)> {
     let finding = view.counts()?.finding.as_deref()?;
     let order: Vec<&str> = finding.nodes.iter().map(|node| &*node.name).collect();
     let name = view.site.name();
     let name = if name.is_empty() { view.spec.head.strategy.word() } else { name };
-    matrix::of(name, &paper::screen::pairs(finding), &order)
+    matrix::of(name, &placement::screen::pairs(finding), &order)
 }
 
 /// The matrices at the end of the run, as the other results are.

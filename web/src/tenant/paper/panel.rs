@@ -7,9 +7,9 @@ use super::full_name;
 use super::surveys;
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::paper::screen::HoldingFact;
 use crate::views::action::{Actions, action};
 use crate::views::row::Rows;
+use shardlab::labs::placement::screen::HoldingFact;
 
 /// The node of that name: its survey's name, the node, what was moved from and to it.
 fn find(player: Player, full: &str) -> Option<(String, HoldingFact, u64, u64)> {

@@ -12,9 +12,9 @@ use crate::layout::point::{Frame, Point, angle, short};
 use crate::layout::{ring, survey as sheet, unit};
 use crate::player::Chosen;
 use crate::player::fact::NodeId;
-use crate::player::fact::tenant::paper;
-use crate::player::fact::tenant::paper::screen::SurveyFact;
 use crate::widgets::keys::walk;
+use shardlab::labs::placement;
+use shardlab::labs::placement::screen::SurveyFact;
 
 /// Keys that are drawn as dots, at most; more are drawn as a density.
 const DOTS_MAX: usize = 500;
@@ -81,7 +81,8 @@ fn on_ring(desk: Desk, cluster: usize, fact: &SurveyFact, plan: &Plan) -> View {
     let most = if crowd { (DOTS_MAX as f64 * plan.zoom) as usize } else { DOTS_MAX };
     let inside = radius - band / 2.0;
     let dots = if !desk.small && (!crowd || plan.zoom > 1.0) {
-        desk.player.read(|session| paper::screen::dots(session.site(cluster), most.min(200_000)))
+        desk.player
+            .read(|session| placement::screen::dots(session.site(cluster), most.min(200_000)))
     } else {
         Vec::new()
     };
@@ -326,7 +327,7 @@ fn ranges(desk: Desk, fact: &SurveyFact, bars: &[Frame], plan: &Plan) -> View {
         let owner = |at: usize| fact.ranges.get(at).map(|range| range.node.0 as usize % ring::HUES);
         return view! { {ground(plan.frame)} {by_hue("survey-cells", |hue| boxes(bars, |at| owner(at) == Some(hue)))} };
     }
-    let one = |range: &crate::player::fact::tenant::paper::screen::RangeFact, bar: &Frame| {
+    let one = |range: &shardlab::labs::placement::screen::RangeFact, bar: &Frame| {
         let owner = index_of(fact, range.node).and_then(|index| fact.nodes.get(index));
         let name = owner.map_or("", |node| &node.name);
         let (x, wide) = (bar.center().x, plan.worded && bar.width > 26.0);

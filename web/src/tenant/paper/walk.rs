@@ -8,15 +8,16 @@ use super::Desk;
 use super::plan::{Picture, Plan};
 use crate::layout::point::short;
 use crate::layout::{survey as sheet, unit};
-use crate::player::fact::tenant::paper;
-use crate::player::fact::tenant::paper::screen::{DotFact, SurveyFact};
+use shardlab::labs::placement;
+use shardlab::labs::placement::screen::{DotFact, SurveyFact};
 
 /// Keys that one walks along, at most; of more, evenly picked ones stand for all.
 const KEYS_MAX: usize = 300;
 
 /// The keys in the order of the walk: as they lie on a circle, or as they are written where that counts.
 fn row(desk: Desk, cluster: usize, written: bool) -> Vec<DotFact> {
-    let mut row = desk.player.read(|session| paper::screen::dots(session.site(cluster), KEYS_MAX));
+    let mut row =
+        desk.player.read(|session| placement::screen::dots(session.site(cluster), KEYS_MAX));
     sheet::order(&mut row, |one, other| match written {
         true => one.key < other.key,
         false => one.position < other.position,

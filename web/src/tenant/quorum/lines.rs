@@ -5,8 +5,8 @@ use shardlab_view::prelude::*;
 use crate::layout::chord::Chord;
 use crate::layout::point::{Point, angle, short};
 use crate::player::Player;
-use crate::player::fact::tenant::quorum;
 use crate::tenant::ring::plan::Plan;
+use shardlab::labs::quorum;
 
 /// A hint that somebody keeps: a line from the keeper to the home, and a number.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,13 +6,13 @@ pub mod trees;
 use shardlab_view::prelude::*;
 use web_sys::Event;
 
-use crate::player::fact::tenant::quorum;
-use crate::player::fact::tenant::quorum::fact::{CopyFact, KeyCopies};
 use crate::player::fact::{Form, Session};
 use crate::player::{Chosen, Player};
 use crate::tenant::{Bench, Panel, ring};
 use crate::views::chart::tables;
 use lines::Lines;
+use shardlab::labs::quorum;
+use shardlab::labs::quorum::fact::{CopyFact, KeyCopies};
 
 /// What the quorum store brings to the page: it lies on a ring, too.
 pub const BENCH: Bench = Bench {

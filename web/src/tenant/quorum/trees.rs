@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use shardlab_view::prelude::*;
 
 use crate::player::Player;
-use crate::player::fact::tenant::quorum;
-use crate::player::fact::tenant::quorum::fact::{LEAVES, TreeFact};
+use shardlab::labs::quorum;
+use shardlab::labs::quorum::fact::{LEAVES, TreeFact};
 
 /// More pairs than this are counted, not shown.
 const PAIRS_MAX: usize = 12;

@@ -3,10 +3,10 @@
 use shardlab_view::prelude::*;
 use web_sys::{Event, SubmitEvent};
 
-use crate::player::fact::tenant::replicated;
 use crate::player::fact::{EventFact, Session};
 use crate::player::{Chosen, Player};
 use crate::views::event::EventList;
+use shardlab::labs::raft;
 
 /// What a client can do.
 const VERBS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
@@ -67,7 +67,7 @@ pub fn Ask(
         let client = client.get();
         !player.playing.get()
             && player.read(|session| {
-                let all = replicated::fact::all_clients(session.sites());
+                let all = raft::fact::all_clients(session.sites());
                 all.iter().any(|one| one.open > 0 && session.name(one.id) == client)
             })
     });
@@ -96,19 +96,19 @@ pub fn Ask(
 
 /// What a client asked and heard up to the moment, the newest first.
 fn answers(session: &Session, client: &str) -> Vec<EventFact> {
-    let all = replicated::fact::all_clients(session.sites());
+    let all = raft::fact::all_clients(session.sites());
     let id = all.iter().map(|one| one.id).find(|id| session.name(*id) == client);
     id.map_or_else(Vec::new, |id| session.asked(id, LINES_MAX))
 }
 
 /// The clients that there are, or the one that the first statement would bring.
 fn clients(session: &Session) -> Vec<String> {
-    let all = replicated::fact::all_clients(session.sites());
+    let all = raft::fact::all_clients(session.sites());
     let mut names: Vec<String> = all.iter().map(|one| session.name(one.id)).collect();
     names.truncate(20);
     if names.is_empty() {
         let several = session.scenario().clusters.len() > 1;
-        let first = session.of::<replicated::Process>().into_iter().next();
+        let first = session.of::<raft::Process>().into_iter().next();
         let cluster = first.and_then(|at| session.scenario().clusters.get(at));
         let prefix = cluster.filter(|_| several).map(|spec| format!("{}.", spec.name));
         names.push(format!("{}c1", prefix.unwrap_or_default()));
@@ -117,7 +117,7 @@ fn clients(session: &Session) -> Vec<String> {
 }
 
 fn readings() -> Vec<String> {
-    let words = replicated::words::READINGS.iter().map(|(word, _)| match *word {
+    let words = raft::words::READINGS.iter().map(|(word, _)| match *word {
         "within" => "within 500ms".to_owned(),
         word => word.to_owned(),
     });
@@ -166,11 +166,12 @@ fn choice(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab::LABS;
 
     #[test]
     fn a_store_without_clients_gets_its_first() {
-        assert_eq!(clients(&Session::open("raft 3 nodes\n")), ["c1"]);
-        let two = Session::open("raft a: 3 nodes\nraft b: 3 nodes\n");
+        assert_eq!(clients(&Session::open(LABS, "raft 3 nodes\n")), ["c1"]);
+        let two = Session::open(LABS, "raft a: 3 nodes\nraft b: 3 nodes\n");
         assert_eq!(clients(&two), ["a.c1"]);
     }
 }

@@ -5,8 +5,8 @@ use shardlab_view::prelude::*;
 use crate::layout::chord::Chord;
 use crate::layout::survey::order;
 use crate::player::Player;
-use crate::player::fact::tenant::replicated;
 use crate::tenant::ring::plan::Plan;
+use shardlab::labs::raft;
 
 /// Whom the clients of a group ask; those that share a mark share their lines.
 #[component]
@@ -16,7 +16,7 @@ pub fn Asking(
     /// Where everything stands.
     plan: Signal<Plan>,
 ) -> View {
-    let asked = player.watch(|session| replicated::fact::all_clients(session.sites()));
+    let asked = player.watch(|session| raft::fact::all_clients(session.sites()));
     let lines = Signal::memo(move || {
         plan.with(|plan| {
             let mut lines: Vec<(String, bool)> = asked.with(|asked| {

@@ -4,9 +4,9 @@ use shardlab_view::prelude::*;
 
 use super::replicas;
 use crate::player::Player;
-use crate::player::fact::tenant::replicated::{self, fact::ReplicaFact};
 use crate::views::event::EventList;
 use crate::views::row::Rows;
+use shardlab::labs::raft::{self, fact::ReplicaFact};
 
 /// One entry.
 #[component]
@@ -32,7 +32,7 @@ pub fn EntryPanel(
         found.map_or_else(Vec::new, |(cluster, term)| {
             player.slow.track();
             player.read(|session| {
-                session.story(|past| replicated::story::entry(past, cluster as usize, index, term))
+                session.story(|past| raft::story::entry(past, cluster as usize, index, term))
             })
         })
     });

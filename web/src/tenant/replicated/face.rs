@@ -1,8 +1,8 @@
 //! The face of a replica: what its mark on the stage says.
 
 use crate::layout::unit;
-use crate::player::fact::tenant::replicated::fact::{Belongs, RaftRole, ReplicaFact};
 use crate::player::fact::{NodeFact, Power};
+use shardlab::labs::raft::fact::{Belongs, RaftRole, ReplicaFact};
 
 /// What a replica is at a moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,11 +5,11 @@ use shardlab_view::prelude::*;
 use super::entry::EntryPanel;
 use super::face::State;
 use super::replicas;
-use crate::player::fact::tenant::replicated::fact::{Belongs, ReplicaFact};
 use crate::player::fact::{NodeFact, Power};
 use crate::player::{Chosen, Player};
 use crate::tenant::NodeDetails;
 use crate::views::action::{Action, action, of_links};
+use shardlab::labs::raft::fact::{Belongs, ReplicaFact};
 
 /// The panel of a chosen entry.
 pub(super) fn entry(player: Player, chosen: &Chosen) -> Option<View> {

@@ -11,10 +11,10 @@ use super::replicas;
 use crate::layout::group::{parts, window};
 use crate::layout::point::{Frame, short};
 use crate::player::fact::Power;
-use crate::player::fact::tenant::replicated::fact::ReplicaFact;
 use crate::player::{Chosen, Player};
 use crate::views::word::short_name;
 use crate::widgets::button::Button;
+use shardlab::labs::raft::fact::ReplicaFact;
 
 /// More columns than this are not shown; of longer logs one sees the end.
 const COLUMNS_MAX: u64 = 32;

@@ -23,15 +23,15 @@ use super::ring::plan::{LOW, Plan};
 use crate::layout::point::{Frame, short};
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::replicated::{self, fact::ReplicaFact};
 use crate::player::fact::{Form, Session};
 use crate::tenant::{Bench, Ground, Lane, Layers, Panel};
 use crate::views::word;
 use logs::Logs;
+use shardlab::labs::raft::{self, fact::ReplicaFact};
 
 /// What a replicated store brings to the page.
 pub const BENCH: Bench = Bench {
-    parties: Session::of::<replicated::Process>,
+    parties: Session::of::<raft::Process>,
     stage,
     legend: &LEGEND,
     courses: &["latency", "throughput", "failed", "committed", "log", "elections"],
@@ -92,7 +92,7 @@ const LEGEND: [(Form, &str); 6] = [
 
 /// The replicas of the present moment.
 fn replicas(player: Player) -> Signal<Vec<ReplicaFact>> {
-    player.shared(|player| player.watch(|session| replicated::fact::all(session.sites())))
+    player.shared(|player| player.watch(|session| raft::fact::all(session.sites())))
 }
 
 /// Its groups on a stage, with their logs over them.

@@ -3,10 +3,9 @@
 use shardlab_view::prelude::*;
 
 use crate::player::Player;
-use crate::player::fact::tenant::Spec;
-use crate::player::fact::tenant::replicated::read_mode::ReadMode;
 use crate::player::fact::{MetricFact, Session};
 use crate::views::chart::Tables;
+use shardlab::labs::raft::read_mode::ReadMode;
 
 /// What holds whatever happens, and whether that means no stale reads.
 fn promise(way: ReadMode) -> (&'static str, bool) {
@@ -23,9 +22,9 @@ fn promise(way: ReadMode) -> (&'static str, bool) {
 /// The stores of a text with the ways in which they are read.
 fn ways(session: &Session) -> Vec<(String, ReadMode)> {
     let stores = session.scenario().stores();
-    let way = |spec: &crate::player::fact::tenant::ClusterSpec| match &spec.kind {
-        Spec::Replicated(own) => Some((spec.name.to_string(), own.reading)),
-        _ => None,
+    let way = |spec: &shardlab::lab::ClusterSpec| {
+        let own = spec.kind.get::<shardlab::labs::raft::Process>()?;
+        Some((spec.name.to_string(), own.reading))
     };
     stores.filter_map(way).collect()
 }

@@ -16,12 +16,12 @@ use shardlab_view::prelude::*;
 use crate::layout::point::{Frame, short};
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::ring;
 use crate::player::fact::{Form, Session};
 use crate::tenant::{Bench, Ground, Layers};
 use crate::views::matrix;
 use glow::Glow;
 use plan::{LOW, Plan};
+use shardlab::labs::ring;
 
 /// How wide a letter of a title is.
 const LETTER: f64 = 8.0;

@@ -6,10 +6,10 @@ use web_sys::{Element, KeyboardEvent, PointerEvent};
 
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::shards::Process;
-use crate::player::fact::tenant::shards::heat::{Area, Map, Part, operations};
 use crate::views::event::EventList;
 use crate::widgets::button::Button;
+use shardlab::labs::shards::Process;
+use shardlab::labs::shards::heat::{Area, Map, Part, operations};
 
 /// So many operations are listed.
 const LISTED: usize = 8;

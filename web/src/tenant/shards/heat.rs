@@ -7,10 +7,10 @@ use super::choice::Choice;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Time;
-use crate::player::fact::tenant::shards;
-use crate::player::fact::tenant::shards::heat::{Area, Count, Map, Row};
 use crate::views::chart::{Heat, HeatMap, Scale};
 use crate::widgets::button::Button;
+use shardlab::labs::shards;
+use shardlab::labs::shards::heat::{Area, Count, Map, Row};
 
 /// The map has so many columns and rows at most.
 const COLUMNS: usize = 48;

@@ -5,10 +5,10 @@ use shardlab_view::prelude::*;
 use super::word;
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::shards;
-use crate::player::fact::tenant::shards::fact::{ConfigurationFact, MoveFact, StoreFact, store};
 use crate::views::chart::tables;
 use crate::widgets::focus::focus;
+use shardlab::labs::shards;
+use shardlab::labs::shards::fact::{ConfigurationFact, MoveFact, StoreFact, store};
 
 /// All configurations, the newest first.
 pub fn history(player: Player) -> View {

@@ -11,11 +11,11 @@ pub mod word;
 use shardlab_view::prelude::*;
 
 use crate::layout::yardstick::{ANSWERS, Yardstick};
-use crate::player::fact::tenant::shards;
-use crate::player::fact::tenant::shards::fact::{GroupFact, MachineFact, StoreFact, Tile, store};
 use crate::player::fact::{Form, Session};
 use crate::player::{Chosen, Player};
 use crate::tenant::{Bench, Panel};
+use shardlab::labs::shards;
+use shardlab::labs::shards::fact::{GroupFact, MachineFact, StoreFact, Tile, store};
 
 /// What sharded stores bring to the page.
 pub const BENCH: Bench = Bench {

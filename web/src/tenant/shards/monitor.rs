@@ -4,9 +4,9 @@ use shardlab_view::prelude::*;
 
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::shards;
-use crate::player::fact::tenant::shards::monitor::{COPIES, GAUGES, Reading, alerts};
 use crate::views::chart::tables;
+use shardlab::labs::shards;
+use shardlab::labs::shards::monitor::{COPIES, GAUGES, Reading, alerts};
 
 /// So many of the last alerts are listed.
 const LISTED: usize = 8;

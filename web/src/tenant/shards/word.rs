@@ -4,10 +4,10 @@ use shardlab::session::PagedMap;
 
 use crate::layout::unit;
 
-use crate::player::fact::tenant::shards::fact::{
+use shardlab::labs::shards::fact::{
     GroupFact, MachineFact, MoveFact, Moving, Phase, RegionFact, Stand, StoreFact, Tile,
 };
-use crate::player::fact::tenant::shards::way::Way;
+use shardlab::labs::shards::way::Way;
 
 /// What its shards are called: those that are ranges of keys are regions.
 #[must_use]
@@ -262,8 +262,9 @@ pub fn best(stores: &[StoreFact]) -> Option<String> {
 mod tests {
     use super::*;
     use crate::player::fact::Session;
-    use crate::player::fact::tenant::shards::Process;
-    use crate::player::fact::tenant::shards::fact::store;
+    use shardlab::LABS;
+    use shardlab::labs::shards::Process;
+    use shardlab::labs::shards::fact::store;
 
     #[test]
     fn a_move_says_how_far_it_is_and_what_can_be_done() {
@@ -271,7 +272,7 @@ mod tests {
                     shards a: 6 machines, 2 groups, 2 shards, moves catch-up\n\
                     load 400 keys, values 2kB\nat 1s move s0 to g2\nat 1500ms pause-move s0\n\
                     at 2s resume-move s0\nend 4s";
-        let mut session = Session::open(text);
+        let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         let mut at = |millis: u64| {
             session.seek(crate::player::fact::Time(millis * 1_000));
@@ -295,7 +296,7 @@ mod tests {
     #[test]
     fn a_store_says_who_has_what() {
         let text = "shards a: 4 machines, 2 groups, 6 shards\nat 1s join g3\nend 2s";
-        let mut session = Session::open(text);
+        let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         session.seek(session.end());
         let fact = session.views::<Process>().next().and_then(store).expect("it is there");
@@ -314,7 +315,7 @@ mod tests {
     fn a_lock_is_shown_where_its_key_lies_unless_a_cut_has_lost_it() {
         let text = include_str!("../../../../static/scenarios/shards/region-locks.lab");
         let shown = |text: &str, at: u64| {
-            let mut session = Session::open(text);
+            let mut session = Session::open(LABS, text);
             while !session.compute(10_000) {}
             session.seek(crate::player::fact::Time(at * 1_000));
             let fact = session.views::<Process>().next().and_then(store).expect("it is there");
@@ -334,7 +335,7 @@ mod tests {
     #[test]
     fn a_region_is_called_so_and_says_which_keys_it_has() {
         let text = "shards 3 machines, 2 groups, 1 region\nload 90 keys\nend 2s";
-        let mut session = Session::open(text);
+        let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         session.seek(session.end());
         let fact = session.views::<Process>().next().and_then(store).expect("it is there");

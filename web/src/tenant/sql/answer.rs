@@ -5,8 +5,8 @@ use wasm_bindgen::JsCast;
 use web_sys::{Element, Event, KeyboardEvent};
 
 use crate::layout::unit;
-use crate::player::fact::tenant::sql::measure::Ended;
-use crate::player::fact::tenant::sql::show::StatementFact;
+use shardlab::labs::sql::measure::Ended;
+use shardlab::labs::sql::show::StatementFact;
 
 /// So many rows are in sight, and so high each is.
 const SIGHT: usize = 9;

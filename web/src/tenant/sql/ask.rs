@@ -6,13 +6,13 @@ use wasm_bindgen::JsCast;
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
 use super::rehearsal::{self, Long};
-use crate::player::fact::tenant::sql::Process;
-use crate::player::fact::tenant::sql::fact::SqlFact;
-use crate::player::fact::tenant::sql::order;
-use crate::player::fact::tenant::sql::order::Left;
-use crate::player::fact::tenant::sql::rehearse::rehearse;
 use crate::player::fact::{Edit, Session, Time};
 use crate::player::{PATIENCE, Player};
+use shardlab::labs::sql::Process;
+use shardlab::labs::sql::fact::SqlFact;
+use shardlab::labs::sql::order;
+use shardlab::labs::sql::order::Left;
+use shardlab::labs::sql::rehearse::rehearse;
 
 /// Who asks from the page: each has a session.
 pub const PEOPLE: [&str; 3] = ["you", "second", "third"];

@@ -14,9 +14,9 @@ use wasm_bindgen::JsCast;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Session;
-use crate::player::fact::tenant::sql;
-use crate::player::fact::tenant::sql::fact::{SqlFact, sql as fact_of};
 use crate::tenant::Bench;
+use shardlab::labs::sql;
+use shardlab::labs::sql::fact::{SqlFact, sql as fact_of};
 
 /// What sharded SQL brings to the page.
 pub const BENCH: Bench = Bench {

@@ -9,11 +9,11 @@ use super::plan::{compared, plan};
 use crate::export;
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::sql;
-use crate::player::fact::tenant::sql::cost::Share;
-use crate::player::fact::tenant::sql::fact::SqlFact;
-use crate::player::fact::tenant::sql::measure::Ended;
-use crate::player::fact::tenant::sql::show::{Fate, LaneFact, StatementFact, around_change};
+use shardlab::labs::sql;
+use shardlab::labs::sql::cost::Share;
+use shardlab::labs::sql::fact::SqlFact;
+use shardlab::labs::sql::measure::Ended;
+use shardlab::labs::sql::show::{Fate, LaneFact, StatementFact, around_change};
 
 /// What the views of a gateway act on.
 #[derive(Clone, Copy)]

@@ -7,9 +7,9 @@ use web_sys::{Element, HtmlElement, MouseEvent};
 use super::ask;
 use crate::layout::unit;
 use crate::player::Player;
-use crate::player::fact::tenant::sql::cost::Share;
-use crate::player::fact::tenant::sql::measure::Ended;
-use crate::player::fact::tenant::sql::show::{FORCED, PlanLine, StatementFact};
+use shardlab::labs::sql::cost::Share;
+use shardlab::labs::sql::measure::Ended;
+use shardlab::labs::sql::show::{FORCED, PlanLine, StatementFact};
 
 fn cells(texts: &[String]) -> View {
     texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()

@@ -9,8 +9,8 @@ use web_sys::MessageEvent;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Session;
-use crate::player::fact::tenant::sql::rehearse::WORK;
 use crate::worker::{field, hire, object};
+use shardlab::labs::sql::rehearse::WORK;
 
 /// A statement that takes long.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,10 +4,10 @@ use shardlab_view::prelude::*;
 
 use super::ask;
 use crate::layout::unit;
-use crate::player::fact::tenant::sql::fact::{ShardFact, SqlFact, TableFact};
-use crate::player::fact::tenant::sql::{order, show};
 use crate::player::{Chosen, Player};
 use crate::views::word::short_name;
+use shardlab::labs::sql::fact::{ShardFact, SqlFact, TableFact};
+use shardlab::labs::sql::{order, show};
 
 /// How high the highest bar is, and how wide each is with its gap.
 const HIGH: u64 = 16;

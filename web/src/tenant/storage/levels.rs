@@ -4,7 +4,7 @@ use shardlab_view::prelude::*;
 
 use super::word::{bytes, of};
 use super::{ALL, LEFT, WIDTH, bar};
-use crate::player::fact::tenant::storage::fact::{LevelFact, LsmFact};
+use shardlab::labs::storage::fact::{LevelFact, LsmFact};
 
 /// What the colors mean: a class and its word.
 pub const KEY: &[(&str, &str)] =

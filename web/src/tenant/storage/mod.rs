@@ -9,10 +9,10 @@ use shardlab_view::prelude::*;
 
 use crate::player::Player;
 use crate::player::fact::Session;
-use crate::player::fact::tenant::storage;
-use crate::player::fact::tenant::storage::fact::{EngineFact, Shape, engine};
 use crate::tenant::Bench;
 use crate::views::chart::tables;
+use shardlab::labs::storage;
+use shardlab::labs::storage::fact::{EngineFact, Shape, engine};
 
 /// What storage engines bring to the page.
 pub const BENCH: Bench = Bench {

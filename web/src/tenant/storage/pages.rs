@@ -6,7 +6,7 @@ use shardlab_view::prelude::*;
 
 use super::word::bytes;
 use super::{ALL, LEFT, WIDTH, bar};
-use crate::player::fact::tenant::storage::fact::{BtreeFact, PageState};
+use shardlab::labs::storage::fact::{BtreeFact, PageState};
 
 /// What the colors mean: a class and its word.
 pub const KEY: &[(&str, &str)] = &[

@@ -1,7 +1,7 @@
 //! What a storage engine is at, and what it costs, in the words of the page.
 
 use crate::layout::unit;
-use crate::player::fact::tenant::storage::fact::EngineFact;
+use shardlab::labs::storage::fact::EngineFact;
 
 /// Which amplification there is, and what each means.
 pub const COSTS: [(&str, &str); 3] = [
@@ -63,13 +63,14 @@ pub fn bytes(count: u64) -> String {
 mod tests {
     use super::*;
     use crate::player::fact::Session;
-    use crate::player::fact::tenant::storage::Process;
-    use crate::player::fact::tenant::storage::fact::engine;
+    use shardlab::LABS;
+    use shardlab::labs::storage::Process;
+    use shardlab::labs::storage::fact::engine;
 
     #[test]
     fn an_engine_says_what_it_is_at_and_what_it_costs() {
         let mut session =
-            Session::open("engine a: lsm tiered, memtable 8kB, 1000 keys, reads 50%\nend 1s");
+            Session::open(LABS, "engine a: lsm tiered, memtable 8kB, 1000 keys, reads 50%\nend 1s");
         while !session.compute(10_000) {}
         session.seek(session.end());
         let fact = session.views::<Process>().next().and_then(engine).expect("it is there");

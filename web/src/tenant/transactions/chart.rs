@@ -6,12 +6,12 @@ use std::fmt::Write as _;
 use shardlab_view::prelude::*;
 
 use crate::layout::unit;
-use crate::player::fact::tenant::transactions::fact::{
+use shardlab::labs::transactions::fact::{
     ChainFact, DatabaseFact, SpanFact, StepFact, VersionFact,
 };
-use crate::player::fact::tenant::transactions::history::Fate;
-use crate::player::fact::tenant::transactions::message::Came;
-use crate::player::fact::tenant::transactions::step::Step;
+use shardlab::labs::transactions::history::Fate;
+use shardlab::labs::transactions::message::Came;
+use shardlab::labs::transactions::step::Step;
 
 /// How wide a step is, how high a lane, how much room the names have, and the values from before the first step.
 const STEP: u32 = 34;

@@ -6,7 +6,7 @@ use web_sys::Event;
 use crate::layout::unit;
 use crate::player::Player;
 use crate::player::fact::Edit;
-use crate::player::fact::tenant::transactions::{Process, fact};
+use shardlab::labs::transactions::{Process, fact};
 
 /// What a slider offers, and what it does to the text.
 struct Scale {

@@ -4,10 +4,10 @@ use shardlab_view::prelude::*;
 
 use super::{chart, word};
 use crate::layout::unit;
-use crate::player::fact::tenant::transactions::explain::{Witness, dependencies, witnesses};
-use crate::player::fact::tenant::transactions::fact::DatabaseFact;
-use crate::player::fact::tenant::transactions::verdict::Finding;
-use crate::player::fact::tenant::transactions::{Dependence, Link};
+use shardlab::labs::transactions::explain::{Witness, dependencies, witnesses};
+use shardlab::labs::transactions::fact::DatabaseFact;
+use shardlab::labs::transactions::verdict::Finding;
+use shardlab::labs::transactions::{Dependence, Link};
 
 /// How wide a transaction is drawn, and how far it is to the next one.
 const NODE: usize = 64;

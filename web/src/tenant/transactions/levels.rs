@@ -1,19 +1,20 @@
 //! All levels of all products in one table: Hermitage's anomalies, or sessions that somebody pastes. Each cell is a run and a
 //! link to it. One level is computed in each frame.
 
+use shardlab::LABS;
 use shardlab_view::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::HtmlTextAreaElement;
 
 use super::{databases, orders, word};
 use crate::player::fact::Session;
-use crate::player::fact::tenant::transactions::columns;
-use crate::player::fact::tenant::transactions::fact::DatabaseFact;
-use crate::player::fact::tenant::transactions::hermitage::{self, ANOMALIES};
-use crate::player::fact::tenant::transactions::level::LEVELS;
-use crate::player::fact::tenant::transactions::outcome::Outcome;
 use crate::player::link_of;
 use crate::views::chart::tables;
+use shardlab::labs::transactions::columns;
+use shardlab::labs::transactions::fact::DatabaseFact;
+use shardlab::labs::transactions::hermitage::{self, ANOMALIES};
+use shardlab::labs::transactions::level::LEVELS;
+use shardlab::labs::transactions::outcome::Outcome;
 
 /// What is played if nothing is pasted.
 const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite x = 11 | write x = 12\ncommit       | commit";
@@ -36,7 +37,7 @@ struct Table {
 }
 
 fn played(text: &str) -> Option<DatabaseFact> {
-    let mut session = Session::open(text);
+    let mut session = Session::open(LABS, text);
     while !session.compute(10_000) {}
     session.seek(session.end());
     databases(&session).pop()
@@ -50,7 +51,8 @@ impl Table {
         if let Some(pasted) = &self.pasted {
             let (rows, steps) = columns::read(pasted);
             let text = hermitage::scenario(level, rows, &steps);
-            let wrong = Session::open(&text).diagnostics().first().map(|it| it.message.clone());
+            let wrong =
+                Session::open(LABS, &text).diagnostics().first().map(|it| it.message.clone());
             if wrong.is_some() || steps.is_empty() {
                 self.problem =
                     wrong.unwrap_or_else(|| "There is no step in it, such as: read x".to_owned());

@@ -13,10 +13,10 @@ mod yardstick;
 use shardlab_view::prelude::*;
 
 use crate::player::fact::Session;
-use crate::player::fact::tenant::transactions;
-use crate::player::fact::tenant::transactions::fact::{DatabaseFact, MachineFact, Role, database};
 use crate::player::{Chosen, Player};
 use crate::tenant::Bench;
+use shardlab::labs::transactions;
+use shardlab::labs::transactions::fact::{DatabaseFact, MachineFact, Role, database};
 
 /// What databases bring to the page.
 pub const BENCH: Bench = Bench {

@@ -4,13 +4,14 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use shardlab::LABS;
 use shardlab_view::prelude::*;
 
 use super::databases;
-use crate::player::fact::tenant::transactions::outcome::{Outcome, Tally};
 use crate::player::fact::{Interleavings, Session};
 use crate::player::{PATIENCE, Player, link_of};
 use crate::views::chart::tables;
+use shardlab::labs::transactions::outcome::{Outcome, Tally};
 
 /// So many orders are run at most; if there are more, so many are drawn by chance.
 const MOST: u64 = 1_000;
@@ -36,7 +37,7 @@ impl Found {
     /// Runs the next order.
     fn next(&mut self, all: &Interleavings) {
         let (text, mut inks) = (all.text(self.run, self.most < self.total), Vec::new());
-        let mut session = Session::open_for(&text, &PATIENCE);
+        let mut session = Session::open_for(LABS, &text, &PATIENCE);
         session.seek(session.end());
         while !session.compute(10_000) {}
         // The text has something beside its database that takes long, and the stage says so.
@@ -83,14 +84,15 @@ pub fn orders(player: Player) -> View {
     let text = player.watch_text(|session| session.text().to_owned());
     let start = move |_| {
         let text = text.get_untracked();
-        let Some(all) = Interleavings::of(&text) else { return };
+        let Some(all) = Interleavings::of(LABS, &text) else { return };
         let total = all.total();
         let found = Found { text, most: total.min(MOST), total, ..Found::default() };
         shown.set(found.clone());
         go_on(Rc::new(all), Rc::new(RefCell::new(found)), shown);
     };
-    let total =
-        Signal::memo(move || text.with(|text| Interleavings::of(text).map(|all| all.total())));
+    let total = Signal::memo(move || {
+        text.with(|text| Interleavings::of(LABS, text).map(|all| all.total()))
+    });
     let label = move || match total.get() {
         Some(total) if total <= MOST => format!("Run all {total} orders of the steps"),
         _ => format!("Run {MOST} orders of the steps"),
@@ -118,7 +120,7 @@ pub fn orders(player: Player) -> View {
 
 /// What became of them, each with a link to the first order of its kind.
 fn lines(found: &Found) -> View {
-    let all = Interleavings::of(&found.text);
+    let all = Interleavings::of(LABS, &found.text);
     let each = found.databases.iter().enumerate().map(|(at, (name, tally))| {
         let line = |(outcome, count, first): &(Outcome, u64, u64)| {
             let text = all.as_ref().map(|all| all.text(*first, found.most < found.total));

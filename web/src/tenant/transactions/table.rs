@@ -3,10 +3,10 @@
 use shardlab_view::prelude::*;
 
 use super::word;
-use crate::player::fact::tenant::transactions::explain::sources;
-use crate::player::fact::tenant::transactions::fact::{DatabaseFact, LineFact, side_by_side};
 use crate::player::{Chosen, Player};
 use crate::views::chart::tables;
+use shardlab::labs::transactions::explain::sources;
+use shardlab::labs::transactions::fact::{DatabaseFact, LineFact, side_by_side};
 
 /// Of so many rows a read says which version it took.
 const SOURCES_MAX: usize = 4;

@@ -1,10 +1,10 @@
 //! What a step came to, and what the judge found, in the words of the page.
 
-use crate::player::fact::tenant::transactions::fact::{DatabaseFact, StepFact};
-use crate::player::fact::tenant::transactions::message::{Came, Row, Trouble};
-use crate::player::fact::tenant::transactions::step::{Rows, Step};
-use crate::player::fact::tenant::transactions::verdict::Finding;
-use crate::player::fact::tenant::transactions::{Dependence, Link};
+use shardlab::labs::transactions::fact::{DatabaseFact, StepFact};
+use shardlab::labs::transactions::message::{Came, Row, Trouble};
+use shardlab::labs::transactions::step::{Rows, Step};
+use shardlab::labs::transactions::verdict::Finding;
+use shardlab::labs::transactions::{Dependence, Link};
 
 /// The name of a database with its rules.
 #[must_use]

@@ -1,0 +1,66 @@
+//! How a message finds the leader of a group. Protocols address a group by its first replica.
+//!
+//! Only leaders speak for a group, so the replica that was heard last gets the next message. If a question stays without an
+//! answer, all replicas get the following ones.
+
+use super::machine::Process;
+use super::message::Message;
+use super::node::Out;
+use super::setting::Setting;
+use alloc::rc::Rc;
+use shardlab_base::machine::Effect;
+use shardlab_base::vec_map::VecMap;
+use shardlab_base::{NodeId, Time};
+
+/// What a node believes of the leaders of groups.
+#[derive(Clone, Debug)]
+pub(super) struct Routes {
+    setting: Rc<Setting>,
+    /// The leader of each group, and since when it owes an answer.
+    leaders: VecMap<NodeId, (NodeId, Option<Time>)>,
+}
+
+impl Routes {
+    pub(super) fn new(setting: &Rc<Setting>) -> Self {
+        Self { setting: setting.clone(), leaders: VecMap::new() }
+    }
+
+    /// A node has spoken: the group for which it did.
+    pub(super) fn heard(&mut self, from: NodeId) -> NodeId {
+        let group = self.setting.group(from);
+        self.leaders.insert(group, (from, None));
+        group
+    }
+
+    /// Passes on what a node inside this machine has said.
+    pub(super) fn pass_on(&mut self, effect: Effect<Process>, turn: Out<'_, '_>) {
+        match effect {
+            Effect::Send { to, message } => self.send(to, message, turn),
+            Effect::Arm { timer, after } => turn.arm(timer, after),
+            Effect::Disarm(timer) => turn.disarm(timer),
+            Effect::Save(write) => turn.save(write),
+            Effect::Fence => turn.fence(),
+            Effect::Note(note) => turn.note(note),
+            Effect::Halt => turn.halt(),
+            Effect::Reply { .. } | Effect::Fetch { .. } => {}
+        }
+    }
+
+    pub(super) fn send(&mut self, to: NodeId, message: Message, turn: Out<'_, '_>) {
+        let Some(replicas) = self.setting.replicas(to) else { return turn.send(to, message) };
+        if replicas.contains(&turn.id) {
+            return turn.send(turn.id, message);
+        }
+        let (leader, owes) = self.leaders.at(to, || (to, None));
+        if owes.is_some_and(|since| turn.now.since(since) >= self.setting.timeout) {
+            for replica in replicas {
+                turn.send(*replica, message.clone());
+            }
+            return;
+        }
+        if message.is_question(self.setting.protocol) {
+            owes.get_or_insert(turn.now);
+        }
+        turn.send(*leader, message);
+    }
+}

@@ -1,0 +1,79 @@
+//! Two-phase commit at the coordinator, with presumed abort: only commits are written down.
+//!
+//! A commit counts from the moment at which its record is on the coordinator's disk; then everybody is told. It is forgotten
+//! once all shards have confirmed it, so whoever asks about a transfer that is not known is told that it was aborted.
+
+use super::books::Kept;
+use super::bugs::Bug;
+use super::message::{End, Message, Timer, Transfer, Txn, What};
+use super::node::{Node, Out};
+use super::open::{Open, Phase};
+use alloc::rc::Rc;
+use shardlab_base::NodeId;
+
+impl Node {
+    pub(super) fn begin(&mut self, from: NodeId, transfer: Rc<Transfer>, turn: Out<'_, '_>) {
+        let txn = transfer.txn;
+        let parts = self.parts(&transfer, Some(turn.id), 0);
+        self.open.insert(txn, Open { transfer, from, parts, phase: Phase::Voting, stamp: 0 });
+        self.ask_all(txn, turn);
+    }
+
+    /// All have said yes.
+    pub(super) fn commit(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
+        let Some(open) = self.open.remove(&txn) else { return };
+        let shards: Rc<[NodeId]> = open.parts.iter().map(|part| part.0).collect();
+        let early = self.has(Bug::CommitUnlogged);
+        if early {
+            self.tell(txn, stamp, open.from, &shards, turn);
+        }
+        self.force(Kept::Commit(txn, Rc::new((shards.clone(), stamp))), turn);
+        if !early {
+            self.tell(txn, stamp, open.from, &shards, turn);
+        }
+        self.note(txn, What::Decided(true), turn);
+        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        if self.has(Bug::ForgetCommit) {
+            self.jot(Kept::Forgotten(txn), turn);
+        }
+    }
+
+    fn tell(&mut self, txn: Txn, stamp: u64, client: NodeId, shards: &[NodeId], turn: Out<'_, '_>) {
+        self.answer(client, txn, End::Committed, turn);
+        for shard in shards {
+            self.send(*shard, Message::Decide(txn, true, stamp), turn);
+        }
+    }
+
+    /// A shard has carried a commit out.
+    pub(super) fn confirmed(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
+        let Some((shards, _)) = self.books.commits.get_mut(&txn) else { return };
+        *shards = shards.iter().copied().filter(|shard| *shard != from).collect();
+        if shards.is_empty() {
+            turn.disarm(Timer::Waited(txn));
+            self.jot(Kept::Forgotten(txn), turn);
+        }
+    }
+
+    /// A shard is in doubt. Of what is not decided yet it will hear.
+    pub(super) fn asked(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
+        if self.open.contains_key(&txn) {
+            return;
+        }
+        let stamp = self.books.commits.get(&txn).map(|commit| commit.1);
+        // The decision may still be on its way to the disk.
+        turn.fence();
+        self.send(from, Message::Decide(txn, stamp.is_some(), stamp.unwrap_or(0)), turn);
+    }
+
+    /// Votes or confirmations are missing.
+    pub(super) fn waited(&mut self, txn: Txn, turn: Out<'_, '_>) {
+        self.give_up(txn, End::Late, turn);
+        let Some((shards, stamp)) = self.books.commits.get(&txn).cloned() else { return };
+        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        turn.fence();
+        for shard in &*shards {
+            self.send(*shard, Message::Decide(txn, true, stamp), turn);
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Nodes that make unique ids under simulated clocks.
+//!
+//! **Invariant:** a maker sees its own clock and what it has given; makers never talk to each other.
+#![no_std]
+
+extern crate alloc;
+
+pub mod bugs;
+pub mod build;
+mod caused;
+pub mod fact;
+pub mod law;
+pub mod maker;
+pub mod measure;
+pub mod message;
+pub mod spec;
+pub mod tell;
+pub mod words;
+
+pub use maker::{MakerConfig, Making as Process};
+pub use message::{Message, Note, Request, Timer};
+pub use spec::Spec;
+
+use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+
+/// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
+pub static LAB: Registration = Registration::of::<Process>();
+
+impl Lab for Process {
+    type Spec = Spec;
+    type Event = Note;
+    type Counts = measure::Measures;
+    type Laws = law::Laws;
+    type Law = law::Law;
+    type Bug = bugs::Bug;
+
+    const INFO: &LabInfo = &build::INFO;
+    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const FORMAT: Formatters<Self> = Formatters {
+        state: fact::rows,
+        disk: fact::on_disk,
+        message: tell::message,
+        message_kind: Message::kind,
+        message_form: Message::form,
+        timer: tell::timer,
+        request: tell::request,
+        event: tell::note,
+        trigger: tell::happening,
+        mark: tell::mark,
+    };
+}

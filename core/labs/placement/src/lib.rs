@@ -1,0 +1,52 @@
+//! Keys on paper: one machine that places very many keys by a strategy, and says what a change would
+//! move.
+#![no_std]
+
+extern crate alloc;
+
+pub mod bugs;
+pub mod build;
+mod caused;
+pub mod fact;
+pub mod finding;
+pub mod law;
+pub mod measure;
+pub mod message;
+pub mod screen;
+pub mod spec;
+pub mod survey;
+pub mod tell;
+pub mod words;
+
+pub use message::{Message, Note, Request, Timer, Write};
+pub use spec::Spec;
+pub use survey::Survey as Process;
+
+use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+
+/// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
+pub static LAB: Registration = Registration::of::<Process>();
+
+impl Lab for Process {
+    type Spec = Spec;
+    type Event = Note;
+    type Counts = measure::Measures;
+    type Laws = law::Laws;
+    type Law = law::Law;
+    type Bug = bugs::Bug;
+
+    const INFO: &LabInfo = &build::INFO;
+    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const FORMAT: Formatters<Self> = Formatters {
+        state: fact::rows,
+        disk: fact::on_disk,
+        message: tell::message,
+        message_kind: Message::kind,
+        message_form: Message::form,
+        timer: tell::timer,
+        request: tell::request,
+        event: tell::note,
+        trigger: tell::happening,
+        mark: tell::mark,
+    };
+}

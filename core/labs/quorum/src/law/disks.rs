@@ -1,0 +1,171 @@
+//! What homes hold: whether a write is lost, and whether they agree.
+
+use super::copies::OnDisks;
+use super::state::{Acked, Open, State, has, keeps, miss};
+use super::{Law, Watch};
+use crate::record::{Cells, Record, newest};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::vec_map::VecMap;
+use shardlab_base::{NodeId, Span, Time};
+use shardlab_storage::{Key, Version};
+
+/// Homes that differ for less long are just being written to.
+const BEHIND: Span = Span::millis(100);
+
+impl Watch {
+    pub(super) fn stored(&mut self, node: NodeId, record: &Record, at: Time, seq: u32) {
+        let state = self.state(&record.key);
+        match state.holders.iter_mut().find(|(holder, _)| *holder == node) {
+            Some((_, cells)) => *cells = record.cells.clone(),
+            None => state.holders.push((node, record.cells.clone())),
+        }
+        state.got(node, &record.cells);
+        self.look_for_lost(&record.key, seq);
+        self.compare(&record.key, at);
+    }
+
+    pub(super) fn collected(&mut self, node: NodeId, record: &Record, at: Time) {
+        let state = self.state(&record.key);
+        state.holders.retain(|(holder, _)| *holder != node);
+        state.forgotten.join(record.cells.context());
+        let last = newest(&record.cells).map_or(Version(0), |cell| cell.version);
+        state.forgotten_last = state.forgotten_last.max(last);
+        let replaced = &state.replaced;
+        state.acked.retain(|acked| !has(&record.cells, acked, replaced));
+        self.compare(&record.key, at);
+    }
+
+    /// Changes what is on disks in a way that loses something, and counts the copies that are lost.
+    /// A node whose disk was emptied notices it.
+    fn lose(&mut self, seq: u32, notices: bool, change: impl Fn(&mut State)) {
+        let (mut lost, mut losses) = (Vec::new(), 0);
+        let open = self.disks_of_open();
+        self.keys.change(|state| {
+            let disks = |state: &State| -> Vec<Vec<NodeId>> {
+                let has = |acked: &Acked| state.disks(|cells| has(cells, acked, &state.replaced));
+                state.acked.iter().map(has).collect()
+            };
+            let before = disks(state);
+            let on = |state: &State| -> Vec<OnDisks> {
+                let last = state.last.iter().map(|last| last.copies.on(&state.holders, last.dot));
+                let deleted = state.deleted.iter();
+                last.chain(deleted.map(|it| it.copies.on(&state.holders, it.by))).collect()
+            };
+            let on_before = on(state);
+            change(state);
+            let on_after = on(state);
+            let last = state.last.iter_mut().map(|last| &mut last.copies);
+            let copies = last.chain(state.deleted.iter_mut().map(|deleted| &mut deleted.copies));
+            for ((copies, before), after) in copies.zip(on_before).zip(on_after) {
+                copies.lose(before, after, notices);
+            }
+            let after = disks(state);
+            for ((acked, before), after) in state.acked.iter_mut().zip(before).zip(after) {
+                let gone = miss(&mut acked.lost, &before, &after);
+                losses += gone;
+                if gone > 0 && after.is_empty() {
+                    lost.push(state.key.clone());
+                }
+            }
+        });
+        self.tested.losses += losses;
+        let after = self.disks_of_open();
+        for ((open, before), after) in self.open.values_mut().zip(open).zip(after) {
+            miss(&mut open.lost, &before, &after);
+        }
+        for key in lost {
+            self.look_for_lost(&key, seq);
+        }
+    }
+
+    /// Which disks have something of each write that has not ended.
+    fn disks_of_open(&self) -> Vec<Vec<NodeId>> {
+        let of = |open: &Open| {
+            let state = self.keys.get(&open.key)?;
+            let covers =
+                |cells: &Cells| open.taken.iter().any(|taking| cells.context().covers(taking.dot));
+            Some(state.disks(covers))
+        };
+        self.open.values().map(|open| of(open).unwrap_or_default()).collect()
+    }
+
+    /// Learns the homes of what a node finds on its disk, and takes what nobody has written for loaded.
+    pub(super) fn load(&mut self, records: &[Record], homes: &[Rc<[NodeId]>]) {
+        for (record, homes) in records.iter().zip(homes) {
+            let state = self.state(&record.key);
+            state.homes = homes.clone();
+            if state.writes == 0 && state.holders.is_empty() {
+                state.load(homes, &record.cells);
+            }
+        }
+    }
+
+    /// A node starts and finds so much on its disk: what it had before and has no more is lost.
+    pub(super) fn booted(
+        &mut self,
+        node: NodeId,
+        (records, hints): (&[Record], &[(u64, Record)]),
+        notices: bool,
+        at: Time,
+        seq: u32,
+    ) {
+        let found: VecMap<(u64, &str), &Rc<Cells>> = records
+            .iter()
+            .map(|record| ((record.key.position(), record.key.text()), &record.cells))
+            .collect();
+        self.lose(seq, notices, |state| {
+            state.holders.retain(|(holder, _)| *holder != node);
+            if let Some(cells) = found.get(&(state.key.position(), state.key.text())) {
+                state.holders.push((node, (*cells).clone()));
+            }
+            let kept = |number: u64| hints.iter().any(|(known, _)| *known == number);
+            state.hints.retain(|(keeper, number, _)| *keeper != node || kept(*number));
+        });
+        let keys: Vec<Key> = self.keys.iter().map(|state| state.key.clone()).collect();
+        for key in keys {
+            self.compare(&key, at);
+        }
+    }
+
+    /// Looks whether an acknowledged write of a key is on no disk any more, while fewer copies are lost than
+    /// had it.
+    pub(super) fn look_for_lost(&mut self, key: &Key, seq: u32) {
+        let state = self.state(key);
+        let is_lost = |acked: &Acked| !keeps(state, acked);
+        let lost: Vec<Acked> = state.acked.iter().filter(|acked| is_lost(acked)).cloned().collect();
+        if lost.is_empty() {
+            return;
+        }
+        state.acked.retain(|acked| !lost.iter().any(|lost| lost.dot == acked.dot));
+        let (early, gone): (Vec<_>, Vec<_>) =
+            lost.iter().partition(|acked| (acked.lost.len() as u32) < acked.copies);
+        self.tested.gone += gone.len() as u64;
+        for acked in early {
+            let words = format!(
+                "a write of {} was acknowledged with {} copies; {} were lost, and none is left",
+                key.text(),
+                acked.copies,
+                acked.lost.len()
+            );
+            self.break_law(Law::Kept, seq, words);
+        }
+    }
+
+    /// Looks whether the homes of a key hold the same.
+    pub(super) fn compare(&mut self, key: &Key, at: Time) {
+        let state = self.state(key);
+        let before = state.differs;
+        let agrees = state.agrees();
+        state.differs = if agrees { None } else { Some(before.unwrap_or(at)) };
+        match (before, agrees) {
+            (None, false) => self.differing += 1,
+            (Some(since), true) => {
+                self.differing -= 1;
+                self.tested.healed += u64::from(at.since(since) >= BEHIND);
+            }
+            (None, true) | (Some(_), false) => {}
+        }
+    }
+}

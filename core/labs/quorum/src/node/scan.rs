@@ -1,0 +1,105 @@
+//! A scan, at its coordinator: keys lie by their hashes, so every node is asked for its first records.
+//!
+//! All but N − R nodes must answer: then R homes of every key have, whichever they are. A node that sent as many records as
+//! were wanted has said nothing of what lies behind them. So the answer ends there, and where tombstones have made it too
+//! short the client asks again: Cassandra calls that short read protection. A scan repairs nothing.
+
+use super::Node;
+use crate::machine::ProcessTurn;
+use crate::message::{Message, Timer};
+use crate::record::Record;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_base::vec_map::VecMap;
+use shardlab_runtime::client::Rows;
+use shardlab_storage::{Key, Value};
+
+/// A scan under way.
+#[derive(Clone, Debug)]
+pub(super) struct Scanning {
+    client: NodeId,
+    op: u32,
+    from: Key,
+    count: u16,
+    needed: u32,
+    answers: VecMap<NodeId, Rc<[Record]>>,
+}
+
+impl Node {
+    pub(super) fn scan(
+        &mut self,
+        client: NodeId,
+        op: u32,
+        (from, count): (Key, u16),
+        turn: &mut ProcessTurn<'_>,
+    ) {
+        let (token, me) = (self.next_token(), turn.id);
+        let layout = &self.config.layout;
+        let homes = layout.preference(&from).homes.len() as u32;
+        let needed = layout.nodes().count() as u32 + self.config.spec.reads() - homes;
+        turn.arm(Timer::Wait(token), self.config.spec.wait);
+        for node in layout.nodes().filter(|node| *node != me) {
+            turn.send(node, Message::ReadRange { token, from: from.clone(), count });
+        }
+        let own = self.range(&from, count);
+        self.scans
+            .insert(token, Scanning { client, op, from, count, needed, answers: VecMap::new() });
+        if let Some(records) = own {
+            self.ranged(me, token, records, turn);
+        }
+    }
+
+    /// Its first records from a key on; nothing while it does not know what it holds.
+    pub(super) fn range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
+        let is_whole = !self.is_refilling();
+        is_whole.then(|| self.records.by_text(from.text()).take(count.into()).cloned().collect())
+    }
+
+    /// A node has said what it holds.
+    pub(super) fn ranged(
+        &mut self,
+        node: NodeId,
+        token: u32,
+        records: Rc<[Record]>,
+        turn: &mut ProcessTurn<'_>,
+    ) {
+        let Some(scan) = self.scans.get_mut(&token) else { return };
+        scan.answers.insert(node, records);
+        if scan.answers.len() as u32 >= scan.needed
+            && let Some(scan) = self.scans.remove(&token)
+        {
+            turn.disarm(Timer::Wait(token));
+            turn.fence();
+            turn.send(scan.client, Message::Rows { op: scan.op, rows: scan.rows() });
+        }
+    }
+
+    /// Too few have answered in time.
+    pub(super) fn close_scan(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
+        if let Some(Scanning { client, op, needed, answers, .. }) = self.scans.remove(&token) {
+            turn.send(client, Message::Failed { op, got: answers.len() as u32, needed });
+        }
+    }
+}
+
+impl Scanning {
+    /// What the answers come to, as far as all of them reach.
+    fn rows(&self) -> Rc<Rows> {
+        let count = usize::from(self.count);
+        let full = self.answers.values().filter(|records| records.len() == count);
+        let last = full.filter_map(|records| Some(records.last()?.key.text())).min();
+        let mut merged: VecMap<&str, Record> = VecMap::new();
+        let all = self.answers.values().flat_map(|records| records.iter());
+        for record in all.filter(|it| last.is_none_or(|last| it.key.text() <= last)) {
+            let known = merged.at(record.key.text(), || record.clone());
+            if known.cells != record.cells {
+                Rc::make_mut(&mut known.cells).merge(&record.cells);
+            }
+        }
+        let alive = merged.values().filter_map(Record::item).filter(|it| it.value != Value::Gone);
+        let next = last.map(|last| Key::new(&format!("{last}\0")));
+        Rows::new(&self.from, alive.take(count).collect(), next, Vec::new())
+    }
+}

@@ -1,0 +1,60 @@
+//! A replicated store: replicas that agree on a log by Raft, the key-value store that the log is about,
+//! and clients that retry and are redirected until they are answered.
+//!
+//! **Invariant:** a machine here sees inputs only: no other machine's state, no world, no trace.
+#![no_std]
+
+extern crate alloc;
+
+pub mod bugs;
+pub mod build;
+mod caused;
+pub mod fact;
+pub mod forgery;
+pub mod kv;
+pub mod law;
+pub mod machine;
+pub mod measure;
+pub mod message;
+pub mod order;
+pub mod reach;
+pub mod read_mode;
+pub mod replica;
+pub mod spec;
+pub mod stale;
+pub mod story;
+pub mod tell;
+pub mod words;
+
+pub use machine::{Config, Process};
+pub use message::{ClientRequest, Message, Note, Request, Timer};
+pub use spec::Spec;
+
+use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+
+/// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
+pub static LAB: Registration = Registration::of::<Process>();
+
+impl Lab for Process {
+    type Spec = Spec;
+    type Event = Note;
+    type Counts = measure::Measures;
+    type Laws = law::Laws;
+    type Law = law::Law;
+    type Bug = bugs::Bug;
+
+    const INFO: &LabInfo = &build::INFO;
+    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const FORMAT: Formatters<Self> = Formatters {
+        state: fact::rows,
+        disk: fact::on_disk,
+        message: tell::message,
+        message_kind: Message::kind,
+        message_form: Message::form,
+        timer: tell::timer,
+        request: tell::request,
+        event: tell::note,
+        trigger: tell::happening,
+        mark: tell::mark,
+    };
+}

@@ -1,0 +1,72 @@
+//! A client's circuit breaker: it does not wait for a group that has been silent several times in a row.
+//!
+//! What is meant for that group then fails at once, so what stands in line behind it is not held up. After a rest one
+//! operation may try again; a single timeout opens the breaker anew, and an answer closes it.
+
+use super::configuration::Group;
+use shardlab_base::vec_map::VecMap;
+use shardlab_base::{Span, Time};
+use shardlab_raft::host::GroupId;
+
+/// It stays open for so long.
+const REST: Span = Span::seconds(2);
+
+/// The breakers of one client.
+#[derive(Clone, Debug)]
+pub(super) struct Breaker {
+    /// So many timeouts open one; without a number there are none.
+    patience: Option<u32>,
+    /// Timeouts in a row, and the last of them.
+    silent: VecMap<GroupId, (u32, Time)>,
+}
+
+impl Breaker {
+    pub(super) fn new(patience: Option<u32>) -> Self {
+        Self { patience, silent: VecMap::new() }
+    }
+
+    /// A group has not answered in time.
+    pub(super) fn silence(&mut self, group: GroupId, now: Time) {
+        let it = self.silent.of(group);
+        *it = (it.0.saturating_add(1), now);
+    }
+
+    /// True if a group has been silent once for each of its machines, or for as long as there is patience.
+    pub(super) fn is_down(&self, group: &Group) -> bool {
+        let enough = self.patience.unwrap_or(u32::MAX).min(group.machines.len() as u32);
+        self.silent.get(&group.id).is_some_and(|(count, _)| *count >= enough)
+    }
+
+    /// A group has answered.
+    pub(super) fn answer(&mut self, group: GroupId) {
+        self.silent.remove(&group);
+    }
+
+    /// The groups that are not to be asked now.
+    pub(super) fn open(&self, now: Time) -> impl Iterator<Item = GroupId> + '_ {
+        let is_open = move |(count, last): &(u32, Time)| {
+            self.patience.is_some_and(|patience| *count >= patience) && now.since(*last) < REST
+        };
+        self.silent.iter().filter(move |(_, it)| is_open(it)).map(|(group, _)| *group)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_opens_rests_tries_once_and_closes() {
+        let (mut breaker, group) = (Breaker::new(Some(2)), GroupId(1));
+        let is_open =
+            |breaker: &Breaker, second: u64| breaker.open(Time(second * 1_000_000)).count() == 1;
+        breaker.silence(group, Time::ZERO);
+        assert!(!is_open(&breaker, 0));
+        breaker.silence(group, Time(1_000_000));
+        assert!(is_open(&breaker, 2) && !is_open(&breaker, 3));
+        breaker.silence(group, Time(4_000_000));
+        assert!(is_open(&breaker, 4));
+        breaker.answer(group);
+        assert!(!is_open(&breaker, 4));
+    }
+}

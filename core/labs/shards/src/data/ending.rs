@@ -1,0 +1,98 @@
+//! What a shard has beside its keys. Most of it grows with its clients, so it can be divided by them.
+
+use super::locks::Locks;
+use super::{ClientId, Data, Window};
+use alloc::rc::Rc;
+use shardlab_base::carry::carried;
+use shardlab_base::vec_map::VecMap;
+use shardlab_runtime::client::Outcome;
+
+/// What a client was told last takes so many bytes.
+pub(super) const TOLD: u64 = 20;
+
+/// A new owner that has it can serve.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Ending {
+    /// Those that have not gone ahead.
+    pub clients: Clients,
+    version: u64,
+    /// Between which moments it can be read.
+    pub window: Window,
+}
+
+carried!(struct Ending { clients, version, window });
+
+impl Ending {
+    /// How many bytes it takes.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.clients.bytes() + if self.window == Window::default() { 0 } else { 16 }
+    }
+}
+
+/// What some clients were told last, their locks, and the records of these.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Clients {
+    told: VecMap<ClientId, (u32, Outcome)>,
+    locks: Option<Rc<Locks>>,
+}
+
+carried!(struct Clients { told, locks });
+
+impl Clients {
+    /// How many bytes it takes.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        TOLD * self.told.len() as u64 + self.locks.as_ref().map_or(0, |it| it.bytes())
+    }
+
+    /// Forgets all others.
+    pub fn retain(&mut self, is_kept: &dyn Fn(ClientId) -> bool) {
+        self.told.retain(|client, _| is_kept(*client));
+        if let Some(locks) = &mut self.locks {
+            Rc::make_mut(locks).retain(is_kept);
+        }
+    }
+
+    /// The first client that does not fit into so many bytes. One always fits.
+    #[must_use]
+    pub fn beyond(&self, room: u64) -> Option<ClientId> {
+        let mut sizes: VecMap<ClientId, u64> = VecMap::new();
+        let told = self.told.keys().map(|client| (*client, TOLD));
+        for (client, bytes) in told.chain(self.locks.iter().flat_map(|it| it.sizes())) {
+            *sizes.of(client) += bytes;
+        }
+        let mut before = 0;
+        for (client, bytes) in sizes {
+            if before > 0 && before + bytes > room {
+                return Some(client);
+            }
+            before += bytes;
+        }
+        None
+    }
+}
+
+impl Data {
+    /// What it has beside its keys.
+    #[must_use]
+    pub fn ending(&self) -> Ending {
+        let clients = Clients { told: self.told.flat(), locks: self.locks.clone() };
+        Ending { clients, version: self.version, window: self.window }
+    }
+
+    /// Takes clients that it does not know yet.
+    pub fn admit(&mut self, clients: &Clients) {
+        for (client, told) in clients.told.iter() {
+            self.told.insert(*client, told.clone());
+        }
+        self.take_locks(clients.locks.as_deref(), &|_| true);
+    }
+
+    /// Takes what the old owner had beside its keys.
+    pub fn end(&mut self, ending: &Ending) {
+        self.collect(ending.window);
+        self.version = ending.version;
+        self.admit(&ending.clients);
+    }
+}

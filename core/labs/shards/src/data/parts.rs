@@ -1,0 +1,97 @@
+//! How the content of a region is cut in two, and how two are made one.
+//!
+//! What clients were told goes with both parts: nobody knows about which key an answer was that got lost. Both go on
+//! from the same version, so the versions of a key grow wherever it lies.
+
+use super::Data;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::Fold;
+use shardlab_storage::{Item, Value};
+
+impl Data {
+    /// What lies before a key, and what lies from it on.
+    #[must_use]
+    pub fn cut(&self, key: &str) -> (Self, Self) {
+        let part = |behind: bool| {
+            let mut data = Self { version: self.version, window: self.window, ..Self::default() };
+            data.take(self, |item| (item.key.text() >= key) == behind);
+            data.take_locks(self.locks.as_deref(), &|own| (own.text() >= key) == behind);
+            data.told = self.told.clone();
+            data.digest = Fold::of(&(self.digest, key, behind));
+            data
+        };
+        (part(false), part(true))
+    }
+
+    /// Takes some keys of another one, with all their versions.
+    fn take(&mut self, other: &Self, is_own: impl Fn(&&Item) -> bool) {
+        for item in other.items().filter(is_own) {
+            self.put(item.clone());
+            for older in other.older(&item.key) {
+                self.keep(older.clone());
+            }
+            other.backdated_of(&item.key).iter().for_each(|it| self.backdate(it));
+        }
+    }
+
+    /// Takes what a neighbour holds.
+    pub fn join(&mut self, other: &Self) {
+        self.take(other, |_| true);
+        self.take_locks(other.locks.as_deref(), &|_| true);
+        self.collect(other.window);
+        for (client, (op, outcome)) in other.told.flat().iter() {
+            if self.told.get(client).is_none_or(|(known, _)| known < op) {
+                self.told.insert(*client, (*op, outcome.clone()));
+            }
+        }
+        self.version = self.version.max(other.version);
+        self.digest = Fold::of(&(self.digest, other.digest));
+    }
+
+    /// Its keys in order, each with its bytes.
+    #[must_use]
+    pub fn sizes(&self) -> Vec<(Rc<str>, u64)> {
+        let mut all: Vec<&Item> = self.items().collect();
+        shardlab_base::order::sort_by_key(&mut all, |item| item.key.text());
+        let bytes = |item| self.versions(item).map(Item::bytes).sum();
+        all.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
+    }
+
+    /// How many bytes its keys have that were not deleted, and the old versions that it keeps.
+    #[must_use]
+    pub fn live_bytes(&self) -> u64 {
+        let live = self.items().filter(|item| item.value != Value::Gone);
+        live.map(Item::bytes).sum::<u64>() + self.kept().1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data::{Call, Done};
+    use shardlab_runtime::client::{Op, Verb};
+    use shardlab_storage::Key;
+
+    fn call(client: u64, op: u32, key: &str) -> Call {
+        let value = Some(Value::Text("a".into()));
+        let what = Op { verb: Verb::Append, key: Key::new(key), value, expected: None };
+        Call { client, op, what, region: None, at: None, step: None }
+    }
+
+    #[test]
+    fn both_parts_know_what_clients_were_told() {
+        let mut data = Data::default();
+        let Done::Now(first) = data.apply(&call(1, 1, "b")) else { panic!() };
+        data.apply(&call(2, 1, "x"));
+        let (mut left, mut right) = data.cut("m");
+        assert_eq!((left.keys(), right.keys(), left.version()), (1, 1, 2));
+        assert_eq!(left.apply(&call(1, 1, "b")), Done::Before(first.clone()));
+        // The client goes on in the other part, and both become one again.
+        right.apply(&call(1, 2, "y"));
+        left.join(&right);
+        assert_eq!((left.keys(), left.version()), (3, 3));
+        assert_eq!(left.apply(&call(1, 1, "b")), Done::Stale);
+        assert!(matches!(left.apply(&call(1, 2, "y")), Done::Before(_)));
+    }
+}

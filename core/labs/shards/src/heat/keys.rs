@@ -1,0 +1,109 @@
+//! Keys over time: how much was asked of them, where regions begin, and when one went to another group.
+//!
+//! Regions come and go, keys stay. So a row is a stretch of keys, and the edge of a region is a line over the rows for as
+//! long as it is there.
+
+use super::{Heat, Map, Part};
+use crate::measure::Measures;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Range;
+use shardlab_base::Time;
+use shardlab_base::vec_map::VecMap;
+
+/// Where a region begins, for as long as it does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Edge {
+    /// Its place among the rows, in thousandths of a row.
+    pub place: u32,
+    /// Since when.
+    pub from: Time,
+    /// Until when; nothing if it is still there.
+    pub upto: Option<Time>,
+}
+
+/// All keys that were ever read or written, in order. What clients did not find is none of them.
+fn all(heat: &Heat<Rc<str>>) -> Vec<&Rc<str>> {
+    let mut keys: Vec<&Rc<str>> = heat
+        .within(&(0..usize::MAX))
+        .filter(|(_, _, count)| count.reads + count.writes > 0)
+        .map(|(_, key, _)| key)
+        .collect();
+    shardlab_base::order::sort(&mut keys);
+    keys.dedup();
+    keys
+}
+
+/// The edges of regions: first keys, with the times between which a region began there.
+fn edges(measures: &Measures) -> Vec<(Rc<str>, Time, Option<Time>)> {
+    let mut open: VecMap<Rc<str>, Time> = VecMap::new();
+    let mut edges = Vec::new();
+    let mut before = None;
+    for (at, next) in &measures.configurations {
+        let Some(table) = next.regions.as_ref() else { continue };
+        if before.replace(table) == Some(table) {
+            continue;
+        }
+        let firsts: Vec<&Rc<str>> = table.firsts().skip(1).collect();
+        open.retain(|key, since| {
+            let stays = firsts.contains(&key);
+            if !stays {
+                edges.push((key.clone(), *since, Some(*at)));
+            }
+            stays
+        });
+        for key in firsts {
+            open.at(key.clone(), || *at);
+        }
+    }
+    edges.extend(open.iter().map(|(key, since)| (key.clone(), *since, None)));
+    edges
+}
+
+impl Map {
+    /// Fills the map of a store whose shards are regions.
+    pub(super) fn fill_keys(
+        &mut self,
+        measures: &Measures,
+        (heat, some): (&Heat<Rc<str>>, &Range<usize>),
+        rows: usize,
+        part: Option<&Part>,
+    ) {
+        let (first, last) = match part {
+            Some(Part::Keys(first, next)) => (first.clone(), next.clone()),
+            _ => (Rc::default(), None),
+        };
+        let is_in = |key: &str| *key >= *first && last.as_ref().is_none_or(|last| *key < **last);
+        let mut keys = all(heat);
+        keys.retain(|key| is_in(key));
+        let high = keys.len().div_ceil(rows.max(1)).max(1);
+        for at in (0..keys.len()).step_by(high) {
+            let from = if at == 0 { &first } else { keys[at] };
+            let next = keys.get(at + high).copied().or(last.as_ref());
+            self.push(
+                String::from(&**keys[at]),
+                Part::Keys(from.clone(), next.cloned()),
+                some.len(),
+            );
+        }
+        let place = |key: &str| keys.partition_point(|other| ***other < *key);
+        for (at, key, one) in heat.within(some).filter(|(_, key, _)| is_in(key)) {
+            // A key that is in no row counts for the one before it.
+            let before = keys.partition_point(|other| **other <= *key).saturating_sub(1);
+            self.add(before / high, at, one);
+        }
+        for one in measures.done() {
+            let of = measures.configurations.iter().find(|(_, it)| it.number == one.number);
+            let stretch = of.and_then(|(_, it)| it.regions.as_ref()?.stretch(one.shard));
+            let (Some((first, next)), Some(at)) = (stretch, one.started) else { continue };
+            let (from, upto) = (place(first), next.map_or(keys.len(), |next| place(next)));
+            let rows = self.rows.iter_mut().take(upto.div_ceil(high)).skip(from / high);
+            rows.filter(|_| from < upto).for_each(|row| row.moves.push(at));
+        }
+        let edge = |(key, from, upto): (Rc<str>, Time, Option<Time>)| {
+            is_in(&key).then(|| Edge { place: (place(&key) * 1_000 / high) as u32, from, upto })
+        };
+        self.edges = edges(measures).into_iter().filter_map(edge).collect();
+    }
+}

@@ -1,0 +1,167 @@
+//! How a client writes two keys: it locks one after the other, commits the primary, and has its answer.
+//!
+//! The primary is the key that sorts first, so no two clients wait for each other. The commit of the secondary is sent once, and
+//! nobody waits for it: if it is lost, a leader resolves the lock.
+//!
+//! A pair is *unsettled* from when the commit of its primary is sent, answered or not, until the client hears that the secondary has no
+//! lock. If it has not heard that, it asks when it begins a later pair. Each lock names the unsettled pairs, and the shard that grants
+//! it forgets this client's other ones.
+
+use super::ByConfiguration;
+use crate::data::{Call, Fate, Stamp, Step};
+use crate::machine::ProcessTurn;
+use crate::store::Stepped;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use shardlab_base::{NodeId, Time};
+use shardlab_runtime::client::{Heard, Op, Operation, Outcome, Verb};
+use shardlab_storage::{Item, Value};
+
+/// What is asked together, or how that ended.
+#[derive(Clone, Debug)]
+pub enum Few<T> {
+    /// One thing.
+    One([T; 1]),
+    /// A pair.
+    Two(Box<[T; 2]>),
+}
+
+impl<T> From<[T; 1]> for Few<T> {
+    fn from(one: [T; 1]) -> Self {
+        Self::One(one)
+    }
+}
+
+impl<T> AsRef<[T]> for Few<T> {
+    fn as_ref(&self) -> &[T] {
+        match self {
+            Self::One(one) => one,
+            Self::Two(two) => &**two,
+        }
+    }
+}
+
+/// A pair whose primary may be committed while its secondary is locked.
+#[derive(Clone, Debug)]
+pub(super) struct Unsettled {
+    /// The question about the secondary.
+    check: Rc<Call>,
+    asked: Time,
+}
+
+/// True if two operations can be a pair: each writes a key of its own, whatever that holds.
+#[must_use]
+pub fn is_pair(one: &Op, other: &Op) -> bool {
+    let is_blind = |op: &Op| matches!(op.verb, Verb::Put | Verb::Delete);
+    is_blind(one) && is_blind(other) && one.key != other.key
+}
+
+/// The primary and the secondary.
+fn sorted([one, other]: &[Op; 2]) -> [&Op; 2] {
+    if one.key.text() < other.key.text() { [one, other] } else { [other, one] }
+}
+
+impl ByConfiguration {
+    /// What the first call of an operation does.
+    pub(super) fn first(
+        &mut self,
+        ops: &Few<Op>,
+        turn: &mut ProcessTurn<'_>,
+    ) -> (Op, Option<Rc<Step>>) {
+        match ops {
+            Few::One([op]) => (op.clone(), None),
+            Few::Two(ops) => {
+                self.check_unsettled(turn);
+                let [primary, _] = sorted(ops);
+                (primary.clone(), Some(Rc::new(self.lock(primary))))
+            }
+        }
+    }
+
+    fn lock(&self, primary: &Op) -> Step {
+        Step::Lock(primary.key.clone(), self.unsettled.keys().copied().collect())
+    }
+
+    /// Asks for the secondaries of which nothing was heard for a timeout.
+    fn check_unsettled(&mut self, turn: &mut ProcessTurn<'_>) {
+        let mut unsettled = core::mem::take(&mut self.unsettled);
+        for it in unsettled.values_mut() {
+            let key = &it.check.what.key;
+            if let Some(group) =
+                self.group(key).filter(|_| turn.now.since(it.asked) >= self.timeout)
+            {
+                it.asked = turn.now;
+                let check = Call { region: self.region(key), ..(*it.check).clone() };
+                self.call(group, Rc::new(check), turn);
+            }
+        }
+        self.unsettled = unsettled;
+    }
+
+    /// Whatever is open now, an answer may settle an earlier pair.
+    pub(super) fn note_settled(&mut self, it: &Stepped) {
+        let Call { client, op, what, .. } = &*it.call;
+        let is_secondary =
+            |own: &Unsettled| (own.check.client, &own.check.what.key) == (*client, &what.key);
+        if !matches!(it.fate, Fate::Locked(_)) && self.unsettled.get(op).is_some_and(is_secondary) {
+            self.unsettled.remove(op);
+        }
+    }
+
+    /// A step of a pair is answered.
+    pub(super) fn stepped(
+        &mut self,
+        from: NodeId,
+        it: &Stepped,
+        operation: &mut Operation<Self>,
+        turn: &mut ProcessTurn<'_>,
+    ) -> Option<Heard<Few<Outcome>>> {
+        let (Few::Two(ops), sent) = (&operation.ops, &mut operation.call) else { return None };
+        let (last, key) = (sent.call.clone(), &it.call.what.key);
+        if (it.call.client, key, &it.call.step) != (last.client, &last.what.key, &last.step) {
+            return None;
+        }
+        self.answered(key, from);
+        let [primary, secondary] = sorted(ops);
+        let next = |what: Op, step| {
+            let region = self.region(&what.key);
+            Rc::new(Call { what, region, step: Some(Rc::new(step)), ..(*last).clone() })
+        };
+        // The value is in the lock.
+        let commit = |op: &Op, at: Stamp| next(Op { value: None, ..op.clone() }, Step::Commit(at));
+        sent.call = match it.fate {
+            Fate::Locked(at) if *key == primary.key => {
+                sent.locked = at;
+                next(secondary.clone(), self.lock(primary))
+            }
+            Fate::Locked(at) => {
+                let check = next(Op { value: None, ..secondary.clone() }, Step::Check);
+                let call = commit(primary, at.max(sent.locked));
+                self.unsettled.insert(last.op, Unsettled { check, asked: turn.now });
+                call
+            }
+            Fate::RolledBack => {
+                self.unsettled.remove(&last.op);
+                return Some(Heard::Ended(Few::Two(Box::new([
+                    Outcome::RolledBack,
+                    Outcome::RolledBack,
+                ]))));
+            }
+            // No group forgets a pair that is open.
+            Fate::Forgotten => return None,
+            Fate::Committed(at, version) => {
+                let call = commit(secondary, at);
+                if let Some(group) = self.group(&secondary.key) {
+                    self.call(group, call, turn);
+                }
+                let value = primary.written(None).unwrap_or(Value::Gone);
+                let item = Item { key: primary.key.clone(), version, value };
+                let mut both = [Outcome::Written(Rc::new(item)), Outcome::Committed];
+                both.swap(0, usize::from(ops[0].key != primary.key));
+                return Some(Heard::Ended(Few::Two(Box::new(both))));
+            }
+        };
+        sent.refusals.clear();
+        Some(Heard::Further)
+    }
+}

@@ -1,0 +1,160 @@
+//! Where a region should be cut, so that each half bears half of the load.
+//!
+//! A sample of twenty keys is drawn from the operations of a busy region. Each counts how many later operations lie on
+//! either side of it. The best of them becomes the cut. If none divides the load, that has one of four reasons: one key
+//! is popular or not, and the operations move in one direction or not. These are the rules of CockroachDB.
+
+use alloc::vec::Vec;
+use shardlab_base::Rng;
+use shardlab_base::carry::{Carry, carried};
+
+/// So many keys are in a sample.
+const KEYS: usize = 20;
+/// A key of the sample counts once it has seen so many operations.
+const SEEN: u64 = 100;
+/// Both sides of a cut may differ by less than so many hundredths of the load.
+const UNEVEN: u64 = 25;
+/// A key is popular that has so many hundredths of the sample.
+const POPULAR: u64 = 25;
+/// More than so many hundredths of the operations lie on one side of those before: they have a direction.
+const ONE_WAY: u64 = 80;
+
+/// A key, and where the operations since then lay.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Seen<K> {
+    key: K,
+    left: u64,
+    on: u64,
+    right: u64,
+}
+
+impl<K> Seen<K> {
+    /// By how many hundredths of the load both sides of a cut here differ. Operations on the key itself lie to the
+    /// right of the cut.
+    fn uneven(&self) -> u64 {
+        let right = self.on + self.right;
+        self.left.abs_diff(right) * 100 / (self.left + right).max(1)
+    }
+
+    fn count(&self) -> u64 {
+        self.left + self.on + self.right
+    }
+}
+
+/// What a sample says about a region.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Nowhere {
+    /// One key has a large part of all operations.
+    pub popular: bool,
+    /// The operations move towards one end.
+    pub one_way: bool,
+}
+
+carried!(struct Nowhere { popular, one_way });
+
+impl Nowhere {
+    /// Why no cut helps, in words.
+    #[must_use]
+    pub fn words(self) -> &'static str {
+        match (self.popular, self.one_way) {
+            (true, false) => "one key is popular, and no cut divides it",
+            (false, true) => {
+                "the operations move in one direction, and a cut would lie behind them"
+            }
+            (true, true) => "one key is popular, and the popular key moves in one direction",
+            (false, false) => "no key of the sample has half of the load on either side",
+        }
+    }
+}
+
+/// What a sample comes to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict<K> {
+    /// It has seen too little.
+    Early,
+    /// Cut here: this key is the first one of the right half.
+    Cut(K),
+    /// No cut helps.
+    Nowhere(Nowhere),
+}
+
+carried!(enum Verdict<K> where K: Carry { 0 Early, 1 Cut(a), 2 Nowhere(a) });
+
+/// A sample of the keys that are asked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sample<K> {
+    keys: Vec<Seen<K>>,
+    count: u64,
+}
+
+impl<K> Default for Sample<K> {
+    fn default() -> Self {
+        Self { keys: Vec::new(), count: 0 }
+    }
+}
+
+impl<K: Ord + Clone> Sample<K> {
+    /// An operation is about this key. Every operation has the same chance to be in the sample.
+    pub fn record(&mut self, key: &K, rng: &mut Rng) {
+        self.count += 1;
+        let new = || Seen { key: key.clone(), left: 0, on: 0, right: 0 };
+        if self.keys.len() < KEYS {
+            return self.keys.push(new());
+        }
+        if let Some(old) = self.keys.get_mut(rng.below(self.count) as usize) {
+            *old = new();
+            return;
+        }
+        for seen in &mut self.keys {
+            match key.cmp(&seen.key) {
+                core::cmp::Ordering::Less => seen.left += 1,
+                core::cmp::Ordering::Equal => seen.on += 1,
+                core::cmp::Ordering::Greater => seen.right += 1,
+            }
+        }
+    }
+
+    /// Where to cut, or why not.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict<K> {
+        let ready = || self.keys.iter().filter(|it| it.count() >= SEEN);
+        if ready().next().is_none() {
+            return Verdict::Early;
+        }
+        let even = ready().filter(|it| it.uneven() < UNEVEN);
+        match even.min_by_key(|it| it.uneven()) {
+            Some(best) => Verdict::Cut(best.key.clone()),
+            None => Verdict::Nowhere(Nowhere { popular: self.popular(), one_way: self.one_way() }),
+        }
+    }
+
+    fn popular(&self) -> bool {
+        let same = |it: &Seen<K>| self.keys.iter().filter(|other| other.key == it.key).count();
+        let most = self.keys.iter().map(same).max().unwrap_or(0) as u64;
+        most * 100 >= POPULAR * self.keys.len() as u64
+    }
+
+    fn one_way(&self) -> bool {
+        let left: u64 = self.keys.iter().map(|it| it.left).sum();
+        let right: u64 = self.keys.iter().map(|it| it.right).sum();
+        left.max(right) * 100 > ONE_WAY * (left + right)
+    }
+}
+
+/// The cut of a region that is too large: the first key behind half of its bytes. `sizes` are its keys in order. Nothing
+/// if it is no larger than that, or has a single key.
+pub fn by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> {
+    let all: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
+    if all <= limit {
+        return None;
+    }
+    let mut before = 0;
+    let mut behind_half = sizes.iter().skip(1).zip(sizes).filter(|(_, (_, bytes))| {
+        before += bytes;
+        before * 2 >= all
+    });
+    behind_half.next().map(|((key, _), _)| key.clone()).or_else(|| {
+        let last = sizes.get(1..)?.last()?;
+        Some(last.0.clone())
+    })
+}

@@ -1,0 +1,153 @@
+//! Splits by load: 10,000 operations a second and a threshold of 2,500, as in CockroachDB's simulator.
+
+use crate::region::split::{Nowhere, Sample, Verdict, by_size};
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_base::Rng;
+use shardlab_base::fixed::{exp2, log2};
+
+const KEYS: u64 = 10_000;
+const RATE: usize = 10_000;
+const THRESHOLD: u64 = 2_500;
+/// Ten ticks a second, as there.
+const TICKS: usize = 10;
+/// A sample is looked at after so many seconds.
+const RECORDED: usize = 10;
+const SEED: u64 = 2;
+
+/// A region: its first key, how many operations came in this second, and its sample while it is busy.
+struct Region {
+    first: u64,
+    count: u64,
+    sample: Option<(usize, Sample<u64>)>,
+}
+
+impl Region {
+    fn new(first: u64) -> Self {
+        Self { first, count: 0, sample: None }
+    }
+}
+
+/// Draws keys by weights of which these are the sums.
+fn draw(sums: &[u64], rng: &mut Rng) -> u64 {
+    let at = rng.below(sums[sums.len() - 1]);
+    sums.partition_point(|sum| *sum <= at) as u64
+}
+
+/// The first has a weight of 1, the k-th one of 1/k^1.1 if the load is skewed.
+fn weights(is_skewed: bool) -> Vec<u64> {
+    let weight = |rank: u64| match is_skewed {
+        true => exp2(-((log2(rank) as i128 * 11 / 10) as i64)).max(1),
+        false => 1,
+    };
+    let mut sum = 0;
+    (1..=KEYS)
+        .map(|rank| {
+            sum += weight(rank);
+            sum
+        })
+        .collect()
+}
+
+/// How many regions there are after so many seconds, and in which second the last one came. A sample hears of each
+/// operation, or of each key once a tick, as there.
+fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize) {
+    let mut rng = Rng::derive(seed, 1);
+    let mut regions = vec![Region::new(0)];
+    let mut last = 0;
+    for second in 0..seconds {
+        for _ in 0..TICKS {
+            let mut counts = vec![0_u32; KEYS as usize];
+            for _ in 0..RATE / TICKS {
+                counts[draw(sums, &mut rng) as usize] += 1;
+            }
+            for (key, count) in (0..).zip(counts).filter(|(_, count)| *count > 0) {
+                let at = regions.partition_point(|it| it.first <= key) - 1;
+                regions[at].count += u64::from(count);
+                if let Some((_, sample)) = &mut regions[at].sample {
+                    for _ in 0..if each { count } else { 1 } {
+                        sample.record(&key, &mut rng);
+                    }
+                }
+            }
+        }
+        let mut new = Vec::new();
+        for it in &mut regions {
+            let is_busy = core::mem::take(&mut it.count) >= THRESHOLD;
+            match &it.sample {
+                _ if !is_busy => it.sample = None,
+                None => it.sample = Some((second, Sample::default())),
+                Some((since, sample)) if second - since > RECORDED => {
+                    if let Verdict::Cut(key) = sample.verdict() {
+                        it.sample = None;
+                        new.push(Region::new(key));
+                        last = second;
+                    }
+                }
+                Some(_) => {}
+            }
+        }
+        regions.extend(new);
+        regions.sort_by_key(|it| it.first);
+    }
+    (regions.len(), last)
+}
+
+#[test]
+fn ten_thousand_a_second_end_in_five_regions_if_even_and_in_nine_if_skewed() {
+    // There, too, the last cuts come after 34 and 97 seconds.
+    assert_eq!(regions(&weights(false), SEED, 120, false), (5, 35));
+    assert_eq!(regions(&weights(true), SEED, 120, false), (9, 95));
+}
+
+#[test]
+fn other_seeds_end_there_too_or_one_region_away() {
+    for (is_skewed, theirs) in [(false, 5), (true, 9)] {
+        let sums = weights(is_skewed);
+        let found: Vec<usize> = (1..=20).map(|seed| regions(&sums, seed, 120, false).0).collect();
+        assert!(found.iter().all(|it| it.abs_diff(theirs) <= 1), "{found:?}");
+        assert!(found.iter().filter(|it| **it == theirs).count() >= 5, "{found:?}");
+    }
+}
+
+#[test]
+fn a_sample_that_hears_of_each_operation_needs_fewer_cuts() {
+    let (count, _) = regions(&weights(true), SEED, 60, true);
+    assert!((5..=6).contains(&count), "{count}");
+}
+
+/// What a sample says of operations on these keys.
+fn verdict(keys: impl Iterator<Item = u64>) -> Verdict<u64> {
+    let (mut sample, mut rng) = (Sample::default(), Rng::derive(3, 3));
+    for key in keys {
+        sample.record(&key, &mut rng);
+    }
+    sample.verdict()
+}
+
+#[test]
+fn it_says_why_no_cut_helps() {
+    let mut rng = Rng::derive(5, 5);
+    let mut any = |end: u64| rng.below(end);
+    assert_eq!(verdict((0..50).map(|_| any(100))), Verdict::Early);
+    let Verdict::Cut(key) = verdict((0..2_000).map(|_| any(100))) else { panic!() };
+    assert!((38..=62).contains(&key), "{key}");
+    let nowhere = |popular, one_way| Verdict::Nowhere(Nowhere { popular, one_way });
+    // Nine of ten operations are about one key in the middle.
+    let hot = (0..2_000).map(|_| if any(10) > 0 { 50 } else { any(100) });
+    assert_eq!(verdict(hot), nowhere(true, false));
+    // Each key is newer than all others.
+    assert_eq!(verdict(0..2_000), nowhere(false, true));
+    // Each key is written a hundred times, and then the next one.
+    assert_eq!(verdict((0..4_000).map(|at| at / 2_000)), nowhere(true, true));
+}
+
+#[test]
+fn a_region_that_is_too_large_is_cut_in_the_middle_of_its_bytes() {
+    assert_eq!(by_size(&[("a", 10), ("b", 10), ("c", 10), ("d", 10)], 30), Some("c"));
+    assert_eq!(by_size(&[("a", 10), ("b", 10), ("c", 70)], 30), Some("c"));
+    assert_eq!(by_size(&[("a", 90), ("b", 10), ("c", 10)], 30), Some("b"));
+    assert_eq!(by_size(&[("a", 10), ("b", 10)], 20), None);
+    // A single key cannot be divided.
+    assert_eq!(by_size(&[("a", 90)], 30), None);
+}

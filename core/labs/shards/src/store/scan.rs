@@ -1,0 +1,38 @@
+//! What a group answers to a scan: the region in which it begins, or, where keys go by their hashes, all shards that the
+//! group has whole. A scan changes nothing, so its answer is not kept for a second try.
+
+use super::{Phase, Store};
+use crate::configuration::ShardId;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_runtime::client::{Outcome, Rows, scan};
+use shardlab_storage::Key;
+
+impl Store {
+    /// Where the next region begins; nothing behind the last, or where keys go by their hashes.
+    pub(super) fn key_behind(&self, shard: ShardId) -> Option<Key> {
+        let regions = self.configuration()?.regions.as_ref()?;
+        regions.stretch(shard)?.1.map(|first| Key::new(first))
+    }
+
+    /// The first so many keys from one on; nothing if the shard that is meant is not all here.
+    pub(super) fn scan(&mut self, shard: ShardId, from: &Key, count: u16) -> Option<Outcome> {
+        let regions = self.configuration()?.regions.as_ref();
+        let next = self.key_behind(shard);
+        let whole = self
+            .shards()
+            .filter(|(id, it)| self.serves(*id) && !matches!(it.phase, Phase::Fetching(_)));
+        let parts = whole.filter(|(id, _)| regions.is_none() || *id == shard);
+        let parts: Vec<ShardId> = parts.map(|(id, _)| id).collect();
+        if !parts.contains(&shard) {
+            return None;
+        }
+        let mut items = Vec::new();
+        for part in &parts {
+            let data = Rc::make_mut(&mut self.shards.get_mut(part)?.data);
+            scan::merge(&mut items, &data.scan(from, count), count);
+        }
+        let parts = parts.iter().map(|part| part.0.into()).collect();
+        Some(Outcome::Rows(Rows::new(from, items, next, parts)))
+    }
+}

@@ -1,0 +1,64 @@
+//! The client side of SQL sessions, which survives gateway crashes.
+//!
+//! A real driver learns from its broken connection that its transaction is gone. Scripted clients have no connection and do
+//! not wait for answers, so each request says whether it continues a transaction block. The gateway rejects a statement whose
+//! block it does not know instead of running it in autocommit mode.
+
+use super::order::Deed;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_sql::Dialect;
+use shardlab_sql::parse::parse;
+use shardlab_sql::parse::statement::{Control, Statement};
+
+/// The error for a statement whose transaction block is unknown to the gateway.
+pub const TRANSACTION_LOST: &str =
+    "current transaction was lost, commands ignored until end of transaction block";
+
+/// A session's transaction status, as implied by the statements that its client has sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClientStatus {
+    /// The client has sent BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
+    pub(super) in_block: bool,
+    /// The latest block set a savepoint. If an error skipped its COMMIT, ROLLBACK TO resumes that block.
+    has_savepoint: bool,
+}
+
+impl ClientStatus {
+    /// Accounts for one more statement sent.
+    pub(super) fn advance(&mut self, statement: &Statement) {
+        match statement {
+            Statement::Control(Control::Begin(_)) if !self.in_block => {
+                *self = Self { in_block: true, has_savepoint: false };
+            }
+            Statement::Control(Control::Mark(_)) => self.has_savepoint |= self.in_block,
+            Statement::Control(Control::Back(_)) => self.in_block |= self.has_savepoint,
+            _ if ends_block(statement) => self.in_block = false,
+            _ => {}
+        }
+    }
+}
+
+/// Whether a statement ends its transaction block, even if it fails.
+pub(super) fn ends_block(statement: &Statement) -> bool {
+    matches!(
+        statement,
+        Statement::Control(Control::Commit | Control::Rollback | Control::Prepare(_))
+    )
+}
+
+/// The clients of one gateway, by name.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Clients(BTreeMap<Rc<str>, ClientStatus>);
+
+impl Clients {
+    /// Records a request, whether or not it arrives, and returns the client's status before it.
+    pub(super) fn send(&mut self, deed: &Deed) -> ClientStatus {
+        let status = self.0.entry(deed.person.clone()).or_default();
+        let before = *status;
+        for (statement, _) in parse(&deed.text, Dialect::Postgres).unwrap_or_default() {
+            status.advance(&statement);
+        }
+        before
+    }
+}

@@ -1,0 +1,192 @@
+//! The machines of sharded SQL as one: the gateway, or a shard.
+
+use super::gateway::{Books, Gateway};
+use super::message::Work;
+use super::shard::{Shard, Shelf};
+use super::spec::Hedge;
+use super::{Message, Note, Request, Timer};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use shardlab_base::machine::{Input, Machine, Turn};
+use shardlab_base::{NodeId, Rng, Span, Watch};
+use shardlab_runtime::client::{Noted, Reply};
+use shardlab_sql::shard::{Open, Request as Wanted};
+
+/// What runs on a node.
+#[derive(Clone, Debug)]
+pub enum Process {
+    /// It answers SQL.
+    Gateway(Box<Gateway>),
+    /// It holds a part of the rows.
+    Shard(Box<Shard>),
+}
+
+/// What a machine is told at first.
+#[derive(Clone, Debug)]
+pub enum Config {
+    /// For a gateway.
+    Gateway(Rc<Setting>),
+    /// For a shard.
+    Shard {
+        /// The mistake: it confirms changes before they are on its disk.
+        early: bool,
+        /// Whether it may be told to stop: then it goes through few rows at a time.
+        stops: bool,
+        /// Who waits for the run.
+        watch: Watch,
+    },
+}
+
+/// How a gateway is set up.
+#[derive(Clone, Debug)]
+pub struct Setting {
+    /// All nodes with rows: the first replica of each shard, then the second ones.
+    pub nodes: Rc<[NodeId]>,
+    /// On how many of them each shard is.
+    pub replicas: u32,
+    /// When a question goes to another replica, too.
+    pub hedge: Option<Hedge>,
+    /// How long it waits for them.
+    pub timeout: Span,
+    /// It answers without those that are silent, and says so.
+    pub partial: bool,
+    /// The mistake: it does that, and does not say so.
+    pub hides: bool,
+    /// Who waits for the run.
+    pub watch: Watch,
+}
+
+/// What is on the disk. A node uses its own part.
+#[derive(Clone, Debug, Default)]
+pub struct Held {
+    /// What a gateway knows.
+    pub books: Option<Box<Books>>,
+    /// What a shard holds, once something was written.
+    pub shelf: Option<Box<Shelf>>,
+}
+
+/// What is written to the disk.
+#[derive(Clone, Debug)]
+pub enum Kept {
+    /// What a gateway knows now.
+    Books(Box<Books>),
+    /// A change of a shard's rows, by its number, and who waits while the disk makes it.
+    Change(u64, Rc<Wanted>, Watch),
+    /// What a transaction that is prepared has changed on a shard.
+    Promise(Box<Open>),
+    /// It is committed.
+    Commit(Rc<Wanted>),
+}
+
+impl Setting {
+    /// How many shards there are.
+    #[must_use]
+    pub fn shards(&self) -> usize {
+        self.nodes.len() / (self.replicas as usize).max(1)
+    }
+}
+
+impl Machine for Process {
+    type Config = Config;
+    type Durable = Held;
+    type Write = Kept;
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request;
+    type Reply = Reply;
+    type Note = Noted<Note>;
+
+    fn boot(config: &Config, held: &Held, turn: &mut Turn<'_, Self>) -> Self {
+        match config {
+            Config::Gateway(setting) => {
+                Self::Gateway(Box::new(Gateway::boot(setting, held.books.as_deref(), turn)))
+            }
+            Config::Shard { early, stops, watch } => {
+                Self::Shard(Box::new(Shard::boot((*early, *stops), held.shelf.as_deref(), *watch)))
+            }
+        }
+    }
+
+    fn settle(durable: &mut Held, write: Kept) {
+        match write {
+            Kept::Books(books) => durable.books = Some(books),
+            Kept::Change(number, wanted, watch) => {
+                let shelf = durable.shelf.get_or_insert_default();
+                shelf.store.watch = watch;
+                shelf.change(number, &wanted);
+            }
+            Kept::Promise(open) => durable.shelf.get_or_insert_default().store.keep(*open),
+            Kept::Commit(wanted) => {
+                durable.shelf.get_or_insert_default().store.answer(&wanted);
+            }
+        }
+    }
+
+    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+        match (self, input) {
+            (Self::Gateway(it), Input::Request { request: Request::Run(deed, status), .. }) => {
+                it.run(&deed, status, turn);
+            }
+            (Self::Gateway(it), Input::Message { from, message: Message::Tell(told) }) => {
+                it.hear(from, &told, turn);
+            }
+            (Self::Gateway(it), Input::Timer(timer)) => it.ring(timer, turn),
+            (Self::Shard(it), Input::Message { from, message: Message::Ask(asked) }) => {
+                it.ask(from, &asked, turn);
+            }
+            (Self::Shard(it), Input::Message { message: Message::Read(work), .. }) => {
+                it.done(work.place, turn);
+            }
+            (Self::Shard(it), Input::Message { message: Message::Stop(place), .. }) => {
+                it.stop(place);
+            }
+            (_, Input::WriteFailed(_)) => turn.halt(),
+            (Self::Gateway(_), Input::Message { .. })
+            | (Self::Shard(_), Input::Message { .. } | Input::Request { .. } | Input::Timer(_)) => {
+            }
+        }
+    }
+
+    /// A change is one record: a torn one does not count.
+    fn tear(_: Kept, _: &mut Rng) -> Option<Kept> {
+        None
+    }
+
+    fn corrupt(_: &mut Held, _: &mut Rng) -> bool {
+        false
+    }
+
+    fn disk_bytes(held: &Held) -> u64 {
+        let parts = held.shelf.iter().flat_map(|shelf| shelf.store.parts());
+        let rows = parts.flat_map(|(_, part)| part.rows());
+        let rows = rows.map(|row| row.iter().map(shardlab_sql::Value::bytes).sum::<u64>()).sum();
+        held.books.as_ref().map_or(rows, |books| books.bytes())
+    }
+
+    fn message_bytes(message: &Message) -> u64 {
+        match message {
+            Message::Ask(asked) => asked.wanted.bytes(),
+            Message::Tell(told) => told.answer.bytes(),
+            // It leaves no node.
+            Message::Read(_) => 0,
+            Message::Stop(_) => 16,
+        }
+    }
+
+    fn message_entries(message: &Message) -> u64 {
+        match message {
+            Message::Ask(asked) => asked.wanted.rows(),
+            Message::Tell(told) => told.answer.rows(),
+            Message::Read(Work { rows, .. }) => *rows,
+            Message::Stop(_) => 0,
+        }
+    }
+
+    fn write_bytes(write: &Kept) -> u64 {
+        match write {
+            Kept::Books(books) => books.bytes(),
+            Kept::Change(_, wanted, _) | Kept::Commit(wanted) => wanted.bytes(),
+            Kept::Promise(open) => open.bytes(),
+        }
+    }
+}

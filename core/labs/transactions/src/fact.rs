@@ -1,0 +1,382 @@
+//! What a screen may know of a database: its transactions and versions up to the moment, and several databases side by
+//! side.
+
+use super::Process;
+use super::database::Database;
+use super::explain::LockFact;
+use super::history::{Fate, History};
+use super::level;
+use super::machine::{Config, Held};
+use super::message::{Came, Met};
+use super::step::Step;
+use super::verdict::Finding;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, NodeTable, Time};
+use shardlab_check::isolation::weakest;
+pub use shardlab_raft::Role;
+use shardlab_runtime::lab::{Site, View};
+
+fn listed<'r>(rows: impl Iterator<Item = (&'r Rc<str>, i64)>) -> String {
+    let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
+    if rows.is_empty() { String::from("no row") } else { rows.join(", ") }
+}
+
+/// What a node says about itself: labels with their values.
+#[must_use]
+pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    let process = match process {
+        Process::Database(database) => &**database,
+        Process::Replica(replica) => {
+            let raft = replica.raft();
+            let role = format!("{}, term {}", raft.role().word(), raft.term().0);
+            lines.push((String::from("Role"), role));
+            let Some(database) = replica.database() else {
+                let rows = replica.table().rows.iter().map(|(name, value)| (name, *value));
+                lines.push((String::from("Committed"), listed(rows)));
+                return lines;
+            };
+            database
+        }
+        Process::Terminals(terminals) => {
+            let waiting = terminals.waiting().to_string();
+            return Vec::from([(String::from("Steps that wait for an answer"), waiting)]);
+        }
+        Process::Clients(clients) => {
+            let waiting = clients.waiting().to_string();
+            return Vec::from([(String::from("Clients that wait for an answer"), waiting)]);
+        }
+    };
+    lines.push((String::from("Committed"), listed(process.rows())));
+    for (name, is_open, waits) in process.sessions() {
+        let doing = match waits {
+            Some(step) => format!("waits, to {}", step.text()),
+            None if is_open => String::from("is in a transaction"),
+            None => String::from("is in no transaction"),
+        };
+        lines.push((String::from(&**name), doing));
+    }
+    lines
+}
+
+/// What the disk of a node that is off holds, in words.
+#[must_use]
+pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
+    match config {
+        Config::Database(_) => Some(listed(held.rows.iter().map(|(name, value)| (name, *value)))),
+        Config::Replica(_) => Some(format!("a log up to entry {}", held.log.log.last().index.0)),
+        Config::Clients(_) | Config::Terminals(_) => None,
+    }
+}
+
+/// A database, as far as it has come.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DatabaseFact {
+    /// Its name in the text.
+    pub name: String,
+    /// Whose rules hold, and the level: `mysql repeatable-read`.
+    pub rules: (&'static str, &'static str),
+    /// The sessions, in the order in which they came.
+    pub sessions: Vec<Rc<str>>,
+    /// The steps, in the order in which they were tried.
+    pub steps: Vec<StepFact>,
+    /// The transactions.
+    pub transactions: Vec<SpanFact>,
+    /// The rows, in the order in which they came.
+    pub rows: Vec<ChainFact>,
+    /// What the judge found, the worst first.
+    pub findings: Vec<Finding>,
+    /// True if some order of the committed transactions explains what all of them saw.
+    pub is_serializable: bool,
+    /// The weakest levels that the committed transactions did not have.
+    pub not: Vec<&'static str>,
+    /// Why the last client was refused that met another one.
+    pub conflict: Option<String>,
+    /// How many clients work on it by themselves, and how many transactions they have committed.
+    pub clients: Option<(u32, u64)>,
+    /// The machines that hold it, if they are several.
+    pub machines: Vec<MachineFact>,
+    /// The locks of its sessions.
+    pub locks: Vec<LockFact>,
+    /// The session with the oldest snapshot, and the first step whose commit that does not see. Versions that were replaced before
+    /// this step can be collected.
+    pub watermark: Option<(Rc<str>, u32)>,
+}
+
+/// One of several machines that hold the same database.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MachineFact {
+    /// Its name.
+    pub name: String,
+    /// What it is to the others; nothing if it is off.
+    pub role: Option<Role>,
+    /// How many entries of their log it has taken in.
+    pub applied: u64,
+}
+
+/// The machines of a database that lies on several.
+fn machines(site: Site<'_, Process>) -> Vec<MachineFact> {
+    let of = |node: NodeId| {
+        let is_replica = matches!(site.config(node), Some(Config::Replica(_)));
+        let replica = match site.machine(node) {
+            Some(Process::Replica(replica)) => Some(replica),
+            _ => None,
+        };
+        is_replica.then(|| MachineFact {
+            name: site.table().name(node),
+            role: replica.map(|it| it.raft().role()),
+            applied: replica.map_or(0, |it| it.applied()),
+        })
+    };
+    site.nodes().filter_map(of).collect()
+}
+
+/// A transaction, from step to step.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SpanFact {
+    /// The place of its session.
+    pub session: usize,
+    /// How it is called: by its session, with a number from the second one on.
+    pub name: String,
+    /// The step with which it began.
+    pub from: u32,
+    /// The step with which it ended.
+    pub until: Option<u32>,
+    /// What has become of it.
+    pub fate: Fate,
+}
+
+/// One step.
+#[derive(Clone, Debug, PartialEq)]
+pub struct StepFact {
+    /// The place of its session.
+    pub session: usize,
+    /// The place of its transaction, if it was in one.
+    pub transaction: Option<usize>,
+    /// When it was tried.
+    pub at: Time,
+    /// The event that tells what came of it.
+    pub seq: u32,
+    /// What was to be done.
+    pub step: Step,
+    /// What came of it so far.
+    pub came: Came,
+    /// Whom it waited for.
+    pub waited: Vec<Rc<str>>,
+    /// The step with which it went on, if it waited.
+    pub until: Option<u32>,
+    /// The versions of rows that it read, by the places of the rows, and of the versions there.
+    pub read: Vec<(usize, usize)>,
+    /// The versions that it wrote.
+    pub wrote: Vec<(usize, usize)>,
+    /// The versions that it looked at, whether they fitted or not.
+    pub saw: Vec<(usize, usize)>,
+    /// Which two statements met on which row, if it was refused for that.
+    pub met: Met,
+}
+
+/// The versions of a row.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChainFact {
+    /// Its name.
+    pub name: Rc<str>,
+    /// The versions, the first one first.
+    pub versions: Vec<VersionFact>,
+}
+
+/// One version of a row.
+#[derive(Clone, Debug, PartialEq)]
+pub struct VersionFact {
+    /// What it holds; nothing if the row was deleted.
+    pub value: Option<i64>,
+    /// The place of the transaction that wrote it; nothing if it was there at the start.
+    pub by: Option<usize>,
+    /// The step that wrote it.
+    pub from: u32,
+    /// The step with which it was committed or taken back.
+    pub settled: Option<u32>,
+    /// The step with which another version was committed in its place.
+    pub until: Option<u32>,
+    /// What has become of it.
+    pub fate: Fate,
+}
+
+/// A database at a moment.
+#[must_use]
+pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
+    let (spec, counts) = (view.spec.kind.get::<Process>()?, view.counts()?);
+    let (history, verdict) = (&counts.history, &counts.verdict);
+    let mut sessions: Vec<Rc<str>> = Vec::new();
+    let mut place = |name: &Rc<str>| {
+        sessions.iter().position(|known| known == name).unwrap_or_else(|| {
+            sessions.push(name.clone());
+            sessions.len() - 1
+        })
+    };
+    let chains = Chains::new(history);
+    let steps = history.steps.iter().map(|done| {
+        let outcome = &done.outcome;
+        StepFact {
+            session: place(&outcome.session),
+            transaction: done.transaction.map(|at| at as usize),
+            at: done.at,
+            seq: done.seq,
+            step: outcome.step.clone(),
+            came: outcome.came.clone(),
+            waited: done.waited.clone(),
+            until: done.until,
+            read: chains.read(history, done),
+            wrote: chains.wrote(history, done),
+            saw: chains.saw(history, done),
+            met: outcome.met.clone(),
+        }
+    });
+    let steps = steps.collect();
+    let spans = history.transactions.iter().map(|it| SpanFact {
+        session: place(&it.session),
+        name: match it.turn {
+            1 => String::from(&*it.session),
+            turn => format!("{} ({turn})", it.session),
+        },
+        from: it.from,
+        until: it.until,
+        fate: it.fate,
+    });
+    let transactions = spans.collect();
+    let (book, word) = level::name(spec.level);
+    let open = counts.opener.filter(|_| spec.load.is_none()).and_then(|node| {
+        match view.site.machine(node)? {
+            Process::Database(database) => Some(&**database),
+            Process::Replica(replica) => replica.database(),
+            Process::Clients(_) | Process::Terminals(_) => None,
+        }
+    });
+    let (client, why) = &counts.busy.conflict;
+    Some(DatabaseFact {
+        name: view.spec.name.clone(),
+        rules: (book.word(), word),
+        sessions,
+        steps,
+        transactions,
+        rows: chains.rows,
+        findings: verdict.findings.clone(),
+        clients: spec.load.map(|load| (load.clients, counts.busy.committed)),
+        not: weakest(&verdict.missed),
+        conflict: why.text.as_ref().map(|why| format!("client {}: {why}", client + 1)),
+        machines: machines(view.site),
+        locks: open.map(Database::locks).unwrap_or_default(),
+        watermark: open.and_then(|database| watermark(database, history)),
+        is_serializable: !verdict.missed.contains(&"serializable"),
+    })
+}
+
+/// The exponent of the zipf by which the clients of a database choose rows, in thousandths, if its text names one.
+#[must_use]
+pub fn zipf(view: View<'_, Process>) -> Option<u32> {
+    view.spec.kind.get::<Process>()?.load?.zipf
+}
+
+fn watermark(database: &Database, history: &History) -> Option<(Rc<str>, u32)> {
+    let (holder, above) = database.engine.watermark()?;
+    let first = above.iter().filter_map(|id| history.numbered(id.0)?.until).min();
+    Some((database.of(holder), first.unwrap_or(history.steps.len() as u32)))
+}
+
+/// The versions of a history, row by row.
+struct Chains {
+    rows: Vec<ChainFact>,
+    /// Where each version of the history stands.
+    places: Vec<(usize, usize)>,
+}
+
+impl Chains {
+    fn new(history: &History) -> Self {
+        let (mut rows, mut places): (Vec<ChainFact>, Vec<(usize, usize)>) =
+            (Vec::new(), Vec::new());
+        for version in &history.versions {
+            let known = rows.iter().position(|row| row.name == version.row);
+            let row = known.unwrap_or_else(|| {
+                rows.push(ChainFact { name: version.row.clone(), versions: Vec::new() });
+                rows.len() - 1
+            });
+            let by = version.by.map(|by| &history.transactions[by as usize]);
+            let ended = by.map_or(Fate::Committed, |by| by.fate);
+            let fate = if version.back.is_some() { Fate::Aborted } else { ended };
+            let settled = version.back.or(by.map_or(Some(version.from), |by| by.until));
+            let versions = &mut rows[row].versions;
+            if fate == Fate::Committed {
+                let open = |it: &&mut VersionFact| it.fate == Fate::Committed && it.until.is_none();
+                for before in versions.iter_mut().filter(open) {
+                    before.until = settled;
+                }
+            }
+            places.push((row, versions.len()));
+            let (value, by) = (version.value, version.by.map(|by| by as usize));
+            let (from, until) = (version.from, None);
+            versions.push(VersionFact { value, by, from, settled, until, fate });
+        }
+        Self { rows, places }
+    }
+
+    /// The versions that a step has answered with.
+    fn read(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
+        let (Some(by), Some(seen)) = (done.transaction, &done.outcome.seen) else {
+            return Vec::new();
+        };
+        let Came::Rows(rows) = &done.outcome.came else { return Vec::new() };
+        let answered = seen.iter().filter(|(name, _)| rows.iter().any(|row| row.name == *name));
+        let places = answered.filter_map(|(_, number)| history.seen(by, *number));
+        places.map(|place| self.places[place]).collect()
+    }
+
+    fn saw(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
+        let seen = done.outcome.seen.iter().flatten();
+        let places = seen.filter_map(|(_, number)| history.seen(done.transaction?, *number));
+        places.map(|place| self.places[place]).collect()
+    }
+
+    fn wrote(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
+        let Some(by) = done.transaction else { return Vec::new() };
+        let wrote = done.outcome.wrote.iter();
+        let places = wrote.filter_map(|written| history.seen(by, written.version));
+        places.map(|place| self.places[place]).collect()
+    }
+}
+
+/// One step in several databases.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LineFact {
+    /// The session.
+    pub session: Rc<str>,
+    /// What was to be done.
+    pub step: Step,
+    /// Its place among the steps of each database; nothing where it was not tried.
+    pub cells: Vec<Option<usize>>,
+}
+
+/// The steps of several databases side by side: the same steps stand in one line.
+#[must_use]
+pub fn side_by_side(databases: &[DatabaseFact]) -> Vec<LineFact> {
+    let mut lines: Vec<LineFact> = Vec::new();
+    for (column, database) in databases.iter().enumerate() {
+        let mut next = 0;
+        for (place, fact) in database.steps.iter().enumerate() {
+            let session = &database.sessions[fact.session];
+            let same = |line: &LineFact| {
+                line.cells[column].is_none() && line.session == *session && line.step == fact.step
+            };
+            let at = lines.iter().position(same).unwrap_or_else(|| {
+                let cells = alloc::vec![None; databases.len()];
+                let (session, step) = (session.clone(), fact.step.clone());
+                lines.insert(next, LineFact { session, step, cells });
+                next
+            });
+            lines[at].cells[column] = Some(place);
+            next = at + 1;
+        }
+    }
+    lines
+}

@@ -1,0 +1,233 @@
+//! The machines of a database as one: the database itself, or the clients that work on it by themselves.
+
+use super::clients::{self, Clients};
+use super::database::Database;
+use super::level::Book;
+use super::log::Rows;
+use super::replica::{self, Replica};
+use super::terminals::Terminals;
+use super::{Message, Note, Request, Timer};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::machine::{Effect, Input, Machine, Turn};
+use shardlab_base::paged::PagedMap;
+use shardlab_base::{NodeId, Rng};
+use shardlab_isolation::{self as isolation, Level};
+use shardlab_raft as raft;
+use shardlab_runtime::client::{Noted, Reply};
+
+/// What runs on a node.
+#[derive(Clone, Debug)]
+pub enum Process {
+    /// It holds rows, and does what sessions and clients ask.
+    Database(Box<Database>),
+    /// They ask on and on.
+    Clients(Box<Clients>),
+    /// It holds the same rows as others, and has the database open while it leads them.
+    Replica(Box<Replica>),
+    /// People sit there who work on a database of several machines.
+    Terminals(Box<Terminals>),
+}
+
+/// What a machine is told at first.
+#[derive(Clone, Debug)]
+pub enum Config {
+    /// For a database.
+    Database(Rc<Setting>),
+    /// For clients.
+    Clients(Rc<clients::Config>),
+    /// For one of several machines with the same database.
+    Replica(Rc<replica::Config>),
+    /// For people at work on those.
+    Terminals(Rc<[NodeId]>),
+}
+
+/// How a database is set up.
+#[derive(Clone, Debug)]
+pub struct Setting {
+    /// Whose rules hold.
+    pub book: Book,
+    /// The level of a transaction that names none.
+    pub level: Level,
+    /// Mistakes of its engine.
+    pub bugs: isolation::Bugs,
+    /// The mistake: commits are told before they are on the disk.
+    pub early: bool,
+    /// The rows that a new database has.
+    pub rows: Rc<[(Rc<str>, i64)]>,
+    /// Clients work on it by themselves: too much happens to keep all that transactions see.
+    pub is_busy: bool,
+    /// Who has only read commits through the log, too: the machine might lead no more.
+    pub confirms: bool,
+    /// How it deals with deadlocks.
+    pub deadlocks: isolation::Deadlocks,
+    /// Timestamps come from a hybrid logical clock.
+    pub hybrid: bool,
+}
+
+/// What is on the disk.
+#[derive(Clone, Debug, Default)]
+pub struct Held {
+    /// The committed rows.
+    pub rows: PagedMap<Rc<str>, i64>,
+    /// It has run before, or its disk was wiped: it is no new database.
+    pub ran: bool,
+    /// What a machine keeps that shares a log with others. It has no rows beside that.
+    pub log: raft::Durable<Rows>,
+}
+
+/// What a transaction leaves on the disk.
+#[derive(Clone, Debug)]
+pub struct Kept(pub(super) Vec<(Rc<str>, Option<i64>)>);
+
+/// What goes to a disk.
+#[derive(Clone, Debug)]
+pub enum Write {
+    /// A database that is alone keeps rows.
+    Rows(Kept),
+    /// Others keep a log.
+    Log(raft::Write<Rows>),
+}
+
+/// Runs a turn of a database that is alone, and saves all its commits as one write.
+///
+/// What follows a save waits for it, and so would a second save: a later turn could overtake that, and be overwritten by it.
+fn in_one_write(turn: &mut Turn<'_, Process>, run: impl FnOnce(&mut Turn<'_, Process>)) {
+    let mut effects = Vec::new();
+    let mut inner = Turn::new(turn.id, turn.now, &mut *turn.rng, &mut effects);
+    inner.wall = turn.wall;
+    run(&mut inner);
+    let (mut rows, mut fenced): (Option<Vec<_>>, Option<Vec<_>>) = (None, None);
+    for effect in effects {
+        match (effect, &mut fenced) {
+            (Effect::Save(Write::Rows(Kept(more))), _) => rows.get_or_insert_default().extend(more),
+            (Effect::Fence, fenced) => _ = fenced.get_or_insert_default(),
+            (effect, Some(fenced)) => fenced.push(effect),
+            (effect, None) => replica::say(effect, turn),
+        }
+    }
+    match rows {
+        Some(rows) => turn.save(Write::Rows(Kept(rows))),
+        None if fenced.is_some() => turn.fence(),
+        None => {}
+    }
+    fenced.into_iter().flatten().for_each(|effect| replica::say(effect, turn));
+}
+
+impl Machine for Process {
+    type Config = Config;
+    type Durable = Held;
+    type Write = Write;
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request;
+    type Reply = Reply;
+    type Note = Noted<Note>;
+
+    fn boot(config: &Config, held: &Held, turn: &mut Turn<'_, Self>) -> Self {
+        match config {
+            Config::Database(setting) => {
+                Self::Database(Box::new(Database::boot(setting, held, turn)))
+            }
+            Config::Clients(config) => Self::Clients(Box::new(Clients::boot(config, turn))),
+            Config::Replica(config) => Self::Replica(Box::new(Replica::boot(config, held, turn))),
+            Config::Terminals(replicas) => {
+                Self::Terminals(Box::new(Terminals::new(replicas.clone())))
+            }
+        }
+    }
+
+    fn settle(durable: &mut Held, write: Write) {
+        let Kept(rows) = match write {
+            Write::Rows(rows) => rows,
+            Write::Log(write) => return write.settle(&mut durable.log),
+        };
+        durable.ran = true;
+        for (name, value) in rows {
+            match value {
+                Some(value) => durable.rows.insert(name, value),
+                None => durable.rows.remove(&name),
+            };
+        }
+    }
+
+    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+        match (self, input) {
+            (Self::Database(it), Input::Request { request: Request::Do(deed), .. }) => {
+                in_one_write(turn, |turn| it.ask(&deed, turn));
+            }
+            (Self::Database(it), Input::Message { from, message: Message::Ask(asked) }) => {
+                in_one_write(turn, |turn| it.serve(from, &asked, turn));
+            }
+            (Self::Database(_), Input::WriteFailed(_)) => turn.halt(),
+            (Self::Clients(it), Input::Message { message: Message::Tell(told), .. }) => {
+                it.hear(&told, turn);
+            }
+            (Self::Clients(it), Input::Timer(timer)) => it.ring(timer, turn),
+            (Self::Replica(it), input) => it.step(input, turn),
+            (Self::Terminals(it), Input::Request { request: Request::Do(deed), .. }) => {
+                it.take(&deed, turn);
+            }
+            (
+                Self::Terminals(it),
+                Input::Message { message: Message::Answered(session, number), .. },
+            ) => it.answered(&session, number, turn),
+            (Self::Terminals(it), Input::Message { message: Message::Elsewhere(leader), .. }) => {
+                it.elsewhere(leader, turn);
+            }
+            (Self::Terminals(it), Input::Timer(_)) => it.again(turn),
+            (Self::Database(_), Input::Message { .. } | Input::Timer(_))
+            | (
+                Self::Clients(_) | Self::Terminals(_),
+                Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_),
+            ) => {}
+        }
+    }
+
+    /// A transaction's rows are one record: a torn one does not count.
+    fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
+        match write {
+            Write::Rows(_) => None,
+            Write::Log(write) => write.torn(rng).map(Write::Log),
+        }
+    }
+
+    fn wiped_disk(_: &Self::Config) -> Held {
+        Held { ran: true, log: raft::Durable::blank(), ..Held::default() }
+    }
+
+    fn corrupt(held: &mut Held, rng: &mut Rng) -> bool {
+        held.log.damage(rng)
+    }
+
+    fn disk_bytes(held: &Held) -> u64 {
+        // A database that is alone has no log.
+        let log = held.log.replica.map_or(0, |_| held.log.bytes());
+        log + held.rows.keys().map(|name| name.len() as u64 + 8).sum::<u64>()
+    }
+
+    fn message_bytes(message: &Message) -> u64 {
+        match message {
+            Message::Ask(_) => 48,
+            Message::Tell(_) => 32,
+            Message::Raft(message) => message.bytes(),
+            Message::Type(_) => 48,
+            Message::Answered(..) | Message::Elsewhere(..) => 16,
+        }
+    }
+
+    fn message_entries(message: &Message) -> u64 {
+        match message {
+            Message::Raft(message) => message.entries(),
+            _ => 0,
+        }
+    }
+
+    fn write_bytes(write: &Write) -> u64 {
+        match write {
+            Write::Rows(Kept(rows)) => rows.iter().map(|(name, _)| name.len() as u64 + 8).sum(),
+            Write::Log(write) => write.bytes(),
+        }
+    }
+}

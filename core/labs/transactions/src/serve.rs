@@ -1,0 +1,162 @@
+//! What clients ask a database over the network, statement by statement.
+
+use super::database::{Database, Out};
+use super::machine::{Kept, Write};
+use super::message::{Ask, Asked, End, Heard, Left, Met, Note, Said};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_isolation::{Answer, Busy, Failure, Filter, Statement, Step, TransactionId};
+
+/// How far the database is with a client.
+#[derive(Clone, Debug)]
+pub(super) struct Served {
+    /// Its try, and the statement of it that came last.
+    last: (u32, u32),
+    /// Its transaction, if that is open.
+    pub(super) id: Option<TransactionId>,
+    /// Its first transaction since its last commit: later ones are retries of that.
+    first_try: Option<TransactionId>,
+}
+
+impl Database {
+    /// A client asks for something.
+    pub(super) fn serve(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
+        let Asked { client, turn: tried, step, ask } = asked;
+        let who = (from, *client);
+        let known = self.served.get(&who).map(|served| served.last);
+        let late = |(last, _): (u32, u32)| (tried.wrapping_sub(last) as i32) < 0;
+        if known.is_some_and(|last| late(last) || last.0 == *tried && last.1 >= *step) {
+            // It came twice, or after its client had given it up.
+            return;
+        }
+        if *step == 0 {
+            // What the client has left open is over.
+            if let Some(open) = self.served.get(&who).and_then(|served| served.id) {
+                self.engine.abort(open);
+                self.ended(open, false);
+            }
+            let id = self.engine.begin(self.level);
+            let first = self.served.get(&who).and_then(|served| served.first_try).unwrap_or(id);
+            self.engine.keep_age(id, first);
+            self.askers.insert(id, *client);
+            self.served
+                .insert(who, Served { last: (*tried, 0), id: Some(id), first_try: Some(first) });
+        }
+        self.tick(turn);
+        let Some(served) = self.served.get_mut(&who).filter(|it| it.last.0 == *tried) else {
+            // This may be the second copy of a commit that was done before the database was opened.
+            let end = if matches!(ask, Ask::Commit(_)) { End::Unknown } else { End::Refused };
+            return self.say(who, (*tried, *step), Said::Ended(end), turn);
+        };
+        served.last.1 = *step;
+        let Some(id) = served.id else {
+            return self.say(who, (*tried, *step), Said::Ended(End::Refused), turn);
+        };
+        let statement = match ask {
+            Ask::Commit(_) => None,
+            Ask::Least => Some(Statement::Read(Filter::All)),
+            Ask::Scan(row, count) => {
+                self.key(row).map(|key| Statement::Read(Filter::Range(key, *count)))
+            }
+            Ask::Insert(row, value) => self.key(row).map(|key| Statement::Insert(key, *value)),
+            Ask::Read(row, false) => self.key(row).map(|key| Statement::Read(Filter::Key(key))),
+            Ask::Read(row, true) => {
+                self.key(row).map(|key| Statement::Lock(Filter::Key(key), Busy::Wait))
+            }
+            Ask::Write(row, change) => {
+                self.key(row).map(|key| Statement::Update(Filter::Key(key), *change))
+            }
+        };
+        let came = match (ask, statement) {
+            (Ask::Commit(_), _) => self.engine.commit(id),
+            (_, Some(statement)) => self.engine.execute(id, statement),
+            // There is no room for a row of that name.
+            (_, None) => Step::Failed(Failure::Busy),
+        };
+        match (ask, came) {
+            (Ask::Commit(by), Step::Done(Answer::Ended(true))) => {
+                self.commit(who, id, *by, turn);
+            }
+            (_, came) => self.answer(who, id, came, turn),
+        }
+        self.go_on(turn);
+    }
+
+    /// Tells a client what its statement came to, unless that waits.
+    pub(super) fn answer(
+        &mut self,
+        who: (NodeId, u32),
+        id: TransactionId,
+        came: Step,
+        turn: Out<'_, '_>,
+    ) {
+        let Some(served) = self.served.get_mut(&who) else { return };
+        let at = served.last;
+        let said = match came {
+            Step::Waits(_) => return,
+            Step::Done(Answer::Rows(rows)) => Said::Row(rows.iter().map(|(_, value)| *value).min()),
+            Step::Done(Answer::Changed(_)) => Said::Done,
+            Step::Done(Answer::Ended(_) | Answer::Marked) | Step::Failed(_) => {
+                Said::Ended(End::Refused)
+            }
+        };
+        let mut why = Met::default();
+        if said == Said::Ended(End::Refused) {
+            served.id = None;
+            why = self.met(id).unwrap_or_default();
+            self.engine.abort(id);
+            self.ended(id, false);
+        }
+        self.reply(who.0, Heard { client: who.1, turn: at.0, step: at.1, said, why }, turn);
+    }
+
+    /// A transaction has ended: the judge is told with the next commit.
+    fn ended(&mut self, id: TransactionId, is_kept: bool) {
+        if let Some(story) = &mut self.story {
+            story.accesses.extend(self.engine.accesses());
+            story.ended.push((id, is_kept));
+            story.tracked = self.engine.tracked_reads();
+        }
+    }
+
+    /// A client's transaction is committed: it is told so once that is on the disk.
+    fn commit(&mut self, who: (NodeId, u32), id: TransactionId, by: i64, turn: Out<'_, '_>) {
+        let Some(served) = self.served.get_mut(&who) else { return };
+        let at = served.last;
+        (served.id, served.first_try) = (None, None);
+        let written = self.engine.written(id);
+        let kept = written.into_iter().map(|(key, value)| (self.name(key), value));
+        let kept: Vec<_> = kept.collect();
+        self.engine.collect();
+        self.askers.forget_before(&self.engine.first_known());
+        self.ended(id, true);
+        let story = self.story.as_mut().map(core::mem::take).unwrap_or_default();
+        let note = Note::Kept(Rc::new(Left { rows: kept.clone(), by, story }));
+        if self.early {
+            turn.note(note);
+            self.say(who, at, Said::Ended(End::Committed), turn);
+            turn.save(Write::Rows(Kept(kept)));
+            return;
+        }
+        if !kept.is_empty() || self.confirms {
+            turn.save(Write::Rows(Kept(kept)));
+        }
+        turn.fence();
+        turn.note(note);
+        self.say(who, at, Said::Ended(End::Committed), turn);
+    }
+
+    fn say(&self, who: (NodeId, u32), at: (u32, u32), said: Said, turn: Out<'_, '_>) {
+        let why = Met::default();
+        self.reply(who.0, Heard { client: who.1, turn: at.0, step: at.1, said, why }, turn);
+    }
+
+    /// Nobody is told anything that rests on what is not on the disk yet.
+    fn reply(&self, to: NodeId, heard: Heard, turn: Out<'_, '_>) {
+        if !self.early {
+            turn.fence();
+        }
+        turn.send(to, heard.into());
+    }
+}

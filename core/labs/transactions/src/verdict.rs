@@ -1,0 +1,262 @@
+//! Which isolation the committed transactions had, by all that they saw, and what speaks against more.
+
+use super::history::{Fate, History};
+use super::step::{Rows, Step};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_base::order;
+use shardlab_base::paged::PagedMap;
+use shardlab_check::isolation::{self, Anomaly, Dependence, Link, Look, Transactions, judge_exact};
+use shardlab_check::{ABSENT, OPEN, Symbol, Symbols};
+
+/// What no order of transactions explains, by the names that people have for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phenomenon {
+    /// Two transactions have replaced each other's writes.
+    DirtyWrite,
+    /// Somebody saw what was taken back.
+    DirtyRead,
+    /// Somebody saw what its writer was not through with.
+    IntermediateRead,
+    /// Two transactions have seen each other's writes.
+    CircularFlow,
+    /// Somebody wrote over what it had not seen.
+    LostUpdate,
+    /// A row changed between two looks at it.
+    FuzzyRead,
+    /// Somebody saw one part of a transaction and missed another.
+    ReadSkew,
+    /// Somebody missed a row that it had looked for, and saw something else of whom brought it.
+    Phantom,
+    /// Two have seen two writes in different orders.
+    LongFork,
+    /// Each has read what the other one replaced.
+    WriteSkew,
+    /// A transaction that writes nothing saw a state that never was.
+    ReadOnly,
+    /// Each has looked for rows that the other one brought.
+    PhantomSkew,
+    /// A row was not there for somebody, though nobody had taken it away.
+    Vanished,
+    /// Something else, which the judge has no better name for.
+    Other,
+}
+
+impl Phenomenon {
+    /// Its name.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::DirtyWrite => "dirty write",
+            Self::DirtyRead => "dirty read",
+            Self::IntermediateRead => "intermediate read",
+            Self::CircularFlow => "circular information flow",
+            Self::LostUpdate => "lost update",
+            Self::FuzzyRead => "non-repeatable read",
+            Self::ReadSkew => "read skew",
+            Self::Phantom => "phantom",
+            Self::LongFork => "long fork",
+            Self::WriteSkew => "write skew",
+            Self::ReadOnly => "read-only anomaly",
+            Self::PhantomSkew => "write skew by phantoms",
+            Self::Vanished => "vanished row",
+            Self::Other => "anomaly",
+        }
+    }
+}
+
+/// Something that was found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// What it is.
+    pub phenomenon: Phenomenon,
+    /// Its name in the literature: `G2-item`.
+    pub name: &'static str,
+    /// The rows that it is about.
+    pub rows: Vec<String>,
+    /// Which transaction depends on which, by their places, so that they go in a circle; or the one dependency that is
+    /// not allowed.
+    pub links: Vec<Link>,
+}
+
+impl Finding {
+    /// In a word, with its rows: `write skew on x, y`.
+    #[must_use]
+    pub fn text(&self) -> String {
+        match self.rows.as_slice() {
+            [] => String::from(self.phenomenon.word()),
+            rows => format!("{} on {}", self.phenomenon.word(), rows.join(", ")),
+        }
+    }
+}
+
+/// What was found of a history, and the levels that it did not have.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// What was found, the worst first.
+    pub findings: Vec<Finding>,
+    /// The levels that the committed transactions did not have.
+    pub missed: Vec<isolation::Level>,
+    /// A cycle that needs the order of a session, or of real time, in words. It does not speak against serializability.
+    pub late: Option<String>,
+}
+
+/// Judges a history as far as it is known.
+#[must_use]
+pub fn judge(history: &History) -> Verdict {
+    let mut words = Symbols::default();
+    let fate = |fate| match fate {
+        Fate::Open => isolation::Fate::Unknown,
+        Fate::Committed => isolation::Fate::Committed,
+        Fate::Aborted => isolation::Fate::Aborted,
+    };
+    let all = (1..).zip(&history.transactions).map(|(place, it)| isolation::Transaction {
+        client: words.take(&it.session),
+        // A transaction ends behind the last step that was tried by then.
+        call: 2 * it.from,
+        back: it.until.map_or(OPEN, |until| 2 * until + 1),
+        fate: fate(it.fate),
+        accesses: Vec::new(),
+        place,
+    });
+    let all: Vec<isolation::Transaction> = all.collect();
+    let mut meant: PagedMap<Symbol, (Rc<str>, i64)> = PagedMap::new();
+    let mut versions = Vec::new();
+    for (number, version) in (0..).zip(&history.versions) {
+        let key = words.take(&version.row);
+        meant.of(key).0 = version.row.clone();
+        let value = version.value.map_or(ABSENT, |value| words.take(&value.to_string()));
+        meant.of(value).1 = version.value.unwrap_or_default();
+        let (by, is_kept) = (version.by, version.back.is_none());
+        versions.push(isolation::Version { by, key, number, value, is_kept });
+    }
+    let mut looks = Vec::new();
+    for step in &history.steps {
+        let (Some(by), Some(seen)) = (step.transaction, &step.outcome.seen) else { continue };
+        let Some(rows) = looked_for(&step.outcome.step) else { continue };
+        let place = |(row, number): &(Rc<str>, u64)| {
+            Some((words.take(row), history.seen(by, *number)? as u64))
+        };
+        let gone = history.unseen(by).map(|at| (&history.versions[at].row, at as u64));
+        let is_looked_for = |row: &Rc<str>| match &rows {
+            Rows::Named(names) => names.contains(row),
+            Rows::All | Rows::Value(_) | Rows::Multiple(_) => true,
+        };
+        let gone: Vec<(&Rc<str>, u64)> = gone
+            .filter(|(row, _)| is_looked_for(row) && !seen.iter().any(|(other, _)| other == *row))
+            .collect();
+        let mut seen: Vec<_> = seen.iter().filter_map(place).collect();
+        seen.extend(gone.into_iter().map(|(row, at)| (words.take(row), at)));
+        let seen = seen.into_iter().collect();
+        let keys = match &rows {
+            Rows::Named(names) => Some(names.iter().map(|name| words.take(name)).collect()),
+            Rows::All | Rows::Value(_) | Rows::Multiple(_) => None,
+        };
+        looks.push(Look { by, keys, fits: fitting(rows, &meant), seen });
+    }
+    let found = judge_exact(&Transactions { all, words }, &versions, &looks);
+    let (weakest, stronger) = found.missed();
+    let missed = weakest.into_iter().chain(stronger).collect();
+    let writes = |at: u32| history.versions.iter().any(|version| version.by == Some(at));
+    let is_late = |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
+    let (late, anomalies): (Vec<_>, Vec<_>) = found.anomalies.into_iter().partition(is_late);
+    let late = late.first().map(|it| against_time(history, it));
+    Verdict { findings: findings(&writes, anomalies), missed, late }
+}
+
+/// A cycle that needs real time, by the names of its sessions.
+fn against_time(history: &History, anomaly: &Anomaly) -> String {
+    let name = |at: u32| history.transactions.get(at as usize).map_or("", |it| &*it.session);
+    let told = anomaly.links.iter().map(|link| {
+        let (from, to, row) = (name(link.from), name(link.to), &link.key);
+        match link.how {
+            Dependence::Replaced => format!("{to} replaced the {row} of {from}"),
+            Dependence::Read => format!("{to} read the {row} of {from}"),
+            Dependence::Outdated | Dependence::Appeared => {
+                format!("{from} missed the {row} of {to}")
+            }
+            Dependence::Later => format!("{to} began after {from} had committed"),
+        }
+    });
+    format!("{}: {}", anomaly.name, told.collect::<Vec<_>>().join(", "))
+}
+
+/// The rows that a step looks for, if it looks.
+pub(super) fn looked_for(step: &Step) -> Option<Rows> {
+    match step {
+        Step::Read(rows, _) | Step::Write(rows, _) | Step::Remove(rows) => Some(rows.clone()),
+        Step::Insert(name, _) => Some(Rows::Named(Vec::from([name.clone()]))),
+        Step::Begin(_)
+        | Step::ReadOnly(..)
+        | Step::Commit
+        | Step::Abort
+        | Step::Savepoint(_)
+        | Step::RollbackTo(_)
+        | Step::Release(_) => None,
+    }
+}
+
+/// Whether a row of that name and value fits.
+fn fitting(
+    rows: Rows,
+    meant: &PagedMap<Symbol, (Rc<str>, i64)>,
+) -> impl Fn(Symbol, Symbol) -> bool + '_ {
+    move |key, value| {
+        let (name, number) = (meant.get(&key), meant.get(&value));
+        let number = number.map_or(0, |(_, number)| *number);
+        match &rows {
+            Rows::All => true,
+            Rows::Named(names) => name.is_some_and(|(name, _)| names.contains(name)),
+            Rows::Value(wanted) => number == *wanted,
+            Rows::Multiple(of) => number.checked_rem(*of) == Some(0),
+        }
+    }
+}
+
+/// What was found by its common names. A cycle that a lost update makes says no more than that.
+pub(super) fn findings(writes: &dyn Fn(u32) -> bool, anomalies: Vec<Anomaly>) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = Vec::new();
+    for Anomaly { name, links, .. } in anomalies {
+        // These only narrow down another one, and show in the levels that are ruled out.
+        if matches!(name, "G-cursor" | "G-monotonic" | "G-MSR" | "predicate-read-miss") {
+            continue;
+        }
+        let mut rows: Vec<String> = Vec::new();
+        for link in links.iter().filter(|link| !link.key.is_empty()) {
+            if !rows.contains(&link.key) {
+                rows.push(link.key.clone());
+            }
+        }
+        order::sort(&mut rows);
+        let phenomenon = phenomenon(writes, name, &links, rows.len());
+        findings.push(Finding { phenomenon, name, rows, links });
+    }
+    let lost = findings.iter().find(|it| it.phenomenon == Phenomenon::LostUpdate);
+    let lost = lost.map(|it| it.rows.clone());
+    findings.retain(|it| it.phenomenon != Phenomenon::FuzzyRead || Some(&it.rows) != lost.as_ref());
+    order::sort_by_key(&mut findings, |it| it.phenomenon);
+    findings
+}
+
+fn phenomenon(writes: &dyn Fn(u32) -> bool, name: &str, links: &[Link], rows: usize) -> Phenomenon {
+    match name {
+        "G0" => Phenomenon::DirtyWrite,
+        "G1a" => Phenomenon::DirtyRead,
+        "G1b" => Phenomenon::IntermediateRead,
+        "G1c" => Phenomenon::CircularFlow,
+        "lost-update" => Phenomenon::LostUpdate,
+        "G-single-item" if rows == 1 => Phenomenon::FuzzyRead,
+        "G-single-item" => Phenomenon::ReadSkew,
+        "G-single" => Phenomenon::Phantom,
+        "G-nonadjacent" | "G-nonadjacent-item" => Phenomenon::LongFork,
+        "G2" if links.iter().any(|link| link.how == Dependence::Appeared) => {
+            Phenomenon::PhantomSkew
+        }
+        "G2-item" if links.iter().any(|link| !writes(link.from)) => Phenomenon::ReadOnly,
+        "G2-item" => Phenomenon::WriteSkew,
+        "unwritten-read" => Phenomenon::Vanished,
+        _ => Phenomenon::Other,
+    }
+}

@@ -1,0 +1,208 @@
+//! The traits that a lab crate implements.
+
+use super::{Known, Measure, Moment, Reads, Seen, Setup, Site, Watched};
+use crate::client::{Noted, Reply};
+use crate::metric::Common;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt::Debug;
+use core::hash::Hash;
+use shardlab_base::machine::Machine;
+use shardlab_base::text::Entry;
+use shardlab_base::told::{Mark, Told};
+use shardlab_base::{Form, NodeId, NodeTable};
+
+/// A kind of system that scenarios can run. Implemented by the lab's node state machine.
+pub trait Lab:
+    Machine<Reply = Reply, Note = Noted<Self::Event>, Timer: Copy> + Reads<Self::Event> + 'static
+{
+    /// The parsed cluster statement.
+    type Spec: Setup<Process = Self>;
+    /// Lab-specific trace events.
+    type Event: Clone + Debug + Hash;
+    /// Metrics of one cluster.
+    type Counts: Measure<Note = Self::Event> + Clone + Debug;
+    /// Invariant checker state of one cluster.
+    type Laws: Monitor<Self>;
+    /// Invariants that a scenario can assert.
+    type Law: Invariant<Self>;
+    /// Planted bugs that a scenario can enable.
+    type Bug: Copy;
+
+    /// Keywords and capabilities.
+    const INFO: &LabInfo;
+    /// Each planted bug with its keyword and description.
+    const BUGS: &[(Self::Bug, &str, &str)];
+    /// Formatting for the inspector and the timeline.
+    const FORMAT: Formatters<Self>;
+}
+
+/// Functions that present a lab's state and events to the user.
+pub struct Formatters<L: Lab> {
+    /// Node state.
+    pub state: fn(&L, &NodeTable) -> Vec<Field>,
+    /// Summary of a node's disk.
+    pub disk: fn(&L::Config, &L::Durable) -> Option<String>,
+    /// One-line description of a message.
+    pub message: fn(&L::Message, &NodeTable) -> String,
+    /// Name of a message's type.
+    pub message_kind: fn(&L::Message) -> &'static str,
+    /// Glyph that a message is drawn with.
+    pub message_form: fn(&L::Message) -> Form,
+    /// Purpose of a timer.
+    pub timer: fn(L::Timer) -> &'static str,
+    /// One-line description of a request.
+    pub request: fn(&L::Request) -> String,
+    /// Description of a trace event.
+    pub event: fn(&L::Event, &NodeTable) -> Told,
+    /// The `when` trigger that an event on the given node fires.
+    pub trigger: fn(&L::Event, NodeId) -> Option<Trigger>,
+    /// Timeline marker of an event.
+    pub mark: fn(&L::Event) -> Mark,
+}
+
+/// A label and its value.
+pub type Field = (String, String);
+
+/// A `when` keyword and the node that it refers to.
+pub type Trigger = (&'static str, NodeId);
+
+/// Observes the events of one cluster and records invariant violations.
+pub trait Monitor<L: Lab>: Clone + Debug + Default {
+    /// Processes one event.
+    fn read(
+        &mut self,
+        moment: Moment,
+        seen: Seen<'_, L::Event>,
+        site: &Site<'_, L>,
+        common: &mut Common,
+    ) -> Watched;
+}
+
+/// Checker state and metrics of one cluster of lab `L`.
+pub type Observed<'a, L> = Known<'a, <L as Lab>::Laws, <L as Lab>::Counts>;
+
+/// A property that a scenario can assert with `expect`.
+pub trait Invariant<L: Lab>: Copy + Debug {
+    /// Looks an invariant up by keyword.
+    fn named(word: &str) -> Option<Self>;
+    /// Whether the invariant is checked only at the end of a run.
+    fn is_at_end(self) -> bool;
+    /// Whether the invariant holds so far.
+    fn holds(self, cluster: Observed<'_, L>) -> bool;
+    /// The reason why the run has not exercised the invariant, if it has not.
+    fn idle(self, cluster: Observed<'_, L>) -> Option<&'static str>;
+    /// Describes the observations behind the verdict.
+    fn measured(self, clusters: &[Observed<'_, L>], nodes: &NodeTable) -> String;
+    /// Sequence numbers of the events that support the verdict.
+    fn evidence(self, clusters: &[Observed<'_, L>]) -> Vec<u32>;
+}
+
+/// A lab's keywords, and the capabilities that all of its clusters share.
+#[derive(Debug)]
+pub struct LabInfo {
+    /// Keywords that declare a cluster.
+    pub statements: &'static [Entry],
+    /// An example line for each of [`Self::statements`].
+    pub examples: &'static [Entry],
+    /// Options of the cluster statement.
+    pub options: &'static [Entry],
+    /// Options that may follow `no`.
+    pub negatable_options: &'static [Entry],
+    /// Read modes that may follow `reads`.
+    pub read_modes: &'static [Entry],
+    /// Per-operation modes that may follow `by`.
+    pub operation_modes: &'static [Entry],
+    /// Lab-specific commands. Each description ends with a colon and an example.
+    pub commands: &'static [Entry],
+    /// Events that `when` can wait for.
+    pub events: &'static [Entry],
+    /// Invariants that `expect` can assert.
+    pub invariants: &'static [Entry],
+    /// The invariant that is the conjunction of all the others; empty if there is none.
+    pub combined_invariant: &'static str,
+    /// Metrics that `expect` can compare.
+    pub metrics: &'static [Entry],
+    /// The metrics that are durations.
+    pub duration_metrics: &'static [&'static str],
+    /// The metrics that are meaningless without client operations.
+    pub operation_metrics: &'static [&'static str],
+    /// An `expect` line to suggest when a scenario has none.
+    pub suggested_expectation: &'static str,
+    /// Lab-specific faults that a nemesis can inject.
+    pub faults: &'static [&'static str],
+    /// Node names other than `n1`, `n2` and so on.
+    pub named_nodes: &'static [&'static str],
+    /// Plural noun for its clusters. Labs with the same noun share [`Self::max_clusters`].
+    pub plural: &'static str,
+    /// Limit per scenario.
+    pub max_clusters: usize,
+    /// The alternative to suggest when `traffic` does not apply.
+    pub traffic_hint: Option<&'static str>,
+    /// `load` applies.
+    pub holds_keys: bool,
+    /// `traffic` and client operations apply.
+    pub has_clients: bool,
+    /// Nodes are simulated, as opposed to only calculated.
+    pub has_machines: bool,
+    /// All keys are placed before the run starts.
+    pub is_surveyed: bool,
+    /// A placement strategy assigns keys to nodes.
+    pub places: bool,
+    /// The nodes form one consensus group that accepts membership commands.
+    pub votes: bool,
+    /// Writes are acknowledged without replicas that are down, so a nemesis counts such a replica
+    /// as a lost disk until it has caught up.
+    pub skips_down_replicas: bool,
+    /// Nodes can join.
+    pub grows: bool,
+    /// One event steps many Raft groups and costs several times the usual CPU time.
+    pub has_heavy_events: bool,
+}
+
+impl LabInfo {
+    /// Base value for struct update syntax: simulated nodes without keys, clients or keywords.
+    pub const DEFAULT: Self = Self {
+        statements: &[],
+        examples: &[],
+        options: &[],
+        negatable_options: &[],
+        read_modes: &[],
+        operation_modes: &[],
+        commands: &[],
+        events: &[],
+        invariants: &[],
+        combined_invariant: "",
+        metrics: &[],
+        duration_metrics: &[],
+        operation_metrics: &[],
+        suggested_expectation: "",
+        faults: &[],
+        named_nodes: &[],
+        plural: "clusters",
+        max_clusters: 16,
+        traffic_hint: None,
+        holds_keys: false,
+        has_clients: false,
+        has_machines: true,
+        is_surveyed: false,
+        places: false,
+        votes: false,
+        skips_down_replicas: false,
+        grows: true,
+        has_heavy_events: false,
+    };
+
+    /// The keyword by which messages refer to the lab.
+    #[must_use]
+    pub fn keyword(&self) -> &'static str {
+        self.statements.first().map_or("", |(word, _)| word)
+    }
+
+    /// The invariants that `invariant` combines; empty unless it is the combined one.
+    pub fn conjuncts(&self, invariant: &str) -> impl Iterator<Item = &'static str> + use<> {
+        let combined = self.combined_invariant;
+        let all = if invariant == combined { self.invariants } else { &[] };
+        all.iter().map(|(word, _)| *word).filter(move |word| *word != combined)
+    }
+}

@@ -1,0 +1,309 @@
+//! The erased state machine that the simulator runs, with its configuration and disk.
+
+use super::{Laws, Message, Note, Request, Timer, Typed};
+use crate::client::Reply;
+use crate::lab::{Field, Lab, Order, Setup};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::any::Any;
+use core::fmt::Debug;
+use core::ops::DerefMut;
+use dyn_clone::DynClone;
+use shardlab_base::machine::{Effect, Input, Machine, Turn};
+use shardlab_base::{NodeTable, Rng};
+use shardlab_storage::Item;
+
+handle! {
+    /// A running node of any lab.
+    Process(Box<dyn DynProcess>) for L
+}
+
+impl DerefMut for Process {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut *self.0
+    }
+}
+
+impl Machine for Process {
+    type Config = Config;
+    type Durable = Durable;
+    type Write = Write;
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request;
+    type Reply = Reply;
+    type Note = Note;
+
+    fn boot(config: &Config, durable: &Durable, turn: &mut Turn<'_, Self>) -> Self {
+        config.boot(durable, turn)
+    }
+
+    fn settle(durable: &mut Durable, write: Write) {
+        write.0.apply(durable);
+    }
+
+    #[inline]
+    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+        self.0.handle(input, turn);
+    }
+
+    fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
+        write.0.tear(rng)
+    }
+
+    fn new_disk(config: &Config) -> Durable {
+        config.new_disk()
+    }
+
+    fn wiped_disk(config: &Config) -> Durable {
+        config.wiped_disk()
+    }
+
+    fn corrupt(durable: &mut Durable, rng: &mut Rng) -> bool {
+        durable.0.as_mut().is_some_and(|disk| disk.corrupt(rng))
+    }
+
+    fn disk_bytes(durable: &Durable) -> u64 {
+        durable.0.as_ref().map_or(0, |disk| disk.bytes())
+    }
+
+    fn message_bytes(message: &Message) -> u64 {
+        message.bytes()
+    }
+
+    fn message_entries(message: &Message) -> u64 {
+        message.entries()
+    }
+
+    fn abridged(message: &Message, digest: u64) -> Option<Message> {
+        message.abridged(digest)
+    }
+
+    fn write_bytes(write: &Write) -> u64 {
+        write.0.bytes()
+    }
+
+    fn write_places(write: &Write) -> u32 {
+        write.0.places()
+    }
+}
+
+#[inline]
+fn erase_effect<L: Lab>(effect: Effect<L>) -> Effect<Process> {
+    match effect {
+        Effect::Send { to, message } => Effect::Send { to, message: Message::new::<L>(message) },
+        Effect::Arm { timer, after } => Effect::Arm { timer: Timer::new::<L>(timer), after },
+        Effect::Disarm(timer) => Effect::Disarm(Timer::new::<L>(timer)),
+        Effect::Fetch { timer, bytes } => Effect::Fetch { timer: Timer::new::<L>(timer), bytes },
+        Effect::Save(write) => Effect::Save(Write::new::<L>(write)),
+        Effect::Fence => Effect::Fence,
+        Effect::Reply { id, reply } => Effect::Reply { id, reply },
+        Effect::Note(note) => Effect::Note(Note::new::<L>(note)),
+        Effect::Halt => Effect::Halt,
+    }
+}
+
+#[inline]
+fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
+    Some(match input {
+        Input::Message { from, message } => {
+            Input::Message { from, message: message.into_inner::<L>()? }
+        }
+        Input::Timer(timer) => Input::Timer(timer.get::<L>()?),
+        Input::Request { id, request } => {
+            Input::Request { id, request: request.get::<L>()?.clone() }
+        }
+        Input::WriteFailed(error) => Input::WriteFailed(error),
+    })
+}
+
+/// Operations on a [`Process`].
+pub trait DynProcess: Any + Debug + DynClone {
+    /// Steps the machine. Inputs that belong to another lab are ignored.
+    fn handle(&mut self, input: Input<Process>, turn: &mut Turn<'_, Process>);
+    /// Node state for the inspector.
+    fn rows(&self, nodes: &NodeTable) -> Vec<Field>;
+    /// See [`Setup::prepare`].
+    fn prepare(&mut self, request: &Request, work: &mut u64) -> bool;
+    /// See [`Setup::preparing`].
+    fn preparing(&self) -> Option<(usize, usize)>;
+    /// See [`Setup::leads`].
+    fn leads(&self) -> Option<u32>;
+    /// See [`Setup::leads_group`].
+    fn leads_group(&self, name: &str) -> Option<u32>;
+    /// See [`Setup::in_line`].
+    fn in_line(&self) -> u64;
+    /// See [`Setup::signs`].
+    fn signs(&self) -> Vec<String>;
+}
+
+dyn_clone::clone_trait_object!(DynProcess);
+
+impl<L: Lab> DynProcess for Typed<L, L> {
+    fn handle(&mut self, input: Input<Process>, turn: &mut Turn<'_, Process>) {
+        if let Some(input) = downcast_input(input) {
+            turn.mapped(erase_effect::<L>, |turn| self.0.step(input, turn));
+        }
+    }
+
+    fn rows(&self, nodes: &NodeTable) -> Vec<Field> {
+        (L::FORMAT.state)(&self.0, nodes)
+    }
+
+    fn prepare(&mut self, request: &Request, work: &mut u64) -> bool {
+        request.get::<L>().is_none_or(|request| L::Spec::prepare(&mut self.0, request, work))
+    }
+
+    fn preparing(&self) -> Option<(usize, usize)> {
+        L::Spec::preparing(&self.0)
+    }
+
+    fn leads(&self) -> Option<u32> {
+        L::Spec::leads(&self.0)
+    }
+
+    fn leads_group(&self, name: &str) -> Option<u32> {
+        L::Spec::leads_group(&self.0, name)
+    }
+
+    fn in_line(&self) -> u64 {
+        L::Spec::in_line(&self.0)
+    }
+
+    fn signs(&self) -> Vec<String> {
+        L::Spec::signs(&self.0)
+    }
+}
+
+handle! {
+    /// The configuration of a node of any lab.
+    Config(Rc<dyn DynConfig>) for L::Config
+}
+
+/// Operations on a [`Config`].
+pub trait DynConfig: Any + Debug {
+    /// See [`Machine::boot`].
+    fn boot(&self, durable: &Durable, turn: &mut Turn<'_, Process>) -> Process;
+    /// See [`Machine::new_disk`].
+    fn new_disk(&self) -> Durable;
+    /// See [`Machine::wiped_disk`].
+    fn wiped_disk(&self) -> Durable;
+    /// Creates the invariant checker for the node's cluster.
+    fn new_monitor(&self) -> Laws;
+    /// Summary of the node's disk.
+    fn describe_disk(&self, durable: &Durable) -> Option<String>;
+    /// See [`Setup::preloaded`].
+    fn preloaded(&self) -> Option<Vec<Item>>;
+    /// See [`Setup::order`].
+    fn asked(&self, order: &Order) -> Option<Request>;
+}
+
+impl<L: Lab> DynConfig for Typed<L, L::Config> {
+    fn boot(&self, durable: &Durable, turn: &mut Turn<'_, Process>) -> Process {
+        let durable = durable.get::<L>().expect("a disk is created from its node's configuration");
+        Process::new(turn.mapped(erase_effect::<L>, |turn| L::boot(&self.0, durable, turn)))
+    }
+
+    fn new_disk(&self) -> Durable {
+        Durable::new::<L>(L::new_disk(&self.0))
+    }
+
+    fn wiped_disk(&self) -> Durable {
+        Durable::new::<L>(L::wiped_disk(&self.0))
+    }
+
+    fn new_monitor(&self) -> Laws {
+        Laws::new::<L>(L::Laws::default())
+    }
+
+    fn describe_disk(&self, durable: &Durable) -> Option<String> {
+        (L::FORMAT.disk)(&self.0, durable.get::<L>()?)
+    }
+
+    fn preloaded(&self) -> Option<Vec<Item>> {
+        L::Spec::preloaded(&self.0)
+    }
+
+    fn asked(&self, order: &Order) -> Option<Request> {
+        L::Spec::order(order).map(Request::new::<L>)
+    }
+}
+
+/// The disk of a node of any lab. The default value belongs to no lab.
+#[derive(Clone, Debug, Default)]
+pub struct Durable(Option<Box<dyn DynDurable>>);
+
+impl Durable {
+    fn new<L: Lab>(durable: L::Durable) -> Self {
+        Self(Some(Box::new(Typed::<L, _>::new(durable))))
+    }
+
+    /// The typed disk, if it belongs to lab `L`.
+    #[must_use]
+    pub fn get<L: Lab>(&self) -> Option<&L::Durable> {
+        Typed::<L, _>::downcast(self.0.as_deref()?)
+    }
+
+    /// Modifies the disk, if it belongs to lab `L`.
+    pub fn update<L: Lab>(&mut self, update: impl FnOnce(&mut L::Durable)) {
+        if let Some(disk) = self.0.as_deref_mut().and_then(|it| Typed::<L, _>::downcast_mut(it)) {
+            update(disk);
+        }
+    }
+}
+
+trait DynDurable: Any + Debug + DynClone {
+    fn corrupt(&mut self, rng: &mut Rng) -> bool;
+    fn bytes(&self) -> u64;
+}
+
+dyn_clone::clone_trait_object!(DynDurable);
+
+impl<L: Lab> DynDurable for Typed<L, L::Durable> {
+    fn corrupt(&mut self, rng: &mut Rng) -> bool {
+        L::corrupt(&mut self.0, rng)
+    }
+
+    fn bytes(&self) -> u64 {
+        L::disk_bytes(&self.0)
+    }
+}
+
+/// A disk write of any lab.
+#[derive(Clone, Debug)]
+pub struct Write(Box<dyn DynWrite>);
+
+impl Write {
+    fn new<L: Lab>(write: L::Write) -> Self {
+        Self(Box::new(Typed::<L, _>::new(write)))
+    }
+}
+
+trait DynWrite: Debug + DynClone {
+    fn apply(self: Box<Self>, durable: &mut Durable);
+    fn tear(self: Box<Self>, rng: &mut Rng) -> Option<Write>;
+    fn bytes(&self) -> u64;
+    fn places(&self) -> u32;
+}
+
+dyn_clone::clone_trait_object!(DynWrite);
+
+impl<L: Lab> DynWrite for Typed<L, L::Write> {
+    fn apply(self: Box<Self>, durable: &mut Durable) {
+        durable.update::<L>(|disk| L::settle(disk, self.0));
+    }
+
+    fn tear(self: Box<Self>, rng: &mut Rng) -> Option<Write> {
+        L::tear(self.0, rng).map(Write::new::<L>)
+    }
+
+    fn bytes(&self) -> u64 {
+        L::write_bytes(&self.0)
+    }
+
+    fn places(&self) -> u32 {
+        L::write_places(&self.0)
+    }
+}

@@ -1,0 +1,14 @@
+//! Runs scenarios on any set of labs.
+//!
+//! [`scenario`] parses the text and [`session`] runs it. [`lab`] is the interface that lab crates
+//! implement, with [`client`] and [`metric`] as shared parts. This crate depends on no lab: callers
+//! pass a [`lab::Registry`].
+#![no_std]
+
+extern crate alloc;
+
+pub mod client;
+pub mod lab;
+pub mod metric;
+pub mod scenario;
+pub mod session;

@@ -1,0 +1,55 @@
+//! Since when keys are unavailable, and for how long they were.
+
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_base::paged::{PagedMap, PagedSet};
+
+/// Since when each key is unavailable, by its place.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Dark {
+    pub(super) since: Rc<PagedMap<u64, Time>>,
+    /// How many have been so since each moment.
+    moments: PagedMap<Time, u32>,
+    /// The longest that one was until it came back.
+    longest: u64,
+}
+
+impl Dark {
+    pub(super) fn begin(&mut self, position: u64, now: Time) {
+        if Rc::make_mut(&mut self.since).insert(position, now).is_none() {
+            *self.moments.of(now) += 1;
+        }
+    }
+
+    pub(super) fn end(&mut self, position: u64, now: Time) {
+        let Some(since) = Rc::make_mut(&mut self.since).remove(&position) else { return };
+        self.longest = self.longest.max(now.since(since).0);
+        if let Some(count) = self.moments.get_mut(&since) {
+            *count -= 1;
+            if *count == 0 {
+                self.moments.remove(&since);
+            }
+        }
+    }
+
+    /// Just these are unavailable now.
+    pub(super) fn set(&mut self, positions: &PagedSet<u64>, now: Time) {
+        let back: Vec<u64> =
+            self.since.keys().copied().filter(|position| !positions.contains(position)).collect();
+        for position in back {
+            self.end(position, now);
+        }
+        for position in positions.iter() {
+            if !self.since.contains_key(position) {
+                self.begin(*position, now);
+            }
+        }
+    }
+
+    /// The longest time for which one of them was unavailable, or still is.
+    pub(super) fn longest(&self, now: Time) -> u64 {
+        let open = self.moments.keys().next().map_or(0, |since| now.since(*since).0);
+        self.longest.max(open)
+    }
+}

@@ -1,0 +1,247 @@
+//! Where keys come from: a pattern, the text itself, or a file that is kept beside it.
+
+use crate::client::pattern::Pattern;
+use crate::scenario::{LoadSource, LoadSpec, Scenario};
+use alloc::borrow::Cow;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::paged::PagedMap;
+use shardlab_base::text::csv::{Column, column_of};
+use shardlab_placement::keys::{Filling, KeySet};
+use shardlab_placement::site::Site;
+use shardlab_storage::Key;
+
+/// Files by name, as they were given.
+pub type Files = PagedMap<String, Rc<[u8]>>;
+
+/// More keys of one file than this are not read.
+pub const FILE_KEYS_MAX: usize = 2_000_000;
+
+/// The keys that a load brings, as bytes.
+pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
+    let (mut pattern, mut these, mut lines) = (None, [].iter(), None);
+    match &load.source {
+        LoadSource::Pattern(text) => pattern = Some((text, 0..u64::from(load.count))),
+        LoadSource::These(keys) => these = keys.iter(),
+        LoadSource::File { name, column } => {
+            lines = files.get(name).map(|bytes| column_of(bytes, column));
+        }
+    }
+    let made = pattern.into_iter().flat_map(|(text, numbers)| {
+        let pattern = Pattern::new(text, load.count);
+        numbers.map(move |number| Cow::Owned(pattern.text(number).into_bytes()))
+    });
+    let read = lines.into_iter().flatten().take(FILE_KEYS_MAX).map(Cow::Owned);
+    made.chain(these.map(|key| Cow::Borrowed(key.as_bytes()))).chain(read)
+}
+
+/// Of a larger file, traffic knows so many rows, evenly spread over it.
+const ROWS_MAX: usize = 20_000;
+
+/// The keys that files bring, row by row, so that what stands there often comes often. Nothing if no file is there.
+pub fn rows(scenario: &Scenario, files: &Files) -> Vec<Key> {
+    let mut rows = Vec::new();
+    for load in &scenario.loads {
+        let LoadSource::File { name, column } = &load.source else { continue };
+        let Some(bytes) = files.get(name) else { continue };
+        let mut reader = Column::new(bytes, column);
+        let mut rest = &bytes[..];
+        // Whoever skips a part goes on with the row behind it.
+        let skipped = (bytes.len() / ROWS_MAX).saturating_sub(ROW);
+        while let Some(cell) = reader.next(&mut rest, true) {
+            rows.push(Key::new(&String::from_utf8_lossy(cell)));
+            if skipped > 0 {
+                let next = rest.iter().skip(skipped).position(|byte| *byte == b'\n');
+                let Some(next) = next else { break };
+                reader.begin_row();
+                rest = &rest[skipped + next + 1..];
+            }
+        }
+    }
+    rows
+}
+
+/// About how long a row is.
+const ROW: usize = 64;
+
+/// A place among the keys of several loads, to go on from.
+#[derive(Clone, Debug, Default)]
+pub struct Cursor {
+    /// The load that is read, how many of its keys were, and what reads it.
+    load: usize,
+    taken: usize,
+    reader: Option<Reader>,
+    text: Vec<u8>,
+}
+
+impl Cursor {
+    /// The next key: the place of its load, its number among that load's keys, and its bytes.
+    pub fn next<'c>(
+        &'c mut self,
+        loads: &[&'c LoadSpec],
+        files: &Files,
+    ) -> Option<(usize, usize, &'c [u8])> {
+        loop {
+            let load = *loads.get(self.load)?;
+            let reader = self.reader.get_or_insert_with(|| Reader::of(load, files));
+            let found = match (reader, &load.source) {
+                (Reader::Pattern(pattern), _) if self.taken < load.count as usize => {
+                    self.text.clear();
+                    pattern.write(self.taken as u64, &mut self.text);
+                    true
+                }
+                (Reader::These, LoadSource::These(keys)) => self.taken < keys.len(),
+                (Reader::File { bytes, at, column }, _) if self.taken < FILE_KEYS_MAX => {
+                    self.text.clear();
+                    let mut rest = &bytes[*at..];
+                    let cell = column.next(&mut rest, true);
+                    let found = cell.map(|cell| self.text.extend_from_slice(cell)).is_some();
+                    *at = bytes.len() - rest.len();
+                    found
+                }
+                _ => false,
+            };
+            if found {
+                break;
+            }
+            self.skip_load();
+        }
+        let (load, number) = (self.load, self.taken);
+        self.taken += 1;
+        let key = match &loads[load].source {
+            LoadSource::These(keys) => keys[number].as_bytes(),
+            LoadSource::Pattern(_) | LoadSource::File { .. } => &self.text[..],
+        };
+        Some((load, number, key))
+    }
+
+    /// Goes over to the next load.
+    pub fn skip_load(&mut self) {
+        (self.load, self.taken, self.reader) = (self.load + 1, 0, None);
+    }
+}
+
+/// The keys of a survey while they are gathered, some at a time.
+#[derive(Clone, Debug, Default)]
+pub struct Gathering {
+    set: Filling,
+    cursor: Cursor,
+}
+
+#[derive(Clone, Debug)]
+enum Reader {
+    Pattern(Pattern),
+    These,
+    /// The file, how far it is read, and what reads it.
+    File {
+        bytes: Rc<[u8]>,
+        at: usize,
+        column: Box<Column>,
+    },
+}
+
+impl Gathering {
+    /// How many keys there are so far.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.set.len()
+    }
+
+    /// Gathers at most so many further keys; the whole set once there are no more.
+    pub fn more(&mut self, loads: &[&LoadSpec], files: &Files, most: usize) -> Option<KeySet> {
+        for _ in 0..most {
+            let Some((.., key)) = self.cursor.next(loads, files) else {
+                return Some(core::mem::take(&mut self.set).finish());
+            };
+            if !self.set.push(key) {
+                self.cursor.skip_load();
+            }
+        }
+        None
+    }
+}
+
+impl Reader {
+    fn of(load: &LoadSpec, files: &Files) -> Self {
+        match &load.source {
+            LoadSource::Pattern(text) => Self::Pattern(Pattern::new(text, load.count)),
+            LoadSource::These(_) => Self::These,
+            LoadSource::File { name, column } => match files.get(name) {
+                Some(bytes) => Self::File {
+                    bytes: bytes.clone(),
+                    at: 0,
+                    column: Box::new(Column::new(bytes, column)),
+                },
+                None => Self::These,
+            },
+        }
+    }
+}
+
+/// The loads that bring a cluster its keys.
+#[must_use]
+pub fn loads_of<'s>(scenario: &'s Scenario, cluster: &str) -> Vec<&'s LoadSpec> {
+    let fits = |load: &&LoadSpec| load.cluster.as_ref().is_none_or(|name| name == cluster);
+    scenario.loads.iter().filter(fits).collect()
+}
+
+/// All keys of a cluster.
+#[must_use]
+pub fn key_set(scenario: &Scenario, cluster: &str, files: &Files) -> KeySet {
+    let mut gathering = Gathering::default();
+    let loads = loads_of(scenario, cluster);
+    loop {
+        if let Some(set) = gathering.more(&loads, files, usize::MAX) {
+            return set;
+        }
+    }
+}
+
+/// Where a node of that name stands.
+#[must_use]
+pub fn site(scenario: &Scenario, short: &str, full: &str) -> Site {
+    let mut site = Site::default();
+    for (number, spec) in (1..).zip(&scenario.sites) {
+        if spec.nodes.iter().any(|name| name == short || name == full) {
+            *(if spec.region { &mut site.region } else { &mut site.rack }) = number;
+        }
+    }
+    site
+}
+
+/// So much of a file says whether a column is there.
+const HEAD: usize = 65_536;
+
+/// True if a table has no cell in a column.
+#[must_use]
+pub fn lacks(table: &[u8], column: &str) -> bool {
+    let mut head = &table[..table.len().min(HEAD)];
+    Column::new(head, column).next(&mut head, true).is_none()
+}
+
+/// Files that are there, each with a column that a scenario needs and that it lacks.
+#[must_use]
+pub fn missing_columns(scenario: &Scenario, files: &Files) -> Vec<(String, String)> {
+    let missing = |load: &LoadSpec| {
+        let LoadSource::File { name, column } = &load.source else { return None };
+        lacks(files.get(name)?, column).then(|| (name.clone(), column.clone()))
+    };
+    scenario.loads.iter().filter_map(missing).collect()
+}
+
+/// Files that a scenario needs and that are not there.
+#[must_use]
+pub fn missing(scenario: &Scenario, files: &Files) -> Vec<String> {
+    let mut names = Vec::new();
+    for load in &scenario.loads {
+        if let LoadSource::File { name, .. } = &load.source
+            && !files.contains_key(name)
+            && !names.contains(name)
+        {
+            names.push(name.clone());
+        }
+    }
+    names
+}

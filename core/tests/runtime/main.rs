@@ -1,0 +1,5 @@
+//! Tests of the runtime that need the built-in labs.
+
+mod registry;
+mod scenario;
+mod session;

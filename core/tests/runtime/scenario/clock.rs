@@ -1,0 +1,28 @@
+use shardlab::LABS;
+use shardlab::scenario::parse;
+
+#[test]
+fn clocks_that_outrun_a_lease_are_remarked_where_they_are_set() {
+    for (text, line) in [
+        ("raft 3 nodes, reads lease\nat 1s drift n1 -50%", Some(2)),
+        ("raft 3 nodes, reads lease\nat 1s drift leader -50%", Some(2)),
+        ("raft 3 nodes, lease 140ms\nat 1s drift n1 -45%\nat 2s c1: get x by lease", Some(2)),
+        ("raft 3 nodes, lease 140ms\nat 1s drift n1 -45%\nat 2s c1: get x", None),
+        ("raft 3 nodes, reads lease\nclock n2 drift 50%", Some(2)),
+        ("raft 3 nodes, reads lease\nat 1s drift n1 -30%\nat 2s drift n2 20%", Some(3)),
+        ("raft a: 3 nodes, reads lease\nraft b: 3 nodes\nat 1s drift a.n1 -50%", Some(3)),
+        ("raft a: 3 nodes, reads lease\nraft b: 3 nodes\nat 1s drift b.n1 -50%", None),
+        ("raft 3 nodes, reads lease\nat 1s drift n1 -5%", None),
+        ("raft 3 nodes, reads lease\ndrift n1 n2 n3 -50%", None),
+        ("raft 3 nodes\nat 1s drift n1 -50%", None),
+        ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect not linearizable", None),
+        ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect linearizable", Some(2)),
+        ("ring 3 nodes\nat 1s drift n1 -50%", None),
+        ("raft 3 nodes, reads lease\nnemesis drift", None),
+    ] {
+        let (_, problems) = parse(LABS, &format!("{text}\n"));
+        let found = problems.iter().find(|it| it.message.contains("can last"));
+        assert_eq!(found.map(|it| it.line), line, "{text}: {problems:?}");
+        assert!(found.is_none_or(|it| it.mild), "it is no error");
+    }
+}

@@ -1,0 +1,36 @@
+use shardlab::LABS;
+use shardlab::base::paged::PagedSet;
+use shardlab::scenario::interleave::*;
+use shardlab::scenario::parse;
+
+const TEXT: &str = "database x = 1\nt1: read x\nafter 0ms say \"Now.\"\nt1: write x = 2\nt2: read x\n\
+                    t1: commit\nt2: commit\nend 8s\nexpect serializable\n";
+
+#[test]
+fn each_order_comes_once() {
+    let all = Interleavings::of(LABS, TEXT).expect("two sessions");
+    assert_eq!(all.total(), 10);
+    let texts: PagedSet<String> = (0..10).map(|at| all.text(at, false)).collect();
+    assert_eq!(texts.len(), 10);
+    for text in texts.iter() {
+        assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
+        let place = |line: &str| text.find(line).expect("it is there");
+        assert!(place("t1: read x") < place("t1: write") && place("t1: write") < place("t1: c"));
+        assert!(place("t2: read x") < place("t2: commit") && !text.contains("say"));
+        assert_eq!(parse(LABS, text).1, []);
+    }
+}
+
+#[test]
+fn any_order_can_be_drawn() {
+    let all = Interleavings::of(LABS, TEXT).expect("two sessions");
+    let mut counts: shardlab::base::paged::PagedMap<String, u32> = Default::default();
+    (0..2_000).for_each(|at| *counts.of(all.text(at, true)) += 1);
+    assert_eq!(counts.len(), 10);
+    assert!(counts.values().all(|count| (120..300).contains(count)), "{counts:?}");
+}
+
+#[test]
+fn a_single_session_has_no_interleavings() {
+    assert!(Interleavings::of(LABS, "database x = 1\nt1: read x\nend 2s\n").is_none());
+}

@@ -1,0 +1,12 @@
+mod book;
+mod clock;
+mod cluster;
+mod effect;
+mod expectation;
+mod interleave;
+mod nemesis;
+mod nemesis_idle;
+mod parse;
+mod table;
+mod vary;
+mod work;

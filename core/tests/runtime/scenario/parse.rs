@@ -1,0 +1,104 @@
+use shardlab::LABS;
+use shardlab::scenario::parse::*;
+
+#[test]
+fn mistakes_are_told_in_their_place_with_what_was_probably_meant() {
+    for (text, marked, meant, mild) in [
+        ("network latency 1ms, bandwith 5kB/s", "bandwith", "bandwidth", false),
+        ("ring a: 2 nodes\nexpect lost == 0", "==", "=", false),
+        ("ring a: 2 nodes\nexpect lost => 1", "=>", ">=", false),
+        ("ring one: 2 nodes\nexpect moved(on) < 5%", "on", "one", false),
+        ("ring one: 2 nodes\nexpect not durable(ine)", "ine", "one", false),
+        ("ring b: 2 nodes\nc1: gett x", "gett", "get", false),
+        ("ring b: 2 nodes\nb: jion n5", "jion", "join", false),
+        ("ring 2 nodes\ndisk n1 deepth 3", "deepth", "depth", false),
+        ("ring 2 nodes\ndisk deepth 3", "deepth", "depth", false),
+        ("ring 2 nodes\ndisk n1 none", "none", "", false),
+        ("ring 2 nodes\ndisk n1 3", "3", "", false),
+        ("ring 2 nodes\ndisk n1", "n1", "", false),
+        ("ring 2 nodes\nnode n1 cpu 50us", "cpu", "", false),
+        ("ring 2 nodes\nclock n1 40ms", "40ms", "", false),
+        ("ring 2 nodes\ndisk n1 deepth none", "deepth", "depth", false),
+        ("ring 2 nodes\ngroup left: n1\nat 0s disk left 3", "3", "", false),
+        ("ring 2 nodes\ngroup left: n1\nlink n2 | left 5ms", "5ms", "", false),
+        ("ring 2 nodes\nat 0s node n1 cpu 50us", "cpu", "", false),
+        ("ring 2 nodes\nlink n1 n2 none", "none", "", false),
+        ("ring 2 nodes\ntraffic 20 clints", "clints", "", false),
+        ("raft 5 vnodes", "vnodes", "", false),
+        ("ids ulid, 7 apples", "apples", "", false),
+        ("ring 2 nodes\nlink n1 n2 los 5%", "los", "loss", false),
+        ("ring 2 nodes\nend 3s\nend 4s", "end 4s", "", true),
+        ("title one\nring 2 nodes\ntitle   zwölf → ende \r", "title   zwölf → ende", "", true),
+        ("title one\nring 2 nodes\ntitle a\n  and ö", "title a\n  and ö", "", true),
+        ("ring 2 nodes\nexpect lost(c) = 0", "c", "", false),
+        ("ring 2 nodes\nregion us: n1 n7", "n7", "", false),
+        ("ring 2 nodes\ngroup g: n1\ngroup g: n2", "g", "", false),
+        ("ring 2 nodes\nrack g: n1\nregion g: n2", "g", "", false),
+        ("ring 2 nodes\nrack n1: n2", "n1", "", false),
+        ("ring 2 nodes\nexpect elections = 0", "expect elections = 0", "", true),
+        ("ring 2 nodes\nnemesis crash, from 25s", "25s", "", false),
+        ("ring 2 nodes\nnemesis crash, every 2s..1s", "2s..1s", "", false),
+        ("ring 2 nodes\nnemesis crash, every 0ms", "0ms", "", false),
+        ("raft 3 nodes\nregion us: n1 n2\ntransfer leader to us", "us", "", false),
+        ("place directory, 3 nodes\ngroup l: n1 n2\nmove a to l", "l", "", false),
+        ("ring a: 2 nodes\nend 3s\nat 5s crash n1", "at 5s crash n1", "", true),
+    ] {
+        let (_, problems) = parse(LABS, text);
+        let found: Vec<_> = problems
+            .iter()
+            .map(|one| {
+                let marked = &text[one.start as usize..one.end as usize];
+                (marked, one.suggestion.as_deref().unwrap_or(""), one.mild)
+            })
+            .collect();
+        assert_eq!(found, [(marked, meant, mild)], "{text}");
+    }
+}
+
+#[test]
+fn none_takes_everything_back_that_can_be_given() {
+    for (none, same) in [
+        ("disk n1 write none, sync none, fails none", "disk n1 write 0ms, sync 0ms, fails 0%"),
+        ("disk lie none", "disk honest"),
+        ("node n1 slow none", "node n1 slow 1x"),
+        ("network latency none, loss none", "network latency 0ms, loss 0%"),
+        ("link n1 n2 reorder none, slow none", "link n1 n2 reorder 0%, slow 1x"),
+        ("lose none", "lose 0%"),
+        ("lose n1 -> n2 none", "lose n1 -> n2 0%"),
+        ("duplicate n1 -> n2 none", "duplicate n1 -> n2 0%"),
+        ("slow n1 none", "slow n1 1x"),
+        ("skew n1 +60s", "skew n1 60s"),
+        ("clock n1 drift none", "clock n1 drift 0%"),
+        ("drift n1 none", "drift n1 0%"),
+    ] {
+        let command = |text: &str| {
+            let (scenario, problems) = parse(LABS, &format!("ring 3 nodes\n{text}"));
+            assert!(problems.is_empty(), "{text}: {problems:?}");
+            scenario.statements[0].what.clone()
+        };
+        assert_eq!(command(none), command(same), "{none}");
+    }
+}
+
+#[test]
+fn what_a_nemesis_does_wrong_is_said_once() {
+    for (text, said) in [
+        ("ring 3 nodes\nnemesis transfer campaign, every 10ms", "Only the nodes of a \"raft\""),
+        ("raft 3 nodes\nend 2s\nnemesis crash, every 10ms", "will not happen"),
+        ("ring 3 nodes\ncrash n9 n9", "Nothing is called"),
+    ] {
+        let (scenario, problems) = parse(LABS, text);
+        assert!(scenario.statements.len() > 5 || text.contains("n9"), "{text}");
+        assert_eq!(problems.len(), 1, "{text}: {problems:?}");
+        assert!(problems[0].message.contains(said), "{text}: {problems:?}");
+    }
+}
+
+#[test]
+fn a_statement_that_reads_otherwise_than_it_runs_is_left_out() {
+    let text = "title  שלום\nseed 7\nat 1s say \"a \u{202e}b\"\nat 2s say \"مرحبا\"\n";
+    let (scenario, problems) = parse(LABS, text);
+    assert_eq!((scenario.title.as_str(), scenario.statements.len()), ("שלום", 1));
+    assert_eq!(problems.iter().map(|it| it.line).collect::<Vec<_>>(), [3]);
+    assert!(problems[0].message.contains("U+202E"));
+}

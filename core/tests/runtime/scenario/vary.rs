@@ -1,0 +1,58 @@
+use shardlab::LABS;
+use shardlab::scenario::vary::*;
+
+fn first(text: &str) -> String {
+    variants(LABS, text).into_iter().next().map(|(_, text)| text).unwrap_or_default()
+}
+
+#[test]
+fn each_value_gives_a_text_of_its_own() {
+    let text = "vary nodes 1..8\nraft a: 3 nodes, reads log\nring b: 3 nodes, 3 replicas\nexpect nodes = 3\n";
+    let all = variants(LABS, text);
+    let values: Vec<&str> = all.iter().map(|(value, _)| value.as_str()).collect();
+    assert_eq!(values, ["1", "2", "4", "8"]);
+    assert_eq!(
+        all[3].1,
+        "raft a: 8 nodes, reads log\nring b: 8 nodes, 3 replicas\nexpect nodes = 3\n"
+    );
+}
+
+#[test]
+fn the_amount_is_found_on_either_side() {
+    for (text, wanted) in [
+        ("disk write 200us sync 2ms\nvary sync 9ms 8ms", "disk write 200us sync 9ms\n"),
+        (
+            "network latency 1ms..2ms, loss 1%\nvary latency 5ms 6ms\n",
+            "network latency 5ms, loss 1%\n",
+        ),
+        ("raft 3 nodes, reads log\nvary reads index lease\n", "raft 3 nodes, reads index\n"),
+        (
+            "ring 3 nodes\ntraffic c: 10/s, 50% get 50% put\nvary rate 20/s 30/s",
+            "ring 3 nodes\ntraffic c: 20/s, 50% get 50% put\n",
+        ),
+        (
+            "ring 3 nodes\ntraffic c: 10/s, 50% get 50% put\nvary get 20% 30%",
+            "ring 3 nodes\ntraffic c: 10/s, 20% get 50% put\n",
+        ),
+        ("seed 7\nvary seed 1 2", "seed 1\n"),
+    ] {
+        assert_eq!(first(text), wanted);
+    }
+}
+
+#[test]
+fn what_cannot_vary_is_told() {
+    for (text, told) in [
+        ("ring 3 nodes\nvary clients 1 2", "Nothing in this text has \"clients\""),
+        ("ring 3 nodes\nvary nodes 1", "Write two or more"),
+        ("ring 3 nodes\nvary nodes 1 2\nvary nodes 1 2", "One quantity"),
+        ("ring 3 nodes\nvary", "what varies"),
+    ] {
+        let (_, problems) = shardlab::scenario::parse(LABS, text);
+        assert!(
+            problems.iter().any(|problem| problem.message.contains(told)),
+            "{text}: {problems:?}"
+        );
+    }
+    assert!(variants(LABS, "ring 3 nodes").is_empty());
+}

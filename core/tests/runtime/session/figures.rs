@@ -1,0 +1,370 @@
+//! Figures that an audit found wrong, each beside what it must be.
+
+use super::stumbles::verdicts;
+use super::whole;
+use shardlab::LABS;
+use shardlab::base::Time;
+use shardlab::scenario::Edit;
+use shardlab::session::Session;
+
+/// Every expectation of a text holds.
+fn holds(text: &str) {
+    for verdict in verdicts(text) {
+        assert_eq!(verdict.holds, Some(true), "{text}\n{verdict:?}");
+    }
+}
+
+#[test]
+fn reads_of_a_busy_client_are_charged_whole() {
+    // Two hundred reads are under way at any time, so some have been asked for and not answered at the end.
+    holds(
+        "seed 1\nend 4s\nnetwork latency 100ms\nring a: 3 nodes\nload 300 keys \"u{n}\"\n\
+         traffic c: 1000/s, 100% get, keys uniform, 1 clients\nexpect messages per read in 2..2.15\n",
+    );
+}
+
+#[test]
+fn a_key_is_unavailable_for_as_long_as_it_is_itself() {
+    // Somebody is away all the time from 1 s to 5 s, but nobody for more than two seconds.
+    holds(
+        "seed 1\nend 8s\nring 3 nodes\nload 300 keys \"u{n}\"\nat 1s crash n1\nat 2900ms crash n2\n\
+         at 3s restart n1\nat 5s restart n2\nexpect unavailable-time in 2s..2500ms\n",
+    );
+}
+
+#[test]
+fn a_node_without_keys_counts_where_keys_are_placed() {
+    let list = "list a: 3 nodes, eu on n1, us on n2, ap on n3\nload 300 keys \"eu:{n}\"\n";
+    holds(&format!("end 2s\n{list}expect balance = 3\nexpect spread > 1\n"));
+    // One that has left does not.
+    holds("end 9s\nring 3 nodes\nload 900 keys \"u{n}\"\nat 1s leave n3\nexpect balance < 1.5\n");
+}
+
+#[test]
+fn weights_count_only_where_they_mean_something() {
+    for strategy in ["jump", "anchor", "multiprobe", "modulo", "bounded"] {
+        holds(&format!(
+            "place a: {strategy}, 4 nodes\nload 20000 keys \"u{{n}}\"\nat 1s weight n1 3\n\
+             expect moved = 0\nexpect expected-moved = 0\nexpect balance < 1.3\n"
+        ));
+    }
+    holds(
+        "place a: rendezvous, 4 nodes\nload 20000 keys \"u{n}\"\nat 1s weight n1 3\n\
+         expect moved in 23%..27%\nexpect expected-moved = 25%\nexpect balance < 1.1\n",
+    );
+}
+
+#[test]
+fn nothing_is_expected_to_move_where_somebody_decides() {
+    let text = "place a: range, 4 nodes\nload 5000 keys \"u{n}\"\nat 1s join n5\n";
+    let all = super::whole(text).final_metrics();
+    assert!(all.iter().any(|it| it.name == "moved" && it.value > 0));
+    assert!(all.iter().all(|it| it.name != "expected-moved"));
+}
+
+#[test]
+fn what_is_expected_to_move_is_what_moves() {
+    for (strategy, changes) in [
+        ("jump, 5 nodes", "at 1s leave n2\nat 2s leave n5"),
+        ("cassandra, 4 nodes", "at 1s join n5"),
+        ("skeleton, 12 nodes", "at 1s leave n2"),
+        ("anchor, 4 nodes", "at 1s join n5 n6 n7 n8\nat 2s join n9"),
+        ("modulo, 4 nodes", "at 1s join n5"),
+        ("rendezvous, 4 nodes", "at 1s leave n2"),
+    ] {
+        let text = format!(
+            "place a: {strategy}\nload 50000 keys \"u{{n}}\"\n{changes}\nexpect moved = 0\n"
+        );
+        let session = super::whole(&text);
+        let figure = |name: &str| {
+            let all = session.final_metrics();
+            let found = all.iter().find(|metric| metric.name == name);
+            found.map_or(0, |metric| metric.value)
+        };
+        let (moved, expected) = (figure("moved"), figure("expected-moved"));
+        let off = (moved - expected).abs();
+        assert!(moved > 0 && off < 15_000, "{strategy}: {moved} beside {expected}");
+    }
+}
+
+#[test]
+fn a_question_within_one_partition_asks_its_nodes_only() {
+    holds(
+        "place a: layered, 8 nodes, region by eu us, user hash 2\nload 3000 keys \"eu:{n6}\"\n\
+         expect fan-out in 1..2\n",
+    );
+}
+
+#[test]
+fn a_random_prefix_lets_a_query_over_time_ask_everyone() {
+    holds(
+        "seed 1\nplace plain: range, 4 nodes, split at \"2026-03\" \"2026-06\" \"2026-09\"\n\
+         place salted: range, 4 nodes, split at \"4\" \"8\" \"c\"\nplace tenants: range, 4 nodes\n\
+         load plain: 9000 keys \"{time}\"\nload salted: 9000 keys \"{r}:{time}\"\nload tenants: 9000 keys \"{tenant}:{n6}\"\n\
+         expect fan-out(plain) < 1.2\nexpect fan-out(salted) > 3.9\nexpect fan-out(tenants) < 1.5\n",
+    );
+}
+
+#[test]
+fn the_keys_that_there_are_are_counted_exactly() {
+    holds(
+        "place a: ring, 4 nodes\nload 30000 keys \"u{n}\"\nload these ann ann ann bob\n\
+         expect distinct = 30002\nexpect hottest in 90ppm..110ppm\n",
+    );
+}
+
+#[test]
+fn a_part_of_a_thousand_inserts_is_no_thousand() {
+    let ids = |count: u32| {
+        format!(
+            "seed 1\nids uuidv4, 1 node, 2000/s each, {count} ids, page 10\nexpect leaves-touched in 130..160\n"
+        )
+    };
+    holds(&ids(1_000));
+    holds(&ids(1_001));
+}
+
+#[test]
+fn the_curve_of_latency_is_about_answers_alone() {
+    let text = "seed 1\nend 12s\nnetwork latency 10ms\nring a: 2 nodes, 64 vnodes\nload 300 keys \"user:{n}\"\n\
+                traffic c: 200/s, 100% get, keys uniform, 10 clients\nat 4s crash n1\n";
+    let mut session = Session::open(LABS, text);
+    while !session.compute(10_000) {}
+    let values = session.series("latency(a)").map(|it| it.values).unwrap_or_default();
+    let late: Vec<f64> = values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
+    assert!(late.len() > 50, "{late:?}");
+    assert!(late.iter().all(|it| *it >= 19.9), "half of the requests fail: {late:?}");
+}
+
+#[test]
+fn percentiles_of_equal_spans_are_exact() {
+    holds(
+        "end 4s\nnetwork latency 10ms\nring 3 nodes\nload 300 keys \"u{n}\"\n\
+         traffic c: 100/s, 100% get, keys uniform, 4 clients\nexpect p99 < 20200us\nexpect p50 < 20200us\n",
+    );
+}
+
+/// A text that places a column of 5,000 rows, of which one value has 22 %.
+fn with_tenant(large: &str, text: &str) -> Session {
+    let row = |at: u32| match at % 100 < 22 {
+        true => format!("{large}\n"),
+        false => format!("m{:03}\n", at * 7 % 499),
+    };
+    let rows: String = (0..5_000).map(row).collect();
+    let mut session =
+        Session::open(LABS, &format!("load file \"t.csv\" column \"tenant\"\n{text}"));
+    session.give_file("t.csv", format!("tenant\n{rows}").as_bytes());
+    while !session.compute(10_000) {}
+    session
+}
+
+#[test]
+fn the_rows_of_a_large_tenant_stay_together_under_a_bound() {
+    // 22 % on one of so many nodes.
+    for (change, least) in [("", "1.76"), ("at 1s join n9", "1.98"), ("at 1s leave n1", "1.54")] {
+        let text = format!("place bounded, 8 nodes\n{change}\nexpect balance in {least}..2.05\n");
+        let session = with_tenant("acme", &text);
+        assert!(session.holds(), "{change}: {:?}", session.verdicts());
+    }
+}
+
+#[test]
+fn a_node_that_joins_beside_a_large_tenant_takes_its_part() {
+    for strategy in ["range", "directory"] {
+        for large in ["acme", "m250x", "zeta"] {
+            let text =
+                format!("place {strategy}, 8 nodes\nat 1s join n9\nexpect share(n9) in 7%..13%\n");
+            let session = with_tenant(large, &text);
+            assert!(session.holds(), "{strategy} {large}: {:?}", session.verdicts());
+        }
+    }
+}
+
+#[test]
+fn a_bounded_ring_says_where_a_key_really_is() {
+    let keys: Vec<String> = (0..40).map(|at| format!("k{at}")).collect();
+    let text = format!("place a: bounded, 4 nodes, 1 vnodes\nload these {}\n", keys.join(" "));
+    let mut session = whole(&text);
+    session.seek(session.end());
+    for node in ["n1", "n2", "n3", "n4"] {
+        let named = keys.iter().filter(|key| session.where_is(key)[0].owner == node).count();
+        holds(&format!("{text}expect keys({node}) = {named}\n"));
+    }
+}
+
+#[test]
+fn moved_means_the_same_in_a_cluster_and_in_an_analysis() {
+    holds(
+        "end 9s\nring a: 4 nodes, 64 vnodes\nplace b: ring, 4 nodes, 64 vnodes\nload 1000 keys \"u{n}\"\n\
+         at 1s join n5\nat 5s leave n5\nexpect moved(a) = moved(b)\nexpect moved(a) > 25%\n",
+    );
+}
+
+#[test]
+fn with_replicas_the_bytes_that_travel_stand_beside_the_keys_that_move() {
+    // A third of the keys changes one of three copies: a ninth of the 3 MB that are stored.
+    holds(
+        "end 9s\nring 8 nodes, 150 vnodes, 3 replicas\nload 1000 keys \"u{n}\", values 1kB\nat 1s join n9\n\
+         expect moved in 28%..39%\nexpect moved-bytes in 280kB..400kB\n",
+    );
+}
+
+#[test]
+fn a_verdict_of_an_analysis_is_not_decided_before_the_change() {
+    let text = "place jump, 3 nodes\nload 100 keys \"k{n}\"\nat 1s join n4\nexpect moved > 0\n";
+    let verdict = &verdicts(text)[0];
+    assert!(verdict.holds == Some(true) && verdict.at >= Some(Time(1_000_000)), "{verdict:?}");
+}
+
+#[test]
+fn all_strategies_are_compared_on_the_change_of_the_text() {
+    let mut session = Session::open(
+        LABS,
+        "place a: jump, 8 nodes\nload 900 keys \"k{n}\"\nat 1s join n9\nexpect moved > 5%\n",
+    );
+    let all = ["x: ring, 8 nodes", "y: modulo, 8 nodes"].map(String::from);
+    session.rewrite(&Edit::Parties("place", all.into()));
+    assert!(session.text().contains("expect moved > 5%"), "{}", session.text());
+    holds(&format!("{}expect moved(x) > 5%\nexpect moved(y) > 80%\n", session.text()));
+}
+
+#[test]
+fn after_an_edit_a_curve_is_that_of_its_own_cluster() {
+    let text = "end 4s\nnetwork latency 1ms\nring base: 3 nodes\nring slow: 3 nodes\nload 99 keys \"u{n}\"\n\
+                traffic c: 100/s\n";
+    let mut session = whole(text);
+    let before = session.series("latency(base)");
+    session.edit(&format!("{text}at 1s node slow.n1 message 9ms\n"));
+    while !session.compute(10_000) {}
+    assert!(before.is_some() && session.series("latency(base)") == before);
+    assert_ne!(session.series("latency(slow)").map(|it| it.values), before.map(|it| it.values));
+}
+
+#[test]
+fn a_node_that_needs_longer_than_its_peers_is_marked() {
+    let mut session =
+        whole("end 3s\nring 3 nodes\nnode message 300us\nat 1s node n2 message 3ms\n");
+    for (at, wanted) in [(500_000, &[][..]), (2_000_000, &["n2 slow 10×"])] {
+        session.seek(Time(at));
+        let ailing = session.snapshot().nodes.into_iter().filter(|node| !node.ails.is_empty());
+        let told: Vec<String> =
+            ailing.map(|it| format!("{} {}", it.name, it.ails.concat())).collect();
+        assert_eq!(told, wanted);
+    }
+}
+
+#[test]
+fn a_crashed_replica_says_what_its_disk_holds() {
+    let mut session = whole("end 3s\nraft 3 nodes\nat 1s c1: put x 1\nat 2s crash n1\n");
+    session.seek(session.end());
+    let state = session.snapshot().nodes.swap_remove(0).state;
+    assert!(state[0].1.ends_with(" entries") && !state[0].1.starts_with('0'), "{state:?}");
+}
+
+#[test]
+fn a_crash_before_the_join_and_a_number_behind_its_word_are_told() {
+    let remarks = whole("ring 3 nodes\nend 5s\nat 1s crash n4\nat 2s join n4\n").remarks();
+    assert!(remarks[0].line == 3 && remarks[0].message.contains("not joined yet"), "{remarks:?}");
+    let wrong = Session::open(LABS, "ring 3 nodes, replicas 3\n").diagnostics();
+    assert_eq!(wrong[0].message, "The number comes first: 3 replicas.");
+}
+
+#[test]
+fn a_range_that_ends_in_a_large_key_gives_what_lies_before_it() {
+    holds(
+        "place range, 1 nodes\nload these a b c d e z z z z z z\nat 1s join n2\nexpect keys(n2) = 5\n",
+    );
+}
+
+#[test]
+fn a_heavy_node_with_few_keys_is_not_counted_as_empty() {
+    holds(
+        "place range, 1 nodes\nload these a\nat 1s weight n1 10\nat 2s join n2\nexpect balance = 2\n",
+    );
+}
+
+/// A figure of a whole run, as it reads.
+fn shown(session: &Session, name: &str) -> String {
+    let found = session.final_metrics().into_iter().find(|it| it.name == name);
+    found.map(|it| it.shown).unwrap_or_default()
+}
+
+#[test]
+fn what_has_waited_too_long_by_the_end_was_not_available() {
+    for (store, fault) in [("ring", "crash"), ("raft", "pause")] {
+        let text = format!(
+            "seed 1\nend 6s\n{store} 3 nodes\nat 1s traffic c: 100/s, keys uniform of 9, 50 clients\n"
+        );
+        holds(&format!("{text}expect available = 100%\n"));
+        holds(&format!("{text}at 5100ms {fault} n1 n2 n3\nexpect available < 95%\n"));
+    }
+}
+
+#[test]
+fn what_waits_in_line_behind_it_was_not_either() {
+    let store =
+        "raft 3 nodes, deadline 60s\ntraffic c: 100/s, 100% put, keys uniform of 100, 10 clients";
+    holds(&format!("end 10s\n{store}\nat 5s crash n1 n2 n3\nexpect available in 45%..55%\n"));
+}
+
+#[test]
+fn throughput_counts_from_the_first_request() {
+    holds("end 8s\nring 3 nodes\nat 4s traffic c: 200/s\nexpect throughput in 180..220\n");
+}
+
+#[test]
+fn a_small_share_does_not_read_as_none() {
+    let session = whole("place ring, 4 nodes\nload 50000 keys \"u{n}\"\n");
+    assert_eq!(shown(&session, "hottest"), "0.002 %");
+}
+
+#[test]
+fn a_placement_of_no_keys_puts_nothing_to_the_test() {
+    let session = whole("place ring, 8 nodes\nexpect balance < 1.2\nexpect moved < 20%\n");
+    assert!(
+        session.verdicts().iter().all(shardlab::session::Verdict::is_untested),
+        "{:?}",
+        session.verdicts()
+    );
+}
+
+#[test]
+fn forty_million_keys_are_a_sample_that_says_so() {
+    let (scenario, problems) =
+        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 40000000 keys\n");
+    assert!(matches!(&problems[..], [one] if one.mild), "{problems:?}");
+    let words = scenario.sampled().expect("it is one");
+    assert!(words.contains("1,000,000 keys stand for 40,000,000") && words == problems[0].message);
+    assert_eq!(
+        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n").0.sampled(),
+        None
+    );
+}
+
+#[test]
+fn a_node_with_a_cost_is_marked_among_peers_without() {
+    let mut session = whole("end 3s\nring 3 nodes\nat 1s node n2 message 20ms\n");
+    session.seek(session.end());
+    let ails: Vec<String> = session.snapshot().nodes.iter().map(|it| it.ails.concat()).collect();
+    assert_eq!(ails, ["", "", "20ms a message", ""], "the controller and three nodes");
+}
+
+#[test]
+fn the_leader_of_many_groups_can_be_aimed_at() {
+    for store in ["shards 5 machines, 3 groups, 10 shards", "transfers 2 clients, 3 replicas"] {
+        let mut session = whole(&format!("end 2s\n{store}\nat 1500ms crash leader\n"));
+        assert_eq!((session.diagnostics(), session.remarks()), (Vec::new(), Vec::new()), "{store}");
+        session.seek(Time(1_499_000));
+        let world = &session.view().world;
+        let led = |node: u32| {
+            world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leads())
+        };
+        let before: Vec<Option<u32>> = (0..world.len() as u32).map(led).collect();
+        session.seek(session.end());
+        let nodes = session.snapshot().nodes;
+        let down =
+            nodes.iter().zip(&before).filter(|(node, _)| node.power == shardlab::sim::Power::Down);
+        let down: Vec<_> = down.map(|(_, led)| *led).collect();
+        assert_eq!(down, [before.iter().flatten().max().copied()], "{store}");
+    }
+}

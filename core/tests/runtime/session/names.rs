@@ -1,0 +1,119 @@
+//! A name holds for all who bear it, also for who enters later.
+
+use super::*;
+use shardlab::LABS;
+
+#[test]
+fn a_rack_or_a_region_is_a_name_for_the_nodes_that_stand_there() {
+    let text = "end 3s\nring 4 nodes\nregion eu: n1 n2\nrack far: n2 n3\nat 1s crash eu\nat 2s pause far\n";
+    let session = whole(text);
+    assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
+    let events = session.events(0, session.event_count());
+    let hit = |what: &str| -> Vec<String> {
+        let hits = events.iter().filter(|event| event.text.starts_with(what));
+        hits.map(|event| event.place.clone()).collect()
+    };
+    assert_eq!(hit("crashes"), ["n1", "n2"]);
+    assert_eq!(hit("stands still"), ["n3"], "{:?}", hit("stands still"));
+    // A node that is called so comes first, so that no text of before means another thing.
+    let clash = whole("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
+    let events = clash.events(0, clash.event_count());
+    let crashed: Vec<_> = events.iter().filter(|event| event.text.starts_with("crashes")).collect();
+    assert_eq!(crashed.len(), 1);
+    assert_eq!(crashed[0].place, "n3");
+}
+
+#[test]
+fn a_region_stands_for_its_nodes_where_several_fit() {
+    let places = "region us: n1 n2 n5\nregion eu: n3 n4\n";
+    let members = |names: &str| {
+        let text = format!("raft 4 nodes\n{places}end 4s\nat 2s members {names}\n");
+        whole(&text).hash()
+    };
+    assert_eq!(members("us"), members("n1 n2"));
+    assert_ne!(members("us"), members("n1 n2 n3 n4"));
+    // The names of newcomers are those of the region, not the region's own.
+    for (store, verb) in [("raft 4 nodes", "learner"), ("ring 4 nodes", "join")] {
+        let joined = |name: &str| {
+            let text = format!("{store}\n{places}end 4s\nat 2s {verb} {name}\n");
+            whole(&text)
+        };
+        assert_eq!(joined("us").hash(), joined("n1 n2 n5").hash(), "{verb}");
+        let mut session = joined("us");
+        session.seek(Time(4_000_000));
+        let names: Vec<String> = session.snapshot().nodes.into_iter().map(|n| n.name).collect();
+        assert!(names.iter().any(|name| name == "n5") && names.iter().all(|name| name != "us"));
+    }
+    // On paper there are no nodes to be found: the names count there, too.
+    let paper = |what: &str| {
+        let text = format!("place modulo, 4 nodes\nload 500 keys\n{places}end 2s\nat 1s {what}\n");
+        whole(&text).hash()
+    };
+    assert_eq!(paper("leave eu"), paper("leave n3 n4"));
+    // A group of one is as good as its node.
+    let led = |to: &str| {
+        let text = format!("raft 3 nodes\ngroup boss: n2\nend 3s\nat 2s transfer leader to {to}\n");
+        assert!(Session::open(LABS, &text).diagnostics().is_empty());
+        whole(&text).hash()
+    };
+    assert_eq!(led("boss"), led("n2"));
+}
+
+#[test]
+fn cuts_and_links_by_name_hold_for_who_enters_later() {
+    // Of n1 -> n3, n4 -> n3 (which joins), c2 -> n3 (which comes with its first operation) and c1 -> n3:
+    // whether it is cut, and how much slower it is, in hundredths.
+    for (network, wanted) in [
+        ("slow us 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
+        ("link us -> n3 slow 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
+        ("link n3 | us slow 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
+        ("at 0.5s slow g 5x", [(false, 100), (false, 500), (false, 500), (false, 100)]),
+        ("at 0.5s slow n4 5x", [(false, 100), (false, 500), (false, 100), (false, 100)]),
+        ("at 0.5s cut us", [(true, 100), (true, 100), (true, 100), (false, 100)]),
+        ("at 0.5s cut us | n2 n3", [(true, 100), (true, 100), (true, 100), (false, 100)]),
+        ("at 0.5s cut us -> n3", [(true, 100), (true, 100), (true, 100), (false, 100)]),
+        ("at 0.5s cut n3 -> us", [(false, 100); 4]),
+        ("at 0.5s cut us\nat 0.6s heal", [(false, 100); 4]),
+    ] {
+        let mut session = whole(&format!(
+            "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n1 n4 c2\ngroup g: n4 c2\nend 4s\n\
+             {network}\nat 1s join n4\nat 2s c1: put x 1\nat 2.5s c2: put y 2\n"
+        ));
+        assert!(session.diagnostics().is_empty(), "{network}: {:?}", session.diagnostics());
+        session.seek(Time(4_000_000));
+        let (nodes, net) = (&session.view().nodes, session.view().world.network());
+        let id = |name: &str| nodes.find(0, name).expect(name);
+        let found = ["n1", "n4", "c2", "c1"].map(|from| {
+            let (from, to) = (id(from), id("n3"));
+            (net.is_cut(from, to), net.profile(from, to).slow)
+        });
+        assert_eq!(found, wanted, "{network}");
+    }
+}
+
+#[test]
+fn a_node_that_enters_a_region_that_is_cut_off_stays_cut_off() {
+    let session = whole(
+        "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n4\nend 4s\nat 0.5s cut us\nat 1s join n4\n",
+    );
+    let joined = session.metrics().into_iter().find(|metric| metric.name == "joins");
+    assert_eq!(joined.expect("a ring counts them").shown, "0");
+}
+
+#[test]
+fn a_clock_that_is_set_at_the_start_holds_for_who_comes_later() {
+    let text = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 10s\nat 1s c1: put x 1\n\
+                at 2s c2: put x 2\nat 2500ms c2: get x\nexpect sees-last\n";
+    let held = |text: &str| whole(text).verdicts()[0].holds;
+    assert_eq!(held(text), Some(false));
+    assert_eq!(held(&text.replace("clock c1 skew 10s\n", "")), Some(true));
+    let error = |text: &str, name: &str| {
+        let mut session = whole(text);
+        session.seek(session.end());
+        session.snapshot().nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
+    };
+    // A node that joins has the rate from then on.
+    let ring = "end 3s\nring 3 nodes\nclock n4 drift 10%\nat 1s join n4\n";
+    assert_eq!(error(ring, "n4"), Some(200_000));
+    assert_eq!(error(ring, "n1"), Some(0));
+}

@@ -1,0 +1,167 @@
+//! Scans and the workloads of YCSB, on every store that `traffic` drives.
+//!
+//! `DAYS=200 cargo test -p shardlab --lib scans` tries more bad days.
+
+use shardlab::LABS;
+use shardlab::base::Rng;
+use shardlab::client::{self, Outcome, Verb};
+use shardlab::lab::Note;
+use shardlab::session::Session;
+use shardlab::sim::Kind;
+use std::collections::BTreeSet;
+
+/// Stores, with what each promises of reads on a bad day, and what befalls it there.
+const STORES: [(&str, &str, &str); 8] = [
+    ("ring 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
+    ("range 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
+    ("quorum 5 nodes, 3 replicas, lww", "fresh", WEATHER),
+    ("raft 3 nodes, reads log", "linearizable", WEATHER),
+    ("raft 3 nodes, reads index", "linearizable", WEATHER),
+    ("shards 4 machines, 3 groups, 8 shards, moves on-demand", "linearizable", MOVES),
+    ("shards 4 machines, 3 groups, 8 shards, moves catch-up", "linearizable", MOVES),
+    ("shards 4 machines, 3 groups, 5 regions, split-load 10/s", "linearizable", MOVES),
+];
+const WEATHER: &str = "crash pause cut lose duplicate reorder";
+const MOVES: &str = "crash pause cut lose duplicate reorder join leave";
+
+fn run(text: &str) -> Session {
+    let mut session = Session::open(LABS, text);
+    assert!(session.diagnostics().iter().all(|it| it.mild), "{text}\n{:?}", session.diagnostics());
+    while !session.compute(1_000_000) {}
+    session
+}
+
+fn notes(session: &Session) -> impl Iterator<Item = &client::Note> {
+    session.timeline().trace().since(0).filter_map(|event| match &event.kind {
+        Kind::Noted(Note::Client(note)) => Some(note),
+        _ => None,
+    })
+}
+
+/// The keys that each scan found.
+fn scanned(session: &Session) -> Vec<Vec<String>> {
+    let keys = |note: &client::Note| match note {
+        client::Note::Answered { outcome: Outcome::Rows(rows), .. } => {
+            Some(rows.items.iter().map(|item| item.key.text().to_owned()).collect())
+        }
+        _ => None,
+    };
+    notes(session).filter_map(keys).collect()
+}
+
+fn assert_holds(session: &Session) {
+    for verdict in session.verdicts() {
+        assert_eq!(
+            verdict.holds,
+            Some(true),
+            "{}\n{}: {}",
+            session.text(),
+            verdict.text,
+            verdict.reason
+        );
+    }
+}
+
+#[test]
+fn every_store_finds_what_a_sorted_set_does() {
+    let mut rng = Rng::derive(4, 4);
+    let mut model: BTreeSet<String> = (0..40).map(|number| format!("k{number}")).collect();
+    let (mut steps, mut wanted) = (String::new(), Vec::<Vec<String>>::new());
+    for step in 0..150 {
+        let (key, count) = (format!("k{}", rng.below(60)), 1 + rng.below(20) as usize);
+        steps += &format!("at {}ms c1: ", 2_000 + step * 200);
+        match rng.below(5) {
+            0 => {
+                steps += &format!("put {key} 1\n");
+                model.insert(key);
+            }
+            1 | 2 => {
+                steps += &format!("delete {key}\n");
+                model.remove(&key);
+            }
+            _ => {
+                steps += &format!("scan {key} {count}\n");
+                wanted.push(model.range(key..).take(count).cloned().collect());
+            }
+        }
+    }
+    for (store, ..) in STORES {
+        let head = "network latency 1ms\nload 40 keys \"k{n}\"\nend 33s\nexpect fresh\nexpect linearizable";
+        let session = run(&format!("{store}\n{head}\n{steps}"));
+        assert_eq!(scanned(&session), wanted, "{store}");
+        assert_holds(&session);
+    }
+}
+
+#[test]
+fn every_store_runs_every_workload_of_ycsb() {
+    // Gets, puts and scans of a hundred: F reads before each of its writes.
+    let mixes = [[50, 50, 0], [95, 5, 0], [100, 0, 0], [95, 5, 0], [0, 5, 95], [67, 33, 0]];
+    for (store, ..) in STORES {
+        for (letter, mix) in ('a'..='f').zip(mixes) {
+            let head = "network latency 1ms\nload 200 keys \"k{n}\"\nend 3s\nexpect failed = 0\nexpect fresh";
+            let session = run(&format!("{store}\n{head}\nat 1s traffic 300/s, ycsb {letter}\n"));
+            assert_holds(&session);
+            let mut counts = [0_u32; 3];
+            for note in notes(&session) {
+                let client::Note::Asked(asked) = note else { continue };
+                counts[match asked.verb {
+                    Verb::Get => 0,
+                    Verb::Scan(_) => 2,
+                    _ => 1,
+                }] += 1;
+                let is_new = asked.key.text()[1..].parse::<u32>().is_ok_and(|number| number >= 200);
+                assert!(
+                    asked.verb.reads() || is_new == "de".contains(letter),
+                    "{letter}: {asked:?}"
+                );
+            }
+            let all: u32 = counts.iter().sum();
+            let fits = |(count, share): (&u32, u32)| (count * 100 / all).abs_diff(share) <= 5;
+            assert!(all > 400 && counts.iter().zip(mix).all(fits), "{store}, {letter}: {counts:?}");
+        }
+    }
+}
+
+#[test]
+fn scans_keep_the_promise_of_their_store_on_bad_days() {
+    let days = std::env::var("DAYS").map_or(3, |days| days.parse().expect("a number of days"));
+    for seed in 1..=days {
+        for (store, law, mix) in STORES {
+            let session = run(&format!(
+                "seed {seed}\n{store}\nnetwork latency 1ms..3ms\nload 12 keys \"k{{n}}\"\nend 14s\n\
+                 traffic c: 40/s, 50% scan 35% put 15% delete, keys uniform of 16, 4 clients\n\
+                 nemesis {mix}, every 300ms..1500ms, lasting 200ms..1s, from 1s, until 8s\nexpect {law}\n"
+            ));
+            assert_holds(&session);
+            assert!(scanned(&session).len() > 80, "{}", session.text());
+        }
+    }
+}
+
+#[test]
+fn a_scan_that_misses_a_new_key_is_caught() {
+    let session = run(
+        "raft 3 nodes, reads local\nload 20 keys \"k{n}\"\nend 4s\nat 1s traffic 200/s, ycsb e\n\
+         at 1s cut n1 | n2 n3\nexpect fresh\nexpect linearizable\n",
+    );
+    assert!(session.verdicts().iter().map(|it| it.holds).eq([Some(false); 2]));
+}
+
+#[test]
+fn a_scan_fails_where_keys_have_no_owner() {
+    for (store, away) in [("ring 4 nodes", "n2"), ("quorum 5 nodes, 3 replicas", "n2 n3")] {
+        assert_holds(&run(&format!(
+            "{store}\nload 40 keys \"k{{n}}\"\nend 20s\nat 1s crash {away}\nat 6s c1: scan k 40\nexpect failed = 1\n"
+        )));
+    }
+}
+
+#[test]
+fn scans_of_what_was_loaded_are_judged_and_said_to_be_no_snapshot() {
+    let session = run(
+        "ring 3 nodes\nload 9 keys \"k{n}\"\nat 1s c1: scan k 9\nend 2s\nexpect linearizable\n",
+    );
+    assert_holds(&session);
+    assert!(session.verdicts()[0].reason.ends_with("no snapshot."));
+}

@@ -1,0 +1,157 @@
+//! A lab defined outside the engine works everywhere once it is in the registry.
+
+use shardlab::lab::Registry;
+use shardlab::labs::{ids, quorum, raft, ring};
+use shardlab::scenario::complete;
+use shardlab::session::{EventFact, Ground, Session, book_on};
+
+static LABS: Registry =
+    Registry::new(&[&shardlab_lab_toy::LAB, &ring::LAB, &raft::LAB, &quorum::LAB, &ids::LAB]);
+
+const THREE_NODES: &str = "seed 7\ntoy a: 3 nodes, every 100ms\nend 1s\nexpect one-token";
+
+fn run(text: &str) -> Session {
+    let mut session = Session::open(LABS, text);
+    assert_eq!(session.diagnostics(), [], "{text}");
+    session.run_through();
+    session
+}
+
+fn events(session: &Session, kind: &str) -> Vec<EventFact> {
+    let mut events = session.events(0, session.event_count());
+    events.retain(|event| event.kind == kind);
+    events
+}
+
+#[test]
+fn keywords_are_completed() {
+    for (typed, word) in [
+        ("to", "toy"),
+        ("toy a: 3 nodes, ev", "every"),
+        ("bug double", "double-token"),
+        ("toy 3 nodes\nwhen pas", "passed"),
+        ("toy 3 nodes\nat 1s ho", "hold"),
+        ("toy 3 nodes\nexpect one-", "one-token"),
+        ("toy 3 nodes\nexpect pass", "passes"),
+    ] {
+        let offered = complete(LABS, typed, typed.len() as u32);
+        assert!(offered.iter().any(|it| it.word == word), "{typed}: {offered:?}");
+    }
+}
+
+#[test]
+fn keywords_are_in_the_reference_with_valid_examples() {
+    for (word, title) in [
+        ("toy", "Clusters"),
+        ("double-token", "Known mistakes"),
+        ("passed", "What `when` waits for"),
+        ("hold", "What one kind of cluster understands"),
+        ("one-token", "Laws"),
+        ("passes", "Measures"),
+    ] {
+        let chapter = book_on(LABS, word).into_iter().find(|it| it.title == title).expect(title);
+        let entry = chapter.entries.iter().find(|it| it.word == word).expect(word);
+        assert!(!entry.meaning.is_empty());
+        let cluster = if word == "toy" { "" } else { "toy a: 3 nodes, every 100ms\n" };
+        run(&format!("{cluster}{}\nend 1s", entry.line));
+    }
+}
+
+#[test]
+fn printing_round_trips() {
+    let first = run("toy   a: 3   nodes,every 100 ms\nend 1s");
+    assert_eq!(first.printed().trim_end(), "toy      a: 3 nodes, every 100 ms\nend      1s");
+    let second = run(&first.printed());
+    assert_eq!((first.printed(), first.hash()), (second.printed(), second.hash()));
+}
+
+#[test]
+fn invalid_statements_are_reported() {
+    for (text, expected) in [
+        ("toy 0 nodes", "2 to"),
+        ("toy 3 apples", "nodes"),
+        ("toy 3 nodes, every 0ms", "1ms"),
+        ("toy 3 nodes, every", "missing"),
+        ("at 1s toy 3 nodes", "set up"),
+        ("toy 3 nodes\nat 1s hold", "who keeps"),
+        ("toy 3 nodes\nat 1s hold n2 x", "how long"),
+        ("ring 3 nodes\nat 1s hold n2 1s", "understand this"),
+    ] {
+        let problems = Session::open(LABS, text).diagnostics();
+        assert!(problems.iter().any(|it| it.message.contains(expected)), "{text}: {problems:?}");
+    }
+}
+
+#[test]
+fn events_metrics_and_node_state_are_reported() {
+    let session = run(THREE_NODES);
+    assert_eq!(session.hash(), run(THREE_NODES).hash());
+    let passes = events(&session, "passed");
+    assert_eq!((&*passes[0].place, &*passes[0].text), ("n1", "hands the token to n2"));
+    assert_eq!((&*passes[1].place, &*passes[1].text), ("n2", "hands the token to n3"));
+    assert!(events(&session, "sent").iter().any(|it| it.text.contains("token")));
+    assert!((5..=9).contains(&passes.len()), "a pass takes a little over 100 ms");
+    let count = passes.len().to_string();
+    assert!(session.final_metrics().iter().any(|it| it.name == "passes" && it.shown == count));
+    let nodes = session.snapshot().nodes;
+    assert!(nodes[0].state.contains(&("Has".into(), "the token".into())));
+    assert!(nodes[1].state.contains(&("Has".into(), "nothing".into())));
+}
+
+#[test]
+fn invariant_holds_only_when_exercised() {
+    let verdict = &run(THREE_NODES).verdicts()[0];
+    assert_eq!((verdict.holds, verdict.ground), (Some(true), Ground::Measured));
+    assert_eq!(verdict.measured, "1 at once");
+    let verdict = &run(&THREE_NODES.replace("1s", "50ms")).verdicts()[0];
+    assert_eq!(verdict.holds, Some(false));
+    assert!(verdict.reason.contains("the token was never handed on"));
+}
+
+#[test]
+fn planted_bug_is_caught() {
+    let session = run(&format!("bug double-token\n{THREE_NODES}"));
+    let verdict = &session.verdicts()[0];
+    assert_eq!((verdict.holds, verdict.ground), (Some(false), Ground::Measured));
+    assert_ne!(verdict.measured, "1 at once");
+    assert_eq!(session.events(verdict.evidence[0], 1)[0].kind, "took");
+}
+
+#[test]
+fn faults_never_duplicate_the_token() {
+    let crashes = "nemesis crash pause, every 100ms..300ms, lasting 50ms..200ms, until 9s\nend 10s";
+    let duplicates = "network latency 1ms..50ms\nat 10ms duplicate 50%\nend 3s";
+    for (seed, faults) in (0..10).flat_map(|seed| [(seed, crashes), (seed, duplicates)]) {
+        let text = format!("seed {seed}\ntoy a: 4 nodes, every 20ms\nexpect one-token\n{faults}");
+        let verdict = &run(&text).verdicts()[0];
+        assert_eq!((verdict.holds, verdict.ground), (Some(true), Ground::Measured), "{text}");
+    }
+}
+
+#[test]
+fn lab_command_reaches_its_node() {
+    let held = run(&format!("{THREE_NODES}\nat 150ms hold n2 600ms"));
+    let all = held.events(0, held.event_count());
+    assert!(all.iter().any(|it| it.text == "hold the token for 600ms"));
+    assert!(events(&held, "passed").len() + 3 <= events(&run(THREE_NODES), "passed").len());
+}
+
+#[test]
+fn lab_event_fires_a_trigger() {
+    let session = run("toy 3 nodes\nwhen n2 passed say \"Now n2.\"\nend 1s");
+    assert!(events(&session, "said")[0].text.contains("Now n2."));
+}
+
+#[test]
+fn trace_hashes_do_not_depend_on_the_registry() {
+    for text in [
+        "ring 4 nodes\nload 100 keys \"k{n}\"\ntraffic c: 20/s, 50% get 50% put\nat 1s crash n2\nend 3s",
+        "raft 3 nodes\ntraffic c: 20/s, 50% get 50% put\nat 1s crash n2\nend 3s",
+        "quorum 4 nodes\ntraffic c: 20/s, 50% get 50% put\nat 1s crash n2\nend 3s",
+        "ids a: ulid, 2 nodes, 100/s each, 100 ids\nend 3s",
+    ] {
+        let mut session = Session::open(shardlab::LABS, text);
+        session.run_through();
+        assert_eq!(run(text).hash(), session.hash(), "{text}");
+    }
+}
