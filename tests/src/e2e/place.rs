@@ -219,14 +219,19 @@ pub(super) fn takes_another_column(visit: &mut Visit<'_>) -> Result<(), String> 
 }
 
 pub(super) fn id_card_is_whole(visit: &mut Visit<'_>) -> Result<(), String> {
-    visit.window.resize(390, 800)?;
-    visit.open("#gallery=ids-shard-inside")?;
-    visit.window.find("[data-sheet='ids'] .latest li")?;
-    let cut = "const room = document.querySelector('.sheets').getBoundingClientRect();
-        return document.querySelector('[data-sheet=ids]').getBoundingClientRect().bottom - room.bottom";
-    let cut = visit.window.run(cut, &[])?.as_f64().unwrap_or(f64::NAN);
-    visit.window.resize(1400, 900)?;
-    ensure(cut <= 0.0, format!("{cut} pixels of the card are cut off"))
+    let overflow =
+        "const bottom = css => document.querySelector(css).getBoundingClientRect().bottom;
+        return bottom('[data-sheet=ids]') - bottom('.sheets')";
+    // Firefox clamps its window to 500 pixels, which is wide enough for two narrow cards.
+    for width in [390, 500] {
+        visit.window.resize(width, 800)?;
+        // The card grows as nodes generate their first IDs, so measure it paused and complete.
+        visit.open("#gallery=ids-shard-inside&at=3000000")?;
+        visit.window.find("[data-sheet='ids']:first-child .latest li:nth-child(8)")?;
+        let cut = visit.window.run(overflow, &[])?.as_f64().unwrap_or(f64::NAN);
+        ensure(cut <= 0.0, format!("at width {width}, {cut} pixels of the card are cut off"))?;
+    }
+    visit.window.resize(1400, 900)
 }
 
 /// Whether the browser's shelf still has a file.
