@@ -209,8 +209,11 @@ impl<'a> Visit<'a> {
         self.window.run_async(FORGET, &[]).map(drop)
     }
 
-    /// Goes to an empty page of the same host. WebKit may say that it is there while the old page still takes scripts.
+    /// Navigates to an empty page on the same host.
     fn go_blank(&self) -> Result<(), String> {
+        // The lab updates its URL on a timer. WebKit's driver mistakes such an update for the end
+        // of a pending navigation, and then sends the next command to a page that is unloading.
+        self.window.run("history.pushState = history.replaceState = () => {}", &[])?;
         self.window.visit(&self.host(BLANK))?;
         self.window.wait_until(&format!(
             "location.pathname === '{BLANK}' && document.readyState === 'complete'"
