@@ -1,43 +1,73 @@
-//! File access.
+//! File access with errors that name the path.
 
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-/// Makes a folder and those above it; says which one could not be made.
-pub fn make(folder: &Path) -> Result<(), String> {
-    std::fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))
+/// A file or directory could not be used.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum FileError {
+    #[error("cannot read {path}")]
+    Read { path: PathBuf, source: io::Error },
+    #[error("cannot write {path}")]
+    Write { path: PathBuf, source: io::Error },
+    #[error("no .{} files in {path}", extensions.join(" or ."))]
+    NoMatch { path: PathBuf, extensions: &'static [&'static str] },
 }
 
-/// Reads a text file; says which one could not be read.
-pub fn read(file: &Path) -> Result<String, String> {
-    std::fs::read_to_string(file).map_err(|error| match error.kind() {
-        std::io::ErrorKind::InvalidData => format!("{} is no text", file.display()),
-        _ => format!("{}: {error}", file.display()),
-    })
+pub(crate) fn read_error(path: &Path) -> impl FnOnce(io::Error) -> FileError {
+    move |source| FileError::Read { path: path.into(), source }
 }
 
-/// Writes a file and makes its folder; says which one could not be written.
-pub fn write(file: &Path, content: impl AsRef<[u8]>) -> Result<(), String> {
-    if let Some(folder) = file.parent() {
-        make(folder)?;
+/// Opens a file, or standard input if the path is `-`.
+pub fn open(path: &Path) -> Result<Box<dyn Read>, FileError> {
+    if path == Path::new("-") {
+        return Ok(Box::new(io::stdin()));
     }
-    std::fs::write(file, content).map_err(|error| format!("{}: {error}", file.display()))
+    Ok(Box::new(std::fs::File::open(path).map_err(read_error(path))?))
 }
 
-/// Every file below a folder, in the order of their paths; a missing folder has none.
-#[must_use]
-pub fn files(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let mut open = vec![folder.to_path_buf()];
-    while let Some(next) = open.pop() {
-        let Ok(entries) = std::fs::read_dir(&next) else { continue };
-        for path in entries.flatten().map(|entry| entry.path()) {
-            if path.is_dir() {
-                open.push(path);
-            } else {
-                found.push(path);
+/// Reads UTF-8 text from a path that [`open`] accepts.
+pub fn read(path: &Path) -> Result<String, FileError> {
+    io::read_to_string(open(path)?).map_err(read_error(path))
+}
+
+/// Reads bytes from a path that [`open`] accepts.
+pub fn read_bytes(path: &Path) -> Result<Vec<u8>, FileError> {
+    let mut bytes = Vec::new();
+    open(path)?.read_to_end(&mut bytes).map_err(read_error(path))?;
+    Ok(bytes)
+}
+
+/// Writes a file, creating its parent directories.
+pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<(), FileError> {
+    path.parent()
+        .map_or(Ok(()), std::fs::create_dir_all)
+        .and_then(|()| std::fs::write(path, content))
+        .map_err(|source| FileError::Write { path: path.into(), source })
+}
+
+/// Replaces each directory by the files below it that have one of the extensions, sorted by path.
+pub fn expand(
+    paths: &[impl AsRef<Path>],
+    extensions: &'static [&'static str],
+) -> Result<Vec<PathBuf>, FileError> {
+    let mut expanded = Vec::new();
+    for path in paths.iter().map(AsRef::as_ref) {
+        if !path.is_dir() {
+            expanded.push(path.into());
+            continue;
+        }
+        let before = expanded.len();
+        for entry in walkdir::WalkDir::new(path).follow_links(true).sort_by_file_name() {
+            let file = entry.map_err(io::Error::from).map_err(read_error(path))?.into_path();
+            if file.is_file() && extensions.iter().any(|it| file.extension() == Some(it.as_ref())) {
+                expanded.push(file);
             }
         }
+        if expanded.len() == before {
+            return Err(FileError::NoMatch { path: path.into(), extensions });
+        }
     }
-    found.sort();
-    found
+    Ok(expanded)
 }

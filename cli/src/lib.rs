@@ -4,6 +4,7 @@
 //! passed (exit status 0 or 1), or an error if it could not run (exit status 2).
 
 pub mod check;
+pub mod error;
 pub mod fs;
 pub mod isolation;
 pub mod node;

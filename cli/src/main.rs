@@ -144,7 +144,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("{error}");
+            eprintln!("{}", shardlab_cli::error::describe(&*error));
             ExitCode::from(2)
         }
     }

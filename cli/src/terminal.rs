@@ -25,12 +25,7 @@ pub fn bar(label: &str, length: u64) -> ProgressBar {
         .with_prefix(label.to_owned())
 }
 
-/// One line for the person at the terminal.
-pub fn step(line: &str) {
-    eprintln!("{line}");
-}
-
-/// A duration the way one says it: `850ms`, `12.3s`, `6m12s`.
+/// A duration in a compact form: `850ms`, `12.3s`, `6m12s`.
 #[must_use]
 pub fn duration(span: Duration) -> String {
     let seconds = span.as_secs();

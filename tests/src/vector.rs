@@ -41,9 +41,13 @@ impl Asked {
     pub fn check_vectors(&mut self, paths: &[PathBuf]) -> Result<Vec<String>, String> {
         let mut failures = Vec::new();
         for path in paths {
-            let file = File::read(path).map_err(|error| error.to_string())?;
+            let file = File::read(path).map_err(|error| shardlab_cli::error::describe(&error))?;
             let answers = self.ask(&file.requests())?;
-            failures.extend(file.grade(&answers).map_err(|error| error.to_string())?.failures);
+            failures.extend(
+                file.grade(&answers)
+                    .map_err(|error| shardlab_cli::error::describe(&error))?
+                    .failures,
+            );
         }
         Ok(failures)
     }

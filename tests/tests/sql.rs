@@ -7,7 +7,7 @@ use harness::sql::{oracle, random, typed};
 use shardlab::base::Rng;
 use shardlab::sql::spread::JoinStrategy;
 use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread, Value};
-use shardlab_cli::sql::{file, slt};
+use shardlab_cli::sql::slt;
 
 /// Numbers of shards and ways to spread tables; what is asked has the same answer with all of them.
 fn everywhere(dialect: Dialect) -> Vec<Settings> {
@@ -49,11 +49,11 @@ fn records_come_out_as_they_should() {
     for path in place::files(&folder) {
         let text = place::read(&path).expect("the records can be read");
         for (engine, dialect) in [("sqlite", Dialect::Sqlite), ("postgresql", Dialect::Postgres)] {
-            let records = file::records(&text, engine).expect("the records are well-formed");
+            let records = slt::parse(&path, &text, engine).expect("the records are well-formed");
             count += records.len();
             for settings in everywhere(dialect) {
                 let failures = slt::check(&records, settings);
-                assert_eq!(failures, [], "{} as {engine}, {settings:?}", path.display());
+                assert!(failures.is_empty(), "{engine}, {settings:?}: {failures:?}");
             }
         }
     }

@@ -7,14 +7,14 @@ use shardlab::base::hash::{
 };
 
 use crate::Said;
-use crate::vector::{Vector, bytes, hex};
+use crate::vector::{Malformed, Vector, bytes, hex};
 
 fn pair(field: &str, value: impl Into<Value>) -> (String, Value) {
     (field.to_owned(), value.into())
 }
 
 /// What a file says about a whole hash: a check value, a verification code.
-pub(crate) fn header(_: &Value) -> Result<Said, String> {
+pub(crate) fn header(_: &Value) -> Result<Said, Malformed> {
     let mut all = Vec::new();
     for len in 0..256_u64 {
         let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
@@ -27,14 +27,14 @@ pub(crate) fn header(_: &Value) -> Result<Said, String> {
     Ok(vec![pair("smhasher_verification", format!("{code:08X}")), pair("crc16_check", check)])
 }
 
-pub(crate) fn murmur3(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn murmur3(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let seed = if vector.0.get("seed").is_some() { vector.number("seed")? } else { 0 };
     let (h1, h2) = murmur(&vector.input()?, seed, Tail::Unsigned);
     Ok(vec![pair("h1", format!("{h1:016x}")), pair("h2", format!("{h2:016x}"))])
 }
 
 /// A token of Cassandra: of the Murmur3 partitioner, or of the random one where the file says so.
-pub(crate) fn token(header: &Value, vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn token(header: &Value, vector: &Vector<'_>) -> Result<Said, Malformed> {
     let key = vector.input()?;
     let rule = header["rule"].as_str().unwrap_or_default().to_ascii_lowercase();
     let murmured = vector.0.get("raw_h1_signed").is_some() || rule.contains("murmur");
@@ -51,7 +51,7 @@ pub(crate) fn token(header: &Value, vector: &Vector<'_>) -> Result<Said, String>
     ])
 }
 
-pub(crate) fn md5_ring(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn md5_ring(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let digest = md5(&vector.input()?);
     let [a, b, c, d] = [digest[0], digest[1], digest[2], digest[3]];
     Ok(vec![
@@ -62,19 +62,19 @@ pub(crate) fn md5_ring(vector: &Vector<'_>) -> Result<Said, String> {
     ])
 }
 
-pub(crate) fn xxhash(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn xxhash(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let input = vector.input()?;
     let seed = if vector.0.get("seed").is_some() { vector.number("seed")? } else { 0 };
     let hash = match vector.text("algo")? {
         "xxh64" => format!("{:016x}", xxh64(&input, seed)),
         "xxh3_64" | "xxh3" => format!("{:016x}", xxh3(&input, seed)),
         "xxh3_128" | "xxh128" => format!("{:032x}", xxh3_128(&input, seed)),
-        other => return Err(format!("there is no hash {other}")),
+        other => return Err(Malformed::UnknownHash(other.into())),
     };
     Ok(vec![pair("hash", hash)])
 }
 
-pub(crate) fn fnv(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn fnv(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let input = vector.input()?;
     Ok(vec![
         pair("fnv1a32", format!("{:08x}", fnv1a_32(&input))),
@@ -82,10 +82,10 @@ pub(crate) fn fnv(vector: &Vector<'_>) -> Result<Said, String> {
     ])
 }
 
-pub(crate) fn siphash(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn siphash(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let key = vector.bytes("key_hex")?;
     let Ok(key) = <[u8; 16]>::try_from(key) else {
-        return Err("a key of SipHash has sixteen bytes".to_owned());
+        return Err(Malformed::field("key_hex", "16 bytes"));
     };
     let both = u128::from_le_bytes(key);
     let key = (both as u64, (both >> 64) as u64);
@@ -96,9 +96,9 @@ pub(crate) fn siphash(vector: &Vector<'_>) -> Result<Said, String> {
     ])
 }
 
-pub(crate) fn merkle(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn merkle(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let leaves: Option<Vec<Vec<u8>>> =
         vector.list("leaves_hex")?.iter().map(|leaf| bytes(leaf.as_str()?)).collect();
-    let leaves = leaves.ok_or("leaves should be hexadecimal digits")?;
+    let leaves = leaves.ok_or_else(|| Malformed::field("leaves_hex", "hexadecimal digits"))?;
     Ok(vec![("root".to_owned(), json!(hex(&merkle::root(&leaves))))])
 }

@@ -16,7 +16,7 @@ const SLICE: u64 = 1_000_000;
 /// Judges a history with a budget; `clock` tells microseconds.
 pub(crate) fn judge(kind: &str, bytes: &[u8], budget: u64, clock: &dyn Fn() -> u64) -> Value {
     let Some((_, format)) = Format::ALL.into_iter().find(|(word, _)| *word == kind) else {
-        return json!({ "problem": format!("there is no kind of history called {kind}") });
+        return json!({ "problem": format!("unknown history format `{kind}`") });
     };
     let history = match format.read(bytes) {
         Ok(history) => Rc::new(history),
@@ -30,10 +30,9 @@ pub(crate) fn judge(kind: &str, bytes: &[u8], budget: u64, clock: &dyn Fn() -> u
             let operation = &history.operations[unjudged.0 as usize];
             let problem = match operation.input {
                 Input::Transaction(_) => {
-                    "transactions are read but not judged: whether they are serializable is a \
-                     question about cycles, not one of linearizability"
+                    "use `elle-append` or `elle-register` to check transactions for cycles"
                 }
-                _ => "the object of this kind of history knows no such operation",
+                _ => "this history format does not support the operation",
             };
             return json!({ "problem": problem, "line": operation.called });
         }

@@ -6,10 +6,10 @@ use shardlab::ids::layout::pack;
 use shardlab::ids::{Kind, Maker, Parts, civil, decode, snowflake, ulid, uuid};
 
 use crate::Said;
-use crate::vector::{Vector, bytes, hex, number};
+use crate::vector::{Malformed, Vector, bytes, hex, number};
 
 /// What the core says of an id.
-pub(crate) fn said(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn said(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let kind = vector.text("kind")?.to_ascii_lowercase();
     if refused(vector, &kind) {
         return refusal(vector);
@@ -34,11 +34,11 @@ pub(crate) fn said(vector: &Vector<'_>) -> Result<Said, String> {
             _ => Kind::Snowflake,
         },
         "composite" | "pinterest" => Kind::Composite,
-        it => return Err(format!("there is no kind of id {it}")),
+        it => return Err(Malformed::UnknownIdKind(it.into())),
     };
     match id(vector, kind)? {
         Some(id) => facts(vector, kind, id),
-        None => Err("it holds no id".to_owned()),
+        None => Err(Malformed::MissingId),
     }
 }
 
@@ -59,10 +59,10 @@ fn refused(vector: &Vector<'_>, kind: &str) -> bool {
                 || vector.0.get("error").is_some())
 }
 
-fn refusal(vector: &Vector<'_>) -> Result<Said, String> {
+fn refusal(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let field =
         ["ulid", "uuid", "id", "text", "input"].into_iter().find(|it| vector.0.get(*it).is_some());
-    let field = field.ok_or("it holds no id")?;
+    let field = field.ok_or(Malformed::MissingId)?;
     // Refused as it should be: the text is given back; else what it was read as.
     let ours = match decode(vector.text(field)?) {
         Err(_) => vector.0[field].clone(),
@@ -72,11 +72,11 @@ fn refusal(vector: &Vector<'_>) -> Result<Said, String> {
 }
 
 /// The id behind another one in the same millisecond.
-fn following(vector: &Vector<'_>, kind: &str) -> Result<Said, String> {
+fn following(vector: &Vector<'_>, kind: &str) -> Result<Said, Malformed> {
     if !kind.starts_with("ulid") {
-        return Err(format!("nothing is known of what follows a {kind}"));
+        return Err(Malformed::UnknownIdKind(kind.into()));
     }
-    let last = ulid::parse(vector.text("prev")?).map_err(|_| "prev is no ULID")?;
+    let last = ulid::parse(vector.text("prev")?).map_err(|_| Malformed::field("prev", "a ULID"))?;
     let time = Kind::Ulid.parts(last).time;
     let next = Maker::after(Kind::Ulid, last).make(time, &mut Rng::derive(1, 1));
     let refused = Value::Null;
@@ -95,7 +95,7 @@ fn following(vector: &Vector<'_>, kind: &str) -> Result<Said, String> {
 }
 
 /// The id of a vector: read from its text, or made of its fields where it has none.
-fn id(vector: &Vector<'_>, kind: Kind) -> Result<Option<u128>, String> {
+fn id(vector: &Vector<'_>, kind: Kind) -> Result<Option<u128>, Malformed> {
     let has = |field: &str| vector.0.get(field).is_some();
     Ok(match kind {
         Kind::Uuid4 | Kind::Uuid7 if has("uuid") => uuid::parse(vector.text("uuid")?),
@@ -105,7 +105,7 @@ fn id(vector: &Vector<'_>, kind: Kind) -> Result<Option<u128>, String> {
     })
 }
 
-fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, String> {
+fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, Malformed> {
     let parts = kind.parts(id);
     let number_or = |field: &str, other: u64| number(&vector.0[field]).unwrap_or(other);
     // An epoch of its own moves the time, not the bits.
@@ -115,7 +115,7 @@ fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, String> {
     let given = Parts {
         time: match (number(&vector.0["unix_ts_ms"]), number(&vector.0["ms_since_epoch"])) {
             (_, Some(since)) => since,
-            (Some(at), None) => at.checked_sub(epoch).ok_or("it is older than its epoch")?,
+            (Some(at), None) => at.checked_sub(epoch).ok_or(Malformed::BeforeEpoch)?,
             (None, None) => parts.time,
         },
         random: match (kind, vector.0.get("random_bytes_hex")) {
@@ -158,7 +158,7 @@ fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, String> {
     }
     dates(vector, made_at, &mut said);
     // Whoever pastes it is told what it is.
-    let told = decode(&kind.text(id)).map_err(|why| why.sentence().to_owned())?;
+    let told = decode(&kind.text(id)).map_err(|why| Malformed::Undecodable(why.sentence()))?;
     if !told.iter().any(|reading| reading.kind == Some(kind)) {
         said.push(("kind".to_owned(), json!("not recognised")));
     }
@@ -180,8 +180,8 @@ fn dates(vector: &Vector<'_>, made_at: u64, said: &mut Said) {
 }
 
 /// The 122 bits of chance of a UUID, of the sixteen bytes that it was made of.
-fn chance(from: &[u8]) -> Result<u128, String> {
-    let all = <[u8; 16]>::try_from(from).map_err(|_| "there should be sixteen random bytes")?;
+fn chance(from: &[u8]) -> Result<u128, Malformed> {
+    let all = <[u8; 16]>::try_from(from).map_err(|_| Malformed::RandomLength(from.len()))?;
     let all = u128::from_be_bytes(all);
     debug_assert!(bytes(&hex(from)).is_some(), "what is written is read");
     Ok(all >> 80 << 74 | (all >> 64 & 0xfff) << 62 | all & ((1 << 62) - 1))

@@ -13,7 +13,7 @@ mod vector;
 
 pub use history::kinds;
 use serde_json::Value;
-use vector::Vector;
+use vector::{Malformed, Vector};
 
 /// Something that the core says of a vector: the field's name and the value.
 pub(crate) type Said = Vec<(String, Value)>;
@@ -24,7 +24,7 @@ pub(crate) type Said = Vec<(String, Value)>;
 pub fn answer(question: &str) -> String {
     match serde_json::from_str::<Value>(question) {
         Ok(question) => answer_to(&question["header"], &question["vector"]),
-        Err(problem) => format!("unknown: this is no question: {problem}"),
+        Err(problem) => format!("unknown: invalid request: {problem}"),
     }
 }
 
@@ -54,15 +54,11 @@ fn answer_to(header: &Value, vector: &Value) -> String {
     for (field, ours) in said {
         let Some(theirs) = vector.get(&field).or_else(|| header.get(&field)) else { continue };
         if plain(theirs) != plain(&ours) {
-            return format!("differs in {field}: they say {theirs}, we say {ours}");
+            return format!("differs in {field}: expected {theirs}, found {ours}");
         }
         agreed += 1;
     }
-    if agreed == 0 {
-        "unknown: it holds nothing to check".to_owned()
-    } else {
-        format!("ok {agreed}")
-    }
+    if agreed == 0 { "unknown: no fields to check".to_owned() } else { format!("ok {agreed}") }
 }
 
 /// Numbers and their texts are the same; so are small and capital letters of hexadecimal digits.
@@ -74,7 +70,7 @@ fn plain(value: &Value) -> String {
 }
 
 /// What the core says of a vector.
-fn said(header: &Value, vector: &Vector<'_>) -> Result<Said, String> {
+fn said(header: &Value, vector: &Vector<'_>) -> Result<Said, Malformed> {
     if vector.0.is_null() {
         return hash::header(header);
     }
@@ -92,6 +88,6 @@ fn said(header: &Value, vector: &Vector<'_>) -> Result<Said, String> {
         () if has("fnv1a32") || has("fnv1a64") => hash::fnv(vector),
         () if has("md5") || has("mod_2_32") => hash::md5_ring(vector),
         () if has("token") => hash::token(header, vector),
-        () => Err("no kind of vector has these fields".to_owned()),
+        () => Err(Malformed::UnknownFields),
     }
 }

@@ -10,32 +10,32 @@ use shardlab::placement::preset::ketama_points;
 use shardlab::placement::slots::redis_slot;
 
 use crate::Said;
-use crate::vector::{Vector, hex, number};
+use crate::vector::{Malformed, Vector, hex, number};
 
 /// A larger table than this is no test vector: it is filled slot by slot.
 const LARGEST: u64 = 10_000_000;
 /// The published jump hash counts its buckets in a signed number of 32 bits.
 const MOST_BUCKETS: u64 = (1 << 31) - 1;
 
-pub(crate) fn redis(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn redis(vector: &Vector<'_>) -> Result<Said, Malformed> {
     Ok(vec![("slot".to_owned(), json!(redis_slot(&vector.input()?)))])
 }
 
 /// The bucket of a key among so many buckets, or in each of a range of numbers of buckets.
-pub(crate) fn jump(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn jump(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let key = vector.number("key")?;
     let of = |count: u64| match count {
         1..=MOST_BUCKETS => Ok(bucket(key, count as u32)),
-        _ => Err(format!("{count} buckets are too few or too many")),
+        _ => Err(Malformed::field("buckets", "a positive 32-bit signed integer")),
     };
     let said = match vector.0["buckets"].as_str().and_then(|text| text.split_once("..")) {
         Some((low, high)) => {
             let (Ok(low), Ok(high)) = (low.parse::<u64>(), high.trim_start_matches('=').parse())
             else {
-                return Err("buckets should be a range".to_owned());
+                return Err(Malformed::field("buckets", "a range"));
             };
             if high > low.saturating_add(100_000) {
-                return Err("this range is too long".to_owned());
+                return Err(Malformed::field("buckets", "a shorter range"));
             }
             json!((low..=high).map(of).collect::<Result<Vec<_>, _>>()?)
         }
@@ -44,11 +44,11 @@ pub(crate) fn jump(vector: &Vector<'_>) -> Result<Said, String> {
     Ok(vec![("expect".to_owned(), said)])
 }
 
-pub(crate) fn maglev(vector: &Vector<'_>) -> Result<Said, String> {
+pub(crate) fn maglev(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let size = vector.number("M")?;
     if !(2..=LARGEST).contains(&size) || (2..).take_while(|d| d * d <= size).any(|d| size % d == 0)
     {
-        return Err("the size of a table should be a prime".to_owned());
+        return Err(Malformed::field("M", "a prime"));
     }
     let order = |value: &Value| -> Option<(u32, u32)> {
         let (offset, skip) = (number(&value[0])?, number(&value[1])?);
@@ -56,7 +56,8 @@ pub(crate) fn maglev(vector: &Vector<'_>) -> Result<Said, String> {
         (1..size).contains(&skip).then_some(((offset % size) as u32, skip as u32))
     };
     let orders: Option<Vec<(u32, u32)>> = vector.list("offset_skip")?.iter().map(order).collect();
-    let orders = orders.ok_or("offset_skip should be pairs, each with a skip below M")?;
+    let orders =
+        orders.ok_or_else(|| Malformed::field("offset_skip", "pairs with a skip below M"))?;
     let permutation = |(offset, skip): &(u32, u32)| {
         (0..size).map(|turn| (u64::from(*offset) + turn * u64::from(*skip)) % size).collect()
     };
@@ -77,11 +78,12 @@ pub(crate) fn maglev(vector: &Vector<'_>) -> Result<Said, String> {
     Ok(said)
 }
 
-pub(crate) fn ketama(vector: &Vector<'_>) -> Result<Said, String> {
-    let servers = vector.0["servers"].as_object().ok_or("servers should be an object")?;
+pub(crate) fn ketama(vector: &Vector<'_>) -> Result<Said, Malformed> {
+    let servers =
+        vector.0["servers"].as_object().ok_or_else(|| Malformed::field("servers", "an object"))?;
     let memory: Option<Vec<(&str, u64)>> =
         servers.iter().map(|(name, memory)| Some((name.as_str(), number(memory)?))).collect();
-    let servers = memory.ok_or("each server should have its memory as a number")?;
+    let servers = memory.ok_or_else(|| Malformed::field("servers", "numeric weights"))?;
     let points: Vec<(u32, &str)> =
         ketama_points(&servers).into_iter().map(|(point, at)| (point, servers[at].0)).collect();
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();

@@ -2,32 +2,59 @@
 
 use serde_json::Value;
 
+/// A vector cannot be evaluated.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Malformed {
+    #[error("`{field}`: expected {expected}")]
+    Field { field: String, expected: &'static str },
+    #[error("the fields match no known kind of vector")]
+    UnknownFields,
+    #[error("unsupported hash function `{0}`")]
+    UnknownHash(String),
+    #[error("unsupported kind of ID `{0}`")]
+    UnknownIdKind(String),
+    #[error("expected an ID field")]
+    MissingId,
+    #[error("the timestamp precedes the epoch")]
+    BeforeEpoch,
+    #[error("expected 16 random bytes, found {0}")]
+    RandomLength(usize),
+    #[error("cannot decode the ID: {0}")]
+    Undecodable(&'static str),
+}
+
+impl Malformed {
+    pub(crate) fn field(field: &str, expected: &'static str) -> Self {
+        Self::Field { field: field.into(), expected }
+    }
+}
+
 /// The fields of a vector.
 pub(crate) struct Vector<'v>(pub(crate) &'v Value);
 
 impl Vector<'_> {
     /// A text.
-    pub(crate) fn text(&self, field: &str) -> Result<&str, String> {
-        self.0[field].as_str().ok_or_else(|| format!("{field} should be a text"))
+    pub(crate) fn text(&self, field: &str) -> Result<&str, Malformed> {
+        self.0[field].as_str().ok_or_else(|| Malformed::field(field, "a string"))
     }
 
     /// A whole number, written as one or as a text.
-    pub(crate) fn number(&self, field: &str) -> Result<u64, String> {
-        number(&self.0[field]).ok_or_else(|| format!("{field} should be a whole number"))
+    pub(crate) fn number(&self, field: &str) -> Result<u64, Malformed> {
+        number(&self.0[field]).ok_or_else(|| Malformed::field(field, "a whole number"))
     }
 
     /// A list.
-    pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, String> {
-        self.0[field].as_array().ok_or_else(|| format!("{field} should be a list"))
+    pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, Malformed> {
+        self.0[field].as_array().ok_or_else(|| Malformed::field(field, "an array"))
     }
 
     /// The bytes of a field in hexadecimal digits.
-    pub(crate) fn bytes(&self, field: &str) -> Result<Vec<u8>, String> {
-        bytes(self.text(field)?).ok_or_else(|| format!("{field} should be hexadecimal digits"))
+    pub(crate) fn bytes(&self, field: &str) -> Result<Vec<u8>, Malformed> {
+        bytes(self.text(field)?).ok_or_else(|| Malformed::field(field, "hexadecimal digits"))
     }
 
     /// The bytes that are hashed, however the vector names them.
-    pub(crate) fn input(&self) -> Result<Vec<u8>, String> {
+    pub(crate) fn input(&self) -> Result<Vec<u8>, Malformed> {
         for field in ["input_hex", "key_hex", "bytes_hex"] {
             // SipHash has a key beside its input.
             if self.0.get(field).is_some() {

@@ -1,11 +1,12 @@
-//! Histories of transactions: which isolation they had.
+//! Isolation reports for transaction histories in Elle's formats.
 
 use std::fmt::Write as _;
-use std::path::Path;
 
 use serde_json::json;
 use shardlab::check::isolation::{Isolation, LEVELS, Transactions, implied, judge};
 use shardlab::check::reader::transactions;
+
+use super::CheckError;
 
 /// The kinds of such histories, and whether what is read is a list.
 pub(super) const KINDS: [(&str, bool); 2] = [("elle-append", true), ("elle-register", false)];
@@ -18,17 +19,14 @@ pub(crate) struct Report {
     found: Isolation,
 }
 
-/// Judges a file.
-pub(super) fn report(file: &Path, list: bool) -> Result<Report, String> {
-    let name = file.display().to_string();
-    let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
-    judged(name, &bytes, list)
-}
-
 /// Judges a history.
-pub(crate) fn judged(name: String, bytes: &[u8], list: bool) -> Result<Report, String> {
+pub(crate) fn judged(name: String, bytes: &[u8], list: bool) -> Result<Report, CheckError> {
     let history: Transactions =
-        transactions(bytes, list).map_err(|wrong| format!("{name}: {wrong}"))?;
+        transactions(bytes, list).map_err(|error| CheckError::InvalidHistory {
+            file: name.clone(),
+            line: error.line.into(),
+            reason: error.message,
+        })?;
     Ok(Report { name, transactions: history.all.len(), found: judge(&history) })
 }
 

@@ -1,8 +1,10 @@
-//! What was told of one history: the answer of the judge, as a line and as an object.
+//! The linearizability report of one history.
 
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
+
+use super::CheckError;
 
 /// The answer about a file.
 #[derive(Debug, Clone)]
@@ -15,13 +17,14 @@ pub struct Told {
 
 impl Told {
     /// Reads an answer; a text that is no history is an error.
-    pub fn of(file: &str, answer: &str) -> Result<Self, String> {
-        let mut json: Value =
-            serde_json::from_str(answer).map_err(|error| format!("{file}: {error}"))?;
+    pub fn of(file: &str, answer: &str) -> Result<Self, CheckError> {
+        let mut json: Value = serde_json::from_str(answer)
+            .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
         if let Some(problem) = json["problem"].as_str() {
-            return Err(match json["line"].as_u64() {
-                Some(line) => format!("{file}:{line}: {problem}"),
-                None => format!("{file}: {problem}"),
+            return Err(CheckError::InvalidHistory {
+                file: file.into(),
+                line: json["line"].as_u64().unwrap_or(1),
+                reason: problem.into(),
             });
         }
         let linearizable = match json["verdict"].as_str() {

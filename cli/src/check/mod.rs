@@ -1,4 +1,4 @@
-//! `shardlab check`: histories that others wrote down, judged natively or in a browser.
+//! `shardlab check`: checks recorded histories for linearizability or isolation.
 
 pub mod elle;
 mod linearizability;
@@ -7,112 +7,100 @@ use std::path::PathBuf;
 
 pub use linearizability::Told;
 
+use clap::builder::PossibleValuesParser;
 use shardlab::check::isolation::LEVELS;
 
-/// What stands in a file, for the help.
+use crate::error::{BatchError, check_all};
+use crate::fs;
+
+/// A history could not be checked.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum CheckError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("{file}:{line}: {reason}")]
+    InvalidHistory { file: String, line: u64, reason: String },
+    #[error("{file}: the checker returned invalid JSON")]
+    InvalidVerdict { file: String, source: serde_json::Error },
+}
+
+/// The file formats, as described by `--help`.
 const FORMATS: &str = concat!(
     "\
-A file holds the events of one history, in the order in which they happened. Every operation is called \
-(invoke) and comes back: ok, fail (it took no effect) or info (nobody knows). One process has one operation \
-at a time; events of the process nemesis are passed over.
+A file lists the events of one history in order. Each operation has an invocation (invoke) and a \
+completion: ok, fail (no effect) or info (outcome unknown). A process runs one operation at a time. \
+Events of the nemesis process are ignored.
 
-  etcd          lines of Jepsen's log:  INFO  jepsen.util - 4<tab>:invoke<tab>:cas<tab>[2 4]
-  porcupine-kv  maps of EDN, one key each:  {:process 0, :type :invoke, :f :put, :key \"a\", :value \"p\"}
-  knossos-cas   maps of EDN about one register:  {:process 0, :type :invoke, :f :cas, :value [nil 1]}
-  jepsen        such maps in EDN or JSON, one a line or in a list; a value is a pair of key and value
-  elle          the same, each event a transaction: shown, and not judged
-  elle-append   the same, judged by its dependencies: [[\"append\", 1, 2], [\"r\", 3, [4, 5]]]
-  elle-register the same of registers: [[\"w\", 1, 2], [\"r\", 3, 4]]
+  etcd          Jepsen log lines:  INFO  jepsen.util - 4<tab>:invoke<tab>:cas<tab>[2 4]
+  porcupine-kv  EDN maps with a key:  {:process 0, :type :invoke, :f :put, :key \"a\", :value \"p\"}
+  knossos-cas   EDN maps for a single register:  {:process 0, :type :invoke, :f :cas, :value [nil 1]}
+  jepsen        EDN or JSON maps, one per line or in a list; each value is a [key, value] pair
+  elle          like jepsen, with transactions; parsed but not checked
+  elle-append   list-append transactions: [[\"append\", 1, 2], [\"r\", 3, [4, 5]]]
+  elle-register read-write register transactions: [[\"w\", 1, 2], [\"r\", 3, 4]]
 
-Functions are read, write, append, delete, cas (get, put, del and remove are known too), txn, and batch: several \
-of them at once, all or nothing, each with its key. What a batch read stands in the values of its return, in the \
-same order. A batch that failed or is not known needs no values. In the kind jepsen:
+The functions are read (get), write (put), append, delete (del, remove), cas, txn and batch. A batch \
+applies several keyed operations atomically; its ok event lists the values read, in the same order. \
+For example, in the jepsen format:
 
 ",
     include_str!("batch.jsonl")
 );
 
-/// Which histories, and what is expected of them.
+/// Arguments of `shardlab check`.
 #[derive(Debug, Clone, clap::Args)]
-#[command(after_long_help = FORMATS, after_help = "The forms of the files: shardlab check --help")]
+#[command(after_long_help = FORMATS, after_help = "See `shardlab check --help` for the file formats.")]
 pub struct Check {
-    /// What the files are written in: etcd, porcupine-kv, knossos-cas, jepsen, elle, elle-append or elle-register.
-    #[arg(value_parser = kind)]
+    /// File format.
+    #[arg(value_parser = formats())]
     kind: String,
-    /// Files of histories.
+    /// History files.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Expects every file to be linearizable, or none; of transactions, to have had the level.
+    /// Whether every history should be valid (the default) or every history invalid.
     #[arg(long, value_parser = ["yes", "no"])]
     expect: Option<String>,
-    /// Of transactions: the isolation that is expected of them.
+    /// Isolation level that transaction histories must satisfy.
     #[arg(long, default_value = "strict-serializable", value_parser = LEVELS)]
     level: String,
-    /// Prints one JSON object a file.
+    /// Print one line of JSON per file.
     #[arg(long)]
     json: bool,
-    /// How often operations may be looked at in a file before the verdict is unknown.
+    /// Maximum search steps per file before the verdict is unknown.
     #[arg(long, default_value_t = shardlab::check::Budget::default().work)]
     budget: u64,
-    /// Prints the fewest operations that already have no order.
+    /// Print a minimal counterexample.
     #[arg(long)]
     why: bool,
 }
 
-fn kind(word: &str) -> Result<String, String> {
-    let kinds = || oracle::kinds().chain(elle::KINDS.map(|(kind, _)| kind));
-    if kinds().any(|known| known == word) {
-        return Ok(word.to_owned());
-    }
-    Err(format!("one of {}", kinds().collect::<Vec<_>>().join(", ")))
+fn formats() -> PossibleValuesParser {
+    PossibleValuesParser::new(oracle::kinds().chain(elle::KINDS.map(|(kind, _)| kind)))
 }
 
-/// Judges every file; false if one is not as expected. What is not known is never as expected.
-pub fn check(wish: &Check) -> Result<bool, String> {
-    if let Some((_, list)) = elle::KINDS.iter().find(|(kind, _)| *kind == wish.kind) {
-        return transactions(wish, *list);
-    }
-
-    let expected = wish.expect.as_deref() != Some("no");
-    let (mut held, mut problems) = (true, Vec::new());
-    for file in &wish.files {
-        let name = file.display().to_string();
-        let told = std::fs::read(file)
-            .map_err(|error| format!("{name}: {error}"))
-            .map(|bytes| oracle::judge(&wish.kind, &bytes, wish.budget))
-            .and_then(|answer| Told::of(&name, &answer));
-        match told {
-            Ok(told) => {
-                held &= told.linearizable == Some(expected);
-                if wish.json {
-                    println!("{}", told.json);
-                } else {
-                    print!("{}", told.shown(wish.why));
-                }
+/// Returns whether every history has the expected verdict. An unknown verdict counts as a failure.
+pub fn check(args: &Check) -> Result<bool, BatchError<CheckError>> {
+    let expected = args.expect.as_deref() != Some("no");
+    check_all(&args.files, |file| {
+        let (name, bytes) = (file.display().to_string(), fs::read_bytes(file)?);
+        let (verdict, text, json) = match elle::KINDS.iter().find(|(kind, _)| *kind == args.kind) {
+            Some((_, list)) => {
+                let report = elle::judged(name, &bytes, *list)?;
+                (report.allows(&args.level), report.shown(args.why), report.json())
             }
-            Err(problem) => problems.push(problem),
-        }
-    }
-    if problems.is_empty() { Ok(held) } else { Err(problems.join("\n")) }
-}
-
-/// Judges every file of transactions by the level that is expected of them.
-fn transactions(wish: &Check, list: bool) -> Result<bool, String> {
-    let expected = wish.expect.as_deref() != Some("no");
-    let (mut held, mut problems) = (true, Vec::new());
-    for file in &wish.files {
-        match elle::report(file, list) {
-            Ok(report) => {
-                held &= report.allows(&wish.level) == Some(expected);
-                match wish.json {
-                    true => println!("{}", report.json()),
-                    false => print!("{}", report.shown(wish.why)),
-                }
+            None => {
+                let report = Told::of(&name, &oracle::judge(&args.kind, &bytes, args.budget))?;
+                (report.linearizable, report.shown(args.why), report.json)
             }
-            Err(problem) => problems.push(problem),
+        };
+        if args.json {
+            println!("{json}");
+        } else {
+            print!("{text}");
         }
-    }
-    if problems.is_empty() { Ok(held) } else { Err(problems.join("\n")) }
+        Ok(verdict == Some(expected))
+    })
 }
 
 #[cfg(test)]

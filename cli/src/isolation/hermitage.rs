@@ -12,7 +12,7 @@ use shardlab::labs::transactions::hermitage::{ANOMALIES, cell, reason};
 use shardlab::labs::transactions::level::{BOOKS, LEVELS};
 use shardlab::session::Session;
 
-use super::listing;
+use super::{IsolationError, listing};
 use crate::fs;
 use crate::scenario::report::aligned;
 
@@ -62,7 +62,7 @@ fn published(table: &str, book: &str, level: &str) -> Option<Vec<String>> {
 type Difference = (String, Option<&'static str>);
 
 /// Prints the table.
-fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), String> {
+fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let head = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
     let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![head], 0);
     for (book, level, (word, _)) in LEVELS {
@@ -70,7 +70,8 @@ fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), String> 
         let mut line = vec![book.word().to_owned(), (*word).to_owned()];
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {
             let name = format!("{} {word} {anomaly}", book.word());
-            let own = cell(*level, column, played).ok_or(format!("{name} does not run"))?;
+            let own = cell(*level, column, played)
+                .ok_or_else(|| IsolationError::InvalidCase(name.clone()))?;
             let known = known.get(column).map(String::as_str);
             compared += usize::from(known.is_some());
             if known.is_some() && known != own.published {
@@ -96,7 +97,7 @@ fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), String> 
 }
 
 /// Plays the table and the listings of a folder; false if something differs without a known reason.
-pub fn isolation(folder: &Path) -> Result<bool, String> {
+pub fn isolation(folder: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
     table(&fs::read(&folder.join("README.md"))?, &mut differences)?;
     for (book, (word, _)) in BOOKS {
@@ -104,11 +105,11 @@ pub fn isolation(folder: &Path) -> Result<bool, String> {
         if !file.exists() {
             continue;
         }
-        let listings = listing::read(&fs::read(&file)?, *book)
-            .map_err(|problem| format!("{}: {problem}", file.display()))?;
+        let located = |source| IsolationError::Listing { path: file.clone(), source };
+        let listings = listing::read(&fs::read(&file)?, *book).map_err(located)?;
         let before = differences.len();
         for listing in &listings {
-            if let Some((line, what)) = listing.difference()? {
+            if let Some((line, what)) = listing.difference().map_err(located)? {
                 differences.push((format!("{word}.md:{line}: {what}"), listing.reason(&what)));
             }
         }

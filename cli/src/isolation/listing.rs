@@ -7,6 +7,18 @@ use shardlab::labs::transactions::message::{Came, Trouble};
 
 use super::hermitage::played;
 
+/// A Hermitage listing could not be replayed.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum ListingError {
+    #[error("unsupported statement `{0}`")]
+    UnsupportedStatement(String),
+    #[error("unknown isolation level `{0}`")]
+    UnknownLevel(String),
+    #[error("the listing translates to an invalid scenario:\n{0}")]
+    InvalidScenario(String),
+}
+
 /// A step, and what was published of it.
 #[derive(Debug, Default)]
 struct Line {
@@ -29,7 +41,7 @@ pub(super) struct Listing {
 }
 
 /// What a statement of SQL is as a step.
-fn step(sql: &str) -> Result<String, String> {
+fn step(sql: &str) -> Result<String, ListingError> {
     let words = sql.split_whitespace().map(|it| if it.ends_with(".test") { "test" } else { it });
     let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
     let sql = sql.replace("mod(value, ", "value % ").replace(") = 0", " = 0");
@@ -66,7 +78,7 @@ fn step(sql: &str) -> Result<String, String> {
     let pair = values.and_then(|it| it.strip_prefix('(')?.strip_suffix(')')?.split_once(','));
     match pair {
         Some((id, value)) => Ok(format!("insert {} = {}", row(id), value.trim())),
-        None => Err(format!("no step for: {sql}")),
+        None => Err(ListingError::UnsupportedStatement(sql.into())),
     }
 }
 
@@ -91,7 +103,7 @@ fn is_session(word: &str) -> bool {
 }
 
 /// The listings of a product's file.
-pub(super) fn read(text: &str, book: Book) -> Result<Vec<Listing>, String> {
+pub(super) fn read(text: &str, book: Book) -> Result<Vec<Listing>, ListingError> {
     let fresh = || Listing { level: book.usual(), lines: Vec::new(), open: Vec::new() };
     let (mut all, mut listing) = (Vec::new(), fresh());
     for (number, line) in (1..).zip(text.to_lowercase().lines()) {
@@ -113,9 +125,17 @@ pub(super) fn read(text: &str, book: Book) -> Result<Vec<Listing>, String> {
 }
 
 impl Listing {
-    fn add(&mut self, book: Book, number: usize, session: &str, sql: &str) -> Result<(), String> {
+    fn add(
+        &mut self,
+        book: Book,
+        number: usize,
+        session: &str,
+        sql: &str,
+    ) -> Result<(), ListingError> {
         if let Some((_, level)) = sql.split_once("isolation level ") {
-            self.level = book.level(&level.replace(' ', "-")).ok_or(format!("no level {level}"))?;
+            self.level = book
+                .level(&level.replace(' ', "-"))
+                .ok_or_else(|| ListingError::UnknownLevel(level.into()))?;
         }
         // SQL Server sets this for a whole database, which the name of the table tells.
         if sql.contains("_snap1.") && self.level == Level::SqlServerReadCommitted {
@@ -162,11 +182,11 @@ impl Listing {
     }
 
     /// The first line at which our engine does something else, and what.
-    pub(super) fn difference(&self) -> Result<Option<(usize, String)>, String> {
+    pub(super) fn difference(&self) -> Result<Option<(usize, String)>, ListingError> {
         let steps: Vec<String> =
             self.lines.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
-        let mut fact = played(&text).ok_or(format!("this does not run:\n{text}"))?;
+        let mut fact = played(&text).ok_or(ListingError::InvalidScenario(text))?;
         for (line, step) in self.lines.iter().zip(steps) {
             let Some(at) =
                 fact.steps.iter().position(|it| *fact.sessions[it.session] == line.session)

@@ -1,7 +1,7 @@
-//! Specifications of PostgreSQL's isolation tester, put to the sharded engine.
+//! `shardlab isolation`: replays PostgreSQL's isolation tests and Hermitage.
 
 pub mod hermitage;
-mod listing;
+pub mod listing;
 pub mod spec;
 
 use std::path::{Path, PathBuf};
@@ -12,17 +12,40 @@ use shardlab::sql::{Cluster, Dialect, Problem, Progress, Reply, Settings};
 use self::spec::{Permutation, Seen, Spec};
 use crate::fs;
 
-/// Published interleavings, and where they run.
+/// Isolation tests could not be run.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum IsolationError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("cannot parse {path}")]
+    Spec { path: PathBuf, source: spec::SpecError },
+    #[error("cannot replay {path}")]
+    Listing { path: PathBuf, source: listing::ListingError },
+    #[error("the scenario for `{0}` is invalid")]
+    InvalidCase(String),
+}
+
+/// The reason for skipping a permutation.
+#[derive(Debug, thiserror::Error)]
+enum Unsupported {
+    #[error("{}", .0.message)]
+    Sql(Problem),
+    #[error("unknown step `{0}`")]
+    Step(String),
+}
+
+/// Arguments of `shardlab isolation`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Isolation {
-    /// Numbers of shards: all specifications are run with each of them.
+    /// Shard counts to run each specification with.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     pub shards: Vec<usize>,
-    /// How many of a specification's differences are shown.
+    /// Maximum number of differences to print per specification.
     #[arg(long, default_value_t = 1)]
     pub show: usize,
-    /// Hermitage's folder (README.md and postgres.md), or specifications of PostgreSQL's isolation tester: files that end with
-    /// `.spec`, or folders of them. What came of them lies in `expected` beside their folder.
+    /// A Hermitage checkout, or PostgreSQL `.spec` files or directories of them. Expected output is
+    /// read from `../expected`, relative to each file.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
 }
@@ -56,29 +79,21 @@ impl Grade {
 }
 
 /// Runs all; false if something is not as it was published.
-pub fn isolation(wish: &Isolation) -> Result<bool, String> {
+pub fn isolation(args: &Isolation) -> Result<bool, IsolationError> {
     let mut is_well = true;
     let (mut all, mut same, mut skipped) = (0, 0, 0);
-    for path in &wish.paths {
+    for path in &args.paths {
         if path.join("postgres.md").is_file() {
             is_well &= hermitage::isolation(path)?;
             continue;
         }
-        let is_spec = |path: &PathBuf| path.extension().is_some_and(|end| end == "spec");
-        let specs: Vec<PathBuf> = match path.is_dir() {
-            true => fs::files(path).into_iter().filter(is_spec).collect(),
-            false => vec![path.clone()],
-        };
-        if specs.is_empty() {
-            return Err(format!("{} holds no file that ends with .spec", path.display()));
-        }
-        for path in specs {
+        for path in fs::expand(&[path], &["spec"])? {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             let (spec, orders) = read(&path, &name)?;
-            for shards in &wish.shards {
+            for shards in &args.shards {
                 let grade = grade(&spec, &orders, *shards);
                 println!("{}", line(&name, *shards, orders.len(), &grade));
-                for differ in grade.differ.iter().take(wish.show) {
+                for differ in grade.differ.iter().take(args.show) {
                     eprintln!("  {differ}");
                 }
                 (all, same) = (all + orders.len(), same + grade.same + grade.serial);
@@ -96,9 +111,9 @@ pub fn isolation(wish: &Isolation) -> Result<bool, String> {
     Ok(is_well)
 }
 
-fn read(path: &Path, name: &str) -> Result<(Spec, Vec<Permutation>), String> {
-    let told = |problem: String| format!("{}: {problem}", path.display());
-    let spec = spec::spec(&fs::read(path)?).map_err(told)?;
+fn read(path: &Path, name: &str) -> Result<(Spec, Vec<Permutation>), IsolationError> {
+    let located = |source| IsolationError::Spec { path: path.into(), source };
+    let spec = spec::spec(&fs::read(path)?).map_err(located)?;
     let folder = path.parent().and_then(Path::parent).unwrap_or(Path::new("."));
     let expected = fs::read(&folder.join("expected").join(format!("{name}.out")))?;
     let orders = spec::expected(&expected, &spec);
@@ -138,7 +153,7 @@ pub fn grade(spec: &Spec, orders: &[Permutation], shards: usize) -> Grade {
                 if is_refused { grade.serial += 1 } else { grade.extra += 1 }
             }
             Ok(Some(differ)) => grade.differ.push(format!("{}: {differ}", order.steps.join(" "))),
-            Err(why) => grade.skip(why, 1),
+            Err(why) => grade.skip(why.to_string(), 1),
         }
     }
     grade
@@ -201,7 +216,7 @@ fn orders(of: &[usize]) -> Vec<Vec<usize>> {
 /// Refusals that belong to transactions; others mean that a statement is not known.
 const REASONS: [&str; 6] = ["changed", "dependencies", "deadlock", "exists", "locked", "aborted"];
 
-fn seen(reply: Result<Reply, Problem>) -> Result<Seen, String> {
+fn seen(reply: Result<Reply, Problem>) -> Result<Seen, Unsupported> {
     match reply {
         Ok(reply) if reply.columns.is_empty() => Ok(Seen::Done),
         Ok(reply) => {
@@ -214,14 +229,14 @@ fn seen(reply: Result<Reply, Problem>) -> Result<Seen, String> {
         Err(problem) => {
             let reason = spec::reason(&problem.message);
             let is_known = REASONS.contains(&reason.as_str());
-            if is_known { Ok(Seen::Refused(reason)) } else { Err(problem.message.clone()) }
+            if is_known { Ok(Seen::Refused(reason)) } else { Err(Unsupported::Sql(problem)) }
         }
     }
 }
 
 /// The statements of a text.
-fn statements(text: &str) -> Result<Vec<String>, String> {
-    let all = parse(text, Dialect::Postgres).map_err(|problem| problem.message.clone())?;
+fn statements(text: &str) -> Result<Vec<String>, Unsupported> {
+    let all = parse(text, Dialect::Postgres).map_err(Unsupported::Sql)?;
     let own = |span: shardlab::sql::problem::Span| {
         text.get(span.from as usize..span.to as usize).unwrap_or_default().to_owned()
     };
@@ -235,9 +250,9 @@ impl Play {
     }
 
     /// What differs, if anything does; an error if a statement is not known.
-    fn order(&mut self, spec: &Spec, order: &Permutation) -> Result<Option<String>, String> {
+    fn order(&mut self, spec: &Spec, order: &Permutation) -> Result<Option<String>, Unsupported> {
         for text in &spec.setup {
-            self.cluster.run(text).map_err(|problem| problem.message.clone())?;
+            self.cluster.run(text).map_err(Unsupported::Sql)?;
         }
         for (at, session) in spec.sessions.iter().enumerate() {
             self.left.push((String::new(), Vec::new()));
@@ -253,7 +268,7 @@ impl Play {
             };
             let found = spec.sessions.iter().enumerate();
             let found = found.filter_map(|(at, session)| Some((at, step(session)?))).next();
-            let (at, sql) = found.ok_or_else(|| format!("there is no step {name}"))?;
+            let (at, sql) = found.ok_or_else(|| Unsupported::Step(name.clone()))?;
             if self.cluster.waits(at as u32 + 1) {
                 return Ok(Some(format!("{name} cannot begin, as its session still waits")));
             }
@@ -268,7 +283,11 @@ impl Play {
     }
 
     /// Goes on with the text of a session's step.
-    fn go(&mut self, at: usize, mut reply: Option<Result<Reply, Problem>>) -> Result<(), String> {
+    fn go(
+        &mut self,
+        at: usize,
+        mut reply: Option<Result<Reply, Problem>>,
+    ) -> Result<(), Unsupported> {
         let name = self.left[at].0.clone();
         loop {
             let done = match reply.take() {
@@ -276,8 +295,7 @@ impl Play {
                 None if self.left[at].1.is_empty() => return Ok(()),
                 None => {
                     let text = self.left[at].1.remove(0);
-                    let parsed =
-                        parse(&text, Dialect::Postgres).map_err(|it| it.message.clone())?;
+                    let parsed = parse(&text, Dialect::Postgres).map_err(Unsupported::Sql)?;
                     let Some((statement, _)) = parsed.first() else { continue };
                     match self.cluster.start(at as u32 + 1, statement) {
                         Progress::Done(reply) => reply,

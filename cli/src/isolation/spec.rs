@@ -1,5 +1,17 @@
 //! Specifications of PostgreSQL's isolation tester: sessions with steps, and what came of each order of them.
 
+/// A syntax error in a specification.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum SpecError {
+    #[error("expected `session` before the first `step`")]
+    StepOutsideSession,
+    #[error("expected `setup`, `teardown`, `session`, `step` or `permutation`, found `{0}`")]
+    UnknownKeyword(String),
+    #[error("expected `{0}`")]
+    MissingBrace(char),
+}
+
 /// A specification.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Spec {
@@ -41,7 +53,7 @@ pub enum Seen {
 }
 
 /// Reads a specification.
-pub fn spec(text: &str) -> Result<Spec, String> {
+pub fn spec(text: &str) -> Result<Spec, SpecError> {
     let mut spec = Spec::default();
     let mut rest = text;
     loop {
@@ -66,14 +78,13 @@ pub fn spec(text: &str) -> Result<Spec, String> {
             "step" => {
                 let (name, behind) = self::word(skipped(rest));
                 let (sql, behind) = block(behind)?;
-                let session =
-                    spec.sessions.last_mut().ok_or("a step stands before all sessions")?;
+                let session = spec.sessions.last_mut().ok_or(SpecError::StepOutsideSession)?;
                 session.steps.push((name.to_owned(), sql));
                 rest = behind;
             }
             // Orders are taken from what came of them.
             "permutation" => return Ok(spec),
-            other => return Err(format!("{other} is not known")),
+            other => return Err(SpecError::UnknownKeyword(other.into())),
         }
     }
 }
@@ -96,9 +107,9 @@ fn word(text: &str) -> (&str, &str) {
 }
 
 /// SQL in braces.
-fn block(text: &str) -> Result<(String, &str), String> {
-    let inside = skipped(text).strip_prefix('{').ok_or("{ is missing")?;
-    let (sql, rest) = inside.split_once('}').ok_or("} is missing")?;
+fn block(text: &str) -> Result<(String, &str), SpecError> {
+    let inside = skipped(text).strip_prefix('{').ok_or(SpecError::MissingBrace('{'))?;
+    let (sql, rest) = inside.split_once('}').ok_or(SpecError::MissingBrace('}'))?;
     Ok((sql.trim().to_owned(), rest))
 }
 

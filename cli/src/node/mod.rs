@@ -30,22 +30,37 @@ use shardlab::labs::shards::way::WAYS;
 use shardlab::machine::RequestId;
 use shardlab::storage::{Key, Value};
 
-/// How to run the node.
+/// The node could not start or reply.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum NodeError {
+    #[error("expected a migration strategy such as `catch-up` or `on-demand`, found `{0}`")]
+    UnknownMigration(String),
+    #[error("expected a read mode such as `index`, `lease` or `local`, found `{0}`")]
+    UnknownReadMode(String),
+    #[error("cannot obtain a random seed")]
+    Seed(#[from] getrandom::Error),
+    #[error("cannot write to standard output")]
+    Output(#[source] std::io::Error),
+}
+
+/// Arguments of `shardlab node`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Node {
-    /// How reads go: log, index, lease, follower, session, monotonic or local.
+    /// Read mode: log, index, lease, follower, session, monotonic or local.
     #[arg(long, default_value = "index")]
     reads: String,
-    /// The log may take so many bytes before it becomes a snapshot.
+    /// Log size in bytes that triggers a snapshot.
     #[arg(long, default_value_t = 20_000)]
     snapshot: u64,
-    /// A sharded store of so many shards in the place of one group. It reads through the log, and has no transactions.
+    /// Run a sharded store with this many shards instead of one Raft group. Reads go through the
+    /// log, and transactions are not supported.
     #[arg(long, conflicts_with = "reads", value_parser = clap::value_parser!(u32).range(1..=1000))]
     shards: Option<u32>,
-    /// How many groups share them.
+    /// Number of Raft groups.
     #[arg(long, requires = "shards", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     groups: u32,
-    /// How they move: stop-copy, catch-up, on-demand, dual-write or atomic-slot.
+    /// Migration strategy: stop-copy, catch-up, on-demand, dual-write or atomic-slot.
     #[arg(long, requires = "shards", default_value = "catch-up")]
     way: String,
 }
@@ -62,23 +77,23 @@ const ABSENT: u64 = 20;
 const DIFFERS: u64 = 22;
 
 /// Runs until standard input ends.
-pub fn node(wish: &Node) -> Result<bool, String> {
-    if let Some(shards) = wish.shards {
-        let Some((way, ..)) = WAYS.iter().find(|(_, word, _)| *word == wish.way) else {
-            return Err(format!("{:?} is no way to move, such as catch-up or on-demand", wish.way));
+pub fn node(args: &Node) -> Result<bool, NodeError> {
+    if let Some(shards) = args.shards {
+        let Some((way, ..)) = WAYS.iter().find(|(_, word, _)| *word == args.way) else {
+            return Err(NodeError::UnknownMigration(args.way.clone()));
         };
         let mut spec = Spec::default();
-        (spec.shards, spec.groups, spec.log_bytes) = (shards, wish.groups, wish.snapshot);
+        (spec.shards, spec.groups, spec.log_bytes) = (shards, args.groups, args.snapshot);
         (spec.way, spec.verifies) = (*way, true);
         return serve(Sharded(spec));
     }
-    let Some(reading) = ReadMode::named(&wish.reads) else {
-        return Err(format!("{:?} is no way to read, such as index, lease or local", wish.reads));
+    let Some(reading) = ReadMode::named(&args.reads) else {
+        return Err(NodeError::UnknownReadMode(args.reads.clone()));
     };
-    serve(Replicated { reading, snapshot: wish.snapshot })
+    serve(Replicated { reading, snapshot: args.snapshot })
 }
 
-fn serve(service: impl Service) -> Result<bool, String> {
+fn serve(service: impl Service) -> Result<bool, NodeError> {
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || {
         for line in std::io::stdin().lock().lines() {
@@ -89,7 +104,7 @@ fn serve(service: impl Service) -> Result<bool, String> {
         }
     });
     // Processes of one group must not draw the same chance.
-    let seed = getrandom::u64().map_err(|error| format!("no seed: {error}"))?;
+    let seed = getrandom::u64()?;
     let mut talk = Talk::new(seed, service);
     loop {
         let wait = talk.host.due().unwrap_or(Duration::from_secs(1));
@@ -99,7 +114,7 @@ fn serve(service: impl Service) -> Result<bool, String> {
             Err(RecvTimeoutError::Disconnected) => return Ok(true),
         }
         talk.host.ring();
-        talk.speak().map_err(|error| format!("standard output: {error}"))?;
+        talk.speak().map_err(NodeError::Output)?;
     }
 }
 
@@ -192,7 +207,7 @@ impl<S: Service> Talk<S> {
                 from,
                 &body["msg_id"],
                 MALFORMED,
-                &format!("there are 1 to {PLACES} nodes"),
+                &format!("expected 1 to {PLACES} nodes"),
             );
         }
         for (node, config) in self.service.servers(self.place(), count) {
@@ -205,10 +220,10 @@ impl<S: Service> Talk<S> {
         let [Some(order), Some(shard), Some(group)] =
             [number, &body["shard"], &body["group"]].map(Json::as_u64)
         else {
-            return self.error(from, number, MALFORMED, "a move has a msg_id, a shard and a group");
+            return self.error(from, number, MALFORMED, "expected msg_id, shard and group");
         };
         let Some(request) = self.service.moves(order, shard, group) else {
-            return self.error(from, number, NOT_SUPPORTED, "without --shards nothing moves");
+            return self.error(from, number, NOT_SUPPORTED, "move requires --shards");
         };
         self.mover = Some(from.to_owned());
         self.host.request(NodeId(PLACES + self.place()), request);
@@ -272,7 +287,7 @@ impl<S: Service> Talk<S> {
     fn transact(&mut self, from: &str, number: &Json, txn: &Json) {
         match txn::operations(txn) {
             None => {
-                self.error(from, number, MALFORMED, "a transaction is a list of [f, key, value]");
+                self.error(from, number, MALFORMED, "expected a list of [f, key, value]");
             }
             Some(all) if all.is_empty() => {
                 self.reply(from, number, json!({ "type": "txn_ok", "txn": [] }));

@@ -1,8 +1,7 @@
-//! `shardlab place`: where keys would go by one strategy or by all, for scripts and for the curious.
+//! `shardlab place`: compares placement strategies on a set of keys.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::io::Read;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Instant;
@@ -15,51 +14,70 @@ use shardlab::session::Session;
 use shardlab::session::csv::column_of;
 use shardlab::session::source::{FILE_KEYS_MAX, Files};
 
+use crate::fs;
 use crate::scenario::diagnostic::Mark;
+
+/// Keys could not be placed.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum PlaceError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("{path} has no keys in column `{column}`")]
+    EmptyColumn { path: PathBuf, column: String },
+    #[error("expected a column name or a number from 1, found `0`")]
+    ColumnZero,
+    #[error("{}", diagnostics.trim_end())]
+    InvalidOptions { diagnostics: String },
+    #[error("strategy `{0}` does not support placement analysis")]
+    UnsupportedStrategy(String),
+}
 
 /// Keys that are looked up to take the time.
 const LOOKUPS: usize = 200_000;
 
-/// What to place, and what to change.
+/// Arguments of `shardlab place`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Place {
-    /// How: `ring`, `"ring, 150 vnodes"`, `"slots, 1024 slots"` …, or `all`. May be given again.
+    /// A strategy such as `ring`, `"ring, 150 vnodes"` or `"slots, 1024 slots"`, or `all`.
+    /// Repeatable.
     #[arg(long = "strategy", default_value = "all")]
     strategies: Vec<String>,
-    /// On how many nodes: n1, n2 and so on.
+    /// Number of nodes, named n1, n2 and so on.
     #[arg(long, default_value_t = 10)]
     nodes: u32,
-    /// A file with keys, or `-` for what is piped in; without it, 100,000 made ones of a thousand
-    /// tenants.
+    /// Key file, or `-` for standard input; by default, 100,000 generated keys of 1,000 tenants.
     #[arg(long)]
     keys: Option<PathBuf>,
-    /// Which column of the file: its number from one, every line a key, or its name in the first line,
-    /// which is then no key.
+    /// Key column: a number from 1 if the file has no header row, otherwise a name.
     #[arg(long, default_value = "1")]
     column: String,
-    /// How many nodes join.
+    /// Number of nodes to add.
     #[arg(long, default_value_t = 0)]
     add: u32,
-    /// Which node leaves. May be given again.
+    /// Name of a node to remove. Repeatable.
     #[arg(long)]
     remove: Vec<String>,
-    /// What share of all keys a range query is about.
+    /// Fraction of the keys that a range query covers.
     #[arg(long, default_value = "1%")]
     scans: String,
-    /// One JSON line a strategy.
+    /// Print one line of JSON per strategy.
     #[arg(long)]
     json: bool,
 }
 
 /// Places the keys; an error for bad input.
-pub fn place(wish: &Place) -> Result<bool, String> {
+pub fn place(args: &Place) -> Result<bool, PlaceError> {
     let mut files = Files::new();
-    if let Some(path) = &wish.keys {
-        let bytes = read(path)?;
-        let count = column_of(&bytes, &wish.column).take(FILE_KEYS_MAX + 1).count();
+    if let Some(path) = &args.keys {
+        let bytes = fs::read_bytes(path)?;
+        let count = column_of(&bytes, &args.column).take(FILE_KEYS_MAX + 1).count();
         let name = path.display();
         if count == 0 {
-            return Err(format!("{name} has no keys in column {}", wish.column));
+            return Err(PlaceError::EmptyColumn {
+                path: path.clone(),
+                column: args.column.clone(),
+            });
         }
         if count > FILE_KEYS_MAX {
             eprintln!(
@@ -68,12 +86,12 @@ pub fn place(wish: &Place) -> Result<bool, String> {
         }
         files.insert("keys".into(), bytes.into());
     }
-    if wish.column == "0" {
-        return Err(String::from("columns are numbered from one"));
+    if args.column == "0" {
+        return Err(PlaceError::ColumnZero);
     }
     let files = Rc::new(files);
     let mut asked: Vec<String> = Vec::new();
-    for strategy in &wish.strategies {
+    for strategy in &args.strategies {
         match strategy.as_str() {
             "all" => asked.extend(STRATEGIES.map(String::from)),
             one => asked.push(one.to_owned()),
@@ -82,9 +100,9 @@ pub fn place(wish: &Place) -> Result<bool, String> {
     let mut shown = Vec::new();
     // One after the other: a million keys and all strategies need not be held at once.
     for strategy in asked {
-        shown.push(found(wish, &strategy, &files)?);
+        shown.push(found(args, &strategy, &files)?);
     }
-    if wish.json {
+    if args.json {
         for found in &shown {
             println!("{}", found.json());
         }
@@ -92,18 +110,6 @@ pub fn place(wish: &Place) -> Result<bool, String> {
         print!("{}", table(&shown));
     }
     Ok(true)
-}
-
-fn read(path: &PathBuf) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    if path.as_os_str() == "-" {
-        std::io::stdin()
-            .read_to_end(&mut bytes)
-            .map_err(|error| format!("what is piped in: {error}"))?;
-    } else {
-        bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    }
-    Ok(bytes)
 }
 
 /// What was found of one strategy.
@@ -115,24 +121,24 @@ struct Found {
     nanos: f64,
 }
 
-fn text(wish: &Place, strategy: &str) -> String {
-    let mut text = format!("place {strategy}, {} nodes, scans {}\n", wish.nodes, wish.scans);
-    text.push_str(match wish.keys {
+fn text(args: &Place, strategy: &str) -> String {
+    let mut text = format!("place {strategy}, {} nodes, scans {}\n", args.nodes, args.scans);
+    text.push_str(match args.keys {
         Some(_) => "load file keys column \"COLUMN\"\n",
         None => "load 100000 keys \"{tenant}:{n}\"\n",
     });
-    text = text.replace("COLUMN", &wish.column);
-    for number in 1..=wish.add {
-        let _ = writeln!(text, "at {number}ms join n{}", wish.nodes + number);
+    text = text.replace("COLUMN", &args.column);
+    for number in 1..=args.add {
+        let _ = writeln!(text, "at {number}ms join n{}", args.nodes + number);
     }
-    for (at, name) in (1..).zip(&wish.remove) {
-        let _ = writeln!(text, "at {}ms leave {name}", wish.add + at);
+    for (at, name) in (1..).zip(&args.remove) {
+        let _ = writeln!(text, "at {}ms leave {name}", args.add + at);
     }
     text
 }
 
-fn found(wish: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, String> {
-    let text = text(wish, strategy);
+fn found(args: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, PlaceError> {
+    let text = text(args, strategy);
     let mut session = Session::open_with(LABS, &text, files.clone());
     let problems: String = session
         .diagnostics()
@@ -140,14 +146,14 @@ fn found(wish: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, Strin
         .map(|it| {
             let span = (it.start as usize, it.end as usize);
             let suggestion = it.suggestion.as_deref();
-            let (file, message) = ("as a text", it.message.as_str());
+            let (file, message) = ("<options>", it.message.as_str());
             Mark { file, text: &text, span, severity: "error", message, suggestion }.shown()
         })
         .collect();
     if !problems.is_empty() {
-        return Err(problems);
+        return Err(PlaceError::InvalidOptions { diagnostics: problems });
     }
-    let nothing = || format!("{strategy} is not placed on paper\n");
+    let nothing = || PlaceError::UnsupportedStrategy(strategy.into());
     let before = placement::screen::survey_of(session.site(0)).ok_or_else(nothing)?;
     while !session.compute(100_000) {}
     session.seek(session.end());

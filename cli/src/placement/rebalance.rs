@@ -1,4 +1,4 @@
-//! `shardlab rebalance`: what the balancer of sharded stores makes of a small description.
+//! `shardlab rebalance`: plans shard moves from a cluster description.
 //!
 //! ```text
 //! group  g1
@@ -14,18 +14,59 @@
 //! ```
 
 use std::fmt::Write;
+use std::num::ParseIntError;
 use std::path::PathBuf;
+use std::str::FromStr;
 
 use shardlab::placement::rebalance::costs::{Host, Replica, balance};
 use shardlab::placement::rebalance::{Member, rebalance};
 
 use crate::fs;
 
-/// What is to be balanced.
+/// A cluster description could not be read.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum RebalanceError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("line {line}")]
+    Syntax { line: usize, source: SyntaxError },
+    #[error("expected at most {DIFFERENT_MAX} replicas when `shard` lines are used, found {0}")]
+    TooManyReplicas(usize),
+}
+
+/// An invalid line of a cluster description.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum SyntaxError {
+    #[error("expected `group`, `shards` or `shard`, found `{0}`")]
+    UnknownKeyword(String),
+    #[error("expected `group NAME [CAPACITY] [zone ZONE]`")]
+    Group,
+    #[error("expected `shard OWNER... [cost COST] [not GROUP...]`")]
+    Shard,
+    #[error("expected a non-negative integer, found `{found}`")]
+    Number { found: String, source: ParseIntError },
+    #[error("duplicate group `{0}`")]
+    DuplicateGroup(String),
+    #[error("unknown group `{0}`")]
+    UnknownGroup(String),
+    #[error("expected `OWNER*COUNT`, found `{0}`; write `-*{0}` for unassigned shards")]
+    MissingOwner(String),
+    #[error("more than {SHARDS_MAX} shards")]
+    TooManyShards,
+}
+
+fn parse_number<T: FromStr<Err = ParseIntError>>(text: &str) -> Result<T, SyntaxError> {
+    text.parse().map_err(|source| SyntaxError::Number { found: text.into(), source })
+}
+
+/// Arguments of `shardlab rebalance`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Rebalance {
-    /// The description: a line `group NAME [CAPACITY] [zone ZONE]` each, and lines `shards OWNER*COUNT …` or
-    /// `shard OWNER… [cost COST] [not GROUP…]`, with an owner for each replica. A capacity is 100 unless it is given.
+    /// Cluster description with lines `group NAME [CAPACITY] [zone ZONE]`, `shards OWNER*COUNT...`
+    /// and `shard OWNER... [cost COST] [not GROUP...]` (one owner per replica). The default
+    /// capacity is 100.
     pub file: PathBuf,
 }
 
@@ -49,7 +90,7 @@ const SHARDS_MAX: usize = 1_000_000;
 const DIFFERENT_MAX: usize = 10_000;
 
 impl Described {
-    fn read(text: &str) -> Result<Self, String> {
+    fn read(text: &str) -> Result<Self, RebalanceError> {
         let mut described = Self::default();
         // Groups first, wherever they stand.
         for of_groups in [true, false] {
@@ -63,30 +104,28 @@ impl Described {
                     }
                     Some((&"shard", rest)) if !of_groups => described.shard(rest),
                     None | Some((&("group" | "shards" | "shard"), _)) => Ok(()),
-                    Some((other, _)) => Err(format!("{other} is neither group, shards nor shard")),
+                    Some((other, _)) => Err(SyntaxError::UnknownKeyword((*other).into())),
                 };
-                read.map_err(|why| format!("line {number}: {why}"))?;
+                read.map_err(|source| RebalanceError::Syntax { line: number, source })?;
             }
         }
         if described.differs && described.replicas.len() > DIFFERENT_MAX {
-            return Err(format!(
-                "there are more than {DIFFERENT_MAX} replicas of shards that differ"
-            ));
+            return Err(RebalanceError::TooManyReplicas(described.replicas.len()));
         }
         Ok(described)
     }
 
-    fn group(&mut self, words: &[&str]) -> Result<(), String> {
+    fn group(&mut self, words: &[&str]) -> Result<(), SyntaxError> {
         let (name, capacity, zone) = match *words {
             [name] => (name, "100", ""),
             [name, capacity] => (name, capacity, ""),
             [name, "zone", zone] => (name, "100", zone),
             [name, capacity, "zone", zone] => (name, capacity, zone),
-            _ => return Err("a group is described so: group g1 100 zone west".to_owned()),
+            _ => return Err(SyntaxError::Group),
         };
-        let capacity = capacity.parse().map_err(|_| "how much can it bear?")?;
+        let capacity = parse_number(capacity)?;
         if self.groups.iter().any(|(known, _)| known == name) {
-            return Err(format!("there is a group {name} already"));
+            return Err(SyntaxError::DuplicateGroup(name.into()));
         }
         self.zones.push(zone.to_owned());
         let zone = self.zones.iter().position(|known| known == zone).unwrap_or(0) as u32;
@@ -95,14 +134,14 @@ impl Described {
     }
 
     /// Reads `g1*6`.
-    fn many(&mut self, word: &str) -> Result<(), String> {
+    fn many(&mut self, word: &str) -> Result<(), SyntaxError> {
         let (name, count) = word.split_once('*').unwrap_or((word, "1"));
         if word.parse::<u64>().is_ok() && self.groups.iter().all(|it| it.0 != word) {
-            return Err(format!("whose are they? -*{word} are shards without an owner"));
+            return Err(SyntaxError::MissingOwner(word.into()));
         }
-        let count: usize = count.parse().map_err(|_| format!("how many are {word}?"))?;
+        let count: usize = parse_number(count)?;
         if self.replicas.len().saturating_add(count) > SHARDS_MAX {
-            return Err(format!("there are more than {SHARDS_MAX} shards"));
+            return Err(SyntaxError::TooManyShards);
         }
         for _ in 0..count {
             self.add(&[name], 1, &[]);
@@ -111,20 +150,23 @@ impl Described {
     }
 
     /// Reads `g1 g2 cost 5 not g3`.
-    fn shard(&mut self, words: &[&str]) -> Result<(), String> {
+    fn shard(&mut self, words: &[&str]) -> Result<(), SyntaxError> {
         let (owners, rest) =
             words.split_at(words.iter().take_while(|it| !["cost", "not"].contains(it)).count());
         let (cost, rest) = match rest {
-            ["cost", cost, rest @ ..] => (cost.parse().map_err(|_| "what does it cost?")?, rest),
+            ["cost", cost, rest @ ..] => (parse_number(cost)?, rest),
             rest => (1, rest),
         };
         let barred = match rest {
             [] if !owners.is_empty() => rest,
             ["not", barred @ ..] if !owners.is_empty() => barred,
-            _ => return Err("a shard is described so: shard g1 g2 cost 5 not g3".to_owned()),
+            _ => return Err(SyntaxError::Shard),
         };
         let place = |name: &&str| {
-            self.groups.iter().position(|it| it.0 == *name).ok_or(format!("{name} is no group"))
+            self.groups
+                .iter()
+                .position(|it| it.0 == *name)
+                .ok_or_else(|| SyntaxError::UnknownGroup((*name).into()))
         };
         let barred: Vec<usize> = barred.iter().map(place).collect::<Result<_, _>>()?;
         self.differs = true;
@@ -173,7 +215,7 @@ impl Described {
 }
 
 /// The moves, and what every group has then.
-pub fn balanced(text: &str) -> Result<String, String> {
+pub fn balanced(text: &str) -> Result<String, RebalanceError> {
     let described = Described::read(text)?;
     let after = described.after();
     let all = || described.replicas.iter().zip(&after);
@@ -202,14 +244,15 @@ pub fn balanced(text: &str) -> Result<String, String> {
 }
 
 /// Prints the moves.
-pub fn run(wish: &Rebalance) -> Result<bool, String> {
-    print!("{}", balanced(&fs::read(&wish.file)?)?);
+pub fn run(args: &Rebalance) -> Result<bool, RebalanceError> {
+    print!("{}", balanced(&fs::read(&args.file)?)?);
     Ok(true)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::describe;
 
     #[test]
     fn a_newcomer_gets_its_share_and_nothing_else_moves() {
@@ -222,7 +265,9 @@ mod tests {
     #[test]
     fn costs_bans_and_zones_count() {
         let groups = "group a zone x\ngroup b zone x\ngroup c zone y\n";
-        let said = |shards: &str| balanced(&format!("{groups}{shards}")).unwrap_or_else(|why| why);
+        let said = |shards: &str| {
+            balanced(&format!("{groups}{shards}")).unwrap_or_else(|error| describe(&error))
+        };
         assert!(said("shard a b").starts_with("s0: a -> c\n1 of 2 replicas move."));
         assert!(said("shard a b not c").starts_with("0 of 2"));
         assert!(said("shard a not a b c").starts_with("s0: a -> nobody, as no group may have it"));
@@ -230,7 +275,7 @@ mod tests {
         assert!(balanced(twice).is_ok_and(|said| said.contains("1 of 5 replicas move")));
         let heavy = said("shard a cost 6 not b c\nshards a*12");
         assert_eq!(heavy.matches(", 6 after").count(), 3, "{heavy}");
-        assert_eq!(said("shard a not d"), "line 4: d is no group");
+        assert_eq!(said("shard a not d"), "line 4: unknown group `d`");
     }
 
     #[test]
@@ -238,8 +283,13 @@ mod tests {
         let said = balanced("group a\nshards a old -").expect("it reads");
         assert!(said.contains("s1: old -> a\ns2: nobody -> a"), "{said}");
         assert!(said.ends_with("old has no group line, so it leaves.\n"), "{said}");
-        assert!(balanced("group a\nshards 10").expect_err("nobody is named").contains("-*10"));
-        assert!(balanced("shart a").expect_err("it is wrong").contains("line 1"));
-        assert!(balanced("shards a*9999999").expect_err("too many").contains("more than"));
+        assert!(
+            describe(&balanced("group a\nshards 10").expect_err("nobody is named"))
+                .contains("-*10")
+        );
+        assert!(describe(&balanced("shart a").expect_err("it is wrong")).contains("line 1"));
+        assert!(
+            describe(&balanced("shards a*9999999").expect_err("too many")).contains("more than")
+        );
     }
 }

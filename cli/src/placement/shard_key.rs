@@ -1,4 +1,4 @@
-//! `shardlab key`: which column of a table should be its shard key.
+//! `shardlab key`: recommends a shard key for a table.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -6,74 +6,85 @@ use std::path::PathBuf;
 use serde_json::json;
 use shardlab::placement::choice::{self, Candidate, Sample, Wish};
 
+use crate::fs;
 use crate::scenario::report::aligned;
+
+/// A table could not be analyzed.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum ShardKeyError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("{0}: unterminated field; a closing quote may be missing")]
+    UnterminatedField(PathBuf),
+    #[error("{0}: the table is empty")]
+    EmptyTable(PathBuf),
+    #[error("invalid --queries: {reason}")]
+    Queries { reason: String },
+}
 
 /// How much is read at once.
 const PIECE: usize = 1 << 20;
 
-/// The table, and what its key is wanted for.
+/// Arguments of `shardlab key`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Key {
-    /// A table as CSV, or `-` for what is piped in. The first line names its columns.
+    /// CSV file with a header row, or `-` for standard input.
     file: PathBuf,
-    /// How many nodes there are.
-    #[arg(long, default_value_t = 8)]
+    /// Current number of nodes.
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=i64::from(choice::NODES_MAX)))]
     nodes: u32,
-    /// And how many there will be; without it, one more.
+    /// Number of nodes after resharding; one more by default.
     #[arg(long)]
     then: Option<u32>,
-    /// How the table is asked: `"tenant 70%, tenant + order 20%, created range 10%"`.
+    /// Query mix, such as `"tenant 70%, tenant + order 20%, created range 10%"`.
     #[arg(long)]
     queries: Option<String>,
-    /// Also the pairs of columns that no query gives.
+    /// Also consider column pairs that no query uses.
     #[arg(long)]
     pairs: bool,
-    /// All of it as one JSON value.
+    /// Print the result as JSON.
     #[arg(long)]
     json: bool,
 }
 
 /// Measures every column and prints the best first; an error for bad input.
-pub fn key(wish: &Key) -> Result<bool, String> {
-    let name = wish.file.display().to_string();
-    let told = |error: std::io::Error| format!("{name}: {error}");
-    let mut file: Box<dyn Read> = match name.as_str() {
-        "-" => Box::new(std::io::stdin()),
-        _ => Box::new(std::fs::File::open(&wish.file).map_err(told)?),
-    };
+pub fn key(args: &Key) -> Result<bool, ShardKeyError> {
+    let mut file = fs::open(&args.file)?;
     let (mut sample, mut piece) = (None::<Sample>, Vec::with_capacity(PIECE));
     loop {
         piece.clear();
-        let read = (&mut file).take(PIECE as u64).read_to_end(&mut piece).map_err(told)?;
+        let read = (&mut file)
+            .take(PIECE as u64)
+            .read_to_end(&mut piece)
+            .map_err(fs::read_error(&args.file))?;
         let sample = sample.get_or_insert_with(|| Sample::new(&piece));
         sample.read(&piece, read == 0);
         if sample.underway() > PIECE {
-            return Err(format!(
-                "{name} has a cell without an end: a quotation mark may be missing"
-            ));
+            return Err(ShardKeyError::UnterminatedField(args.file.clone()));
         }
         if read == 0 {
             break;
         }
     }
     let sample = sample.filter(|sample| sample.kept() > 0);
-    let sample = sample.ok_or_else(|| format!("{name} has no rows"))?;
-    let (assumed, asked) = match &wish.queries {
+    let empty = || ShardKeyError::EmptyTable(args.file.clone());
+    let sample = sample.ok_or_else(empty)?;
+    let (assumed, asked) = match &args.queries {
         Some(asked) => (false, asked.clone()),
         None => (true, choice::usual(&sample.names)),
     };
-    let queries = choice::queries(&asked, &sample.names)?;
-    if !(1..=choice::NODES_MAX).contains(&wish.nodes) {
-        return Err(format!("--nodes takes 1 to {}", choice::NODES_MAX));
-    }
-    let then = wish.then.unwrap_or(wish.nodes + 1);
-    let wanted = Wish { nodes: wish.nodes, then, queries, guessed: assumed };
-    let columns = choice::candidates(sample.names.len(), &wanted.queries, wish.pairs);
+    let queries = choice::queries(&asked, &sample.names)
+        .map_err(|reason| ShardKeyError::Queries { reason })?;
+
+    let then = args.then.unwrap_or(args.nodes + 1);
+    let wanted = Wish { nodes: args.nodes, then, queries, guessed: assumed };
+    let columns = choice::candidates(sample.names.len(), &wanted.queries, args.pairs);
     let candidates: Vec<Candidate> =
         columns.iter().filter_map(|one| choice::measure(&sample, one, &wanted)).collect();
-    let advice = choice::advise(&candidates, &sample.names, &wanted).ok_or("no columns")?;
+    let advice = choice::advise(&candidates, &sample.names, &wanted).ok_or_else(empty)?;
     let named = |at: usize| choice::name(&candidates[at], &sample.names);
-    if wish.json {
+    if args.json {
         let candidate = |at: &usize| {
             let it = &candidates[*at];
             json!({

@@ -7,6 +7,7 @@ use shardlab::raft::Membership;
 use shardlab::raft::membership::{Change, Invalid};
 
 use super::parser::Entry;
+use super::{EntryError, unexpected};
 
 /// Members, and for each of them the place from which it would be sent the log.
 #[derive(Debug, Clone, Default)]
@@ -19,7 +20,7 @@ pub(super) struct Members {
 
 impl Members {
     /// What the core makes of a change.
-    pub(super) fn say(&mut self, entry: &Entry) -> Result<String, String> {
+    pub(super) fn say(&mut self, entry: &Entry) -> Result<String, EntryError> {
         let changes = changes(entry)?;
         self.count += 1;
         let next = match entry.command.as_str() {
@@ -28,7 +29,7 @@ impl Members {
                 let auto = entry.argument("autoleave").is_some_and(|it| it == ["true"]);
                 self.members.enter(&changes, auto)
             }
-            _ if !changes.is_empty() => return Err("leave-joint takes no input".into()),
+            _ if !changes.is_empty() => return Err(EntryError::LeaveWithInput),
             _ => self.members.leave(),
         };
         match next {
@@ -91,19 +92,20 @@ fn list(nodes: &[NodeId]) -> String {
 }
 
 /// `v1 l2 r3`: be a voter, be a learner, be gone. Node zero is nobody, and `u` changes nothing.
-fn changes(entry: &Entry) -> Result<Vec<Change>, String> {
+fn changes(entry: &Entry) -> Result<Vec<Change>, EntryError> {
     let mut changes = Vec::new();
     for word in entry.input.iter().flat_map(|line| line.split_whitespace()) {
         let mut letters = word.chars();
         let kind = letters.next();
-        let node = letters.as_str().parse().map_err(|_| format!("{word} is no change"))?;
+        let node =
+            letters.as_str().parse().map_err(|_| unexpected("a change such as `v1`", word))?;
         let change = match kind {
             _ if node == 0 => continue,
             Some('u') => continue,
             Some('v') => Change::Voter(NodeId(node)),
             Some('l') => Change::Learner(NodeId(node)),
             Some('r') => Change::Remove(NodeId(node)),
-            _ => return Err(format!("{word} is no change")),
+            _ => return Err(unexpected("a change such as `v1`", word)),
         };
         changes.push(change);
     }

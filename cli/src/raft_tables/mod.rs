@@ -1,19 +1,50 @@
-//! `shardlab tables`: datadriven tables on majorities and members, put to the core.
+//! `shardlab tables`: runs etcd's data-driven tests of Raft quorums and membership changes.
 
 mod membership;
 mod parser;
 mod quorum;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-pub use parser::Table;
+pub use parser::{ParseError, Table};
 
 use crate::fs;
 
-/// Which tables.
+/// A test file could not be loaded.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum TableError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("cannot parse {path}")]
+    Parse { path: PathBuf, source: ParseError },
+}
+
+/// An entry is malformed, or exposes an inconsistency in the quorum functions.
+#[derive(Debug, thiserror::Error)]
+enum EntryError {
+    #[error("expected {expected}, found `{found}`")]
+    Unexpected { expected: &'static str, found: String },
+    #[error("expected {voters} values, one per voter, found {values}")]
+    ValueCount { voters: usize, values: usize },
+    #[error("leave-joint takes no input")]
+    LeaveWithInput,
+    #[error("swapping the halves of the joint quorum changes the result")]
+    Asymmetric,
+    #[error("adding an empty half changes the vote")]
+    EmptyHalf,
+    #[error("expected joint commit index {expected}, found {found}")]
+    JointIndex { expected: u64, found: u64 },
+}
+
+fn unexpected(expected: &'static str, found: &str) -> EntryError {
+    EntryError::Unexpected { expected, found: found.into() }
+}
+
+/// Arguments of `shardlab tables`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Tables {
-    /// Files of tables, or folders of such files.
+    /// Test files, or directories of `.txt` files.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
 }
@@ -32,28 +63,24 @@ pub struct Failure {
 }
 
 /// Checks every entry of every table; false if some are not as we say.
-pub fn tables(wish: &Tables) -> Result<bool, String> {
-    let files = files(&wish.paths)?;
+pub fn tables(args: &Tables) -> Result<bool, TableError> {
+    let files = files(&args.paths)?;
     let (mut entries, mut failed) = (0, 0);
     for path in &files {
-        let table = Table::of(&fs::read(path)?).map_err(|it| format!("{}:{it}", path.display()))?;
+        let table = Table::of(&fs::read(path)?)
+            .map_err(|source| TableError::Parse { path: path.clone(), source })?;
         let failures = check(&table);
-        println!(
-            "{:<56} {:>4} entries, {} not as we say",
-            path.display(),
-            table.len(),
-            failures.len()
-        );
+        println!("{:<56} {:>4} entries, {} failed", path.display(), table.len(), failures.len());
         for Failure { line, asked, expected, said } in &failures {
             eprintln!(
-                "{}:{line}: {asked}\n  it says:\n{expected}\n  we say:\n{said}",
+                "{}:{line}: {asked}\n  expected:\n{expected}\n  found:\n{said}",
                 path.display()
             );
         }
         entries += table.len();
         failed += failures.len();
     }
-    println!("{entries} entries in {} files, {failed} not as we say", files.len());
+    println!("{entries} entries in {} files, {failed} failed", files.len());
     Ok(failed == 0)
 }
 
@@ -66,7 +93,7 @@ pub fn check(table: &Table) -> Vec<Failure> {
         let said = match entry.command.as_str() {
             "committed" | "vote" => quorum::say(entry),
             "simple" | "enter-joint" | "leave-joint" => members.say(entry),
-            other => Err(format!("there is no command {other}")),
+            other => Err(unexpected("a quorum or membership command", other)),
         };
         let said = said.unwrap_or_else(|problem| format!("error: {problem}"));
         if said.trim_end() != entry.expected.trim_end() {
@@ -77,20 +104,7 @@ pub fn check(table: &Table) -> Vec<Failure> {
     failures
 }
 
-/// The files that some paths mean, folders opened.
-pub fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
-    let mut found = Vec::new();
-    for path in paths {
-        if path.is_dir() {
-            let text = |file: &PathBuf| file.extension().is_some_and(|end| end == "txt");
-            let before = found.len();
-            found.extend(fs::files(path).into_iter().filter(text));
-            if found.len() == before {
-                return Err(format!("{} holds no table", path.display()));
-            }
-        } else {
-            found.push(Path::new(path).to_path_buf());
-        }
-    }
-    Ok(found)
+/// Expands directories to their `.txt` files.
+pub fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, fs::FileError> {
+    fs::expand(paths, &["txt"])
 }

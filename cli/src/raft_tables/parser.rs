@@ -1,5 +1,17 @@
 //! A datadriven table: a command with its arguments, what it is given, `----`, and what must come out.
 
+/// A syntax error in a test file.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum ParseError {
+    #[error("line {line}: expected `)`, found end of line")]
+    UnclosedList { line: usize },
+    #[error("line {line}: expected `----`, found end of file")]
+    MissingSeparator { line: usize },
+    #[error("expected at least one entry")]
+    Empty,
+}
+
 /// A table, read.
 #[derive(Debug, Clone)]
 pub struct Table {
@@ -45,7 +57,7 @@ impl Table {
     /// # Errors
     ///
     /// The line and the reason, if the file is torn or is none.
-    pub fn of(text: &str) -> Result<Self, String> {
+    pub fn of(text: &str) -> Result<Self, ParseError> {
         let mut lines = text.lines().enumerate().peekable();
         let mut entries = Vec::new();
         while let Some((number, line)) = lines.next() {
@@ -54,13 +66,13 @@ impl Table {
                 continue;
             }
             let number = number + 1;
-            let (command, arguments) = command(line).map_err(|it| format!("{number}: {it}"))?;
+            let (command, arguments) = command(line, number)?;
             let mut input = Vec::new();
             loop {
                 match lines.next() {
                     Some((_, "----")) => break,
                     Some((_, line)) => input.push(line.trim_end().to_owned()),
-                    None => return Err(format!("{number}: the file ends before the answer")),
+                    None => return Err(ParseError::MissingSeparator { line: number }),
                 }
             }
             let mut expected = String::new();
@@ -77,14 +89,14 @@ impl Table {
                         expected += line;
                         expected.push('\n');
                     }
-                    None if barred => return Err(format!("{number}: the answer has no end")),
+                    None if barred => return Err(ParseError::MissingSeparator { line: number }),
                     None => break,
                 }
             }
             entries.push(Entry { line: number, command, arguments, input, expected });
         }
         match entries.is_empty() {
-            true => Err("1: this is no table: it has no entry".into()),
+            true => Err(ParseError::Empty),
             false => Ok(Self { entries }),
         }
     }
@@ -110,13 +122,13 @@ impl Table {
 type Command = (String, Vec<(String, Vec<String>)>);
 
 /// `name key=value key=(value, value)`.
-fn command(line: &str) -> Result<Command, String> {
+fn command(line: &str, number: usize) -> Result<Command, ParseError> {
     let (name, mut rest) = line.split_once(' ').unwrap_or((line, ""));
     let mut arguments = Vec::new();
     while !rest.trim().is_empty() {
         let (key, after) = rest.trim_start().split_once('=').unwrap_or((rest.trim(), ""));
         let (values, after) = match after.strip_prefix('(') {
-            Some(list) => list.split_once(')').ok_or("a list has no end")?,
+            Some(list) => list.split_once(')').ok_or(ParseError::UnclosedList { line: number })?,
             None => after.split_once(' ').unwrap_or((after, "")),
         };
         let values = values.split(',').map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());

@@ -4,12 +4,13 @@ use shardlab::base::NodeId;
 use shardlab::raft::quorum::{self, Tally};
 
 use super::parser::Entry;
+use super::{EntryError, unexpected};
 
 /// Voters of one half, in the order in which they are written, each once.
-fn voters(entry: &Entry, name: &str) -> Result<Vec<NodeId>, String> {
+fn voters(entry: &Entry, name: &str) -> Result<Vec<NodeId>, EntryError> {
     let mut voters = Vec::new();
     for word in entry.argument(name).unwrap_or(&[]).iter().filter(|word| *word != "zero") {
-        let id = word.parse().map_err(|_| format!("{word} is no voter"))?;
+        let id = word.parse().map_err(|_| unexpected("a node ID", word))?;
         if !voters.contains(&NodeId(id)) {
             voters.push(NodeId(id));
         }
@@ -18,7 +19,7 @@ fn voters(entry: &Entry, name: &str) -> Result<Vec<NodeId>, String> {
 }
 
 /// What the core says to a question about one half, or about two.
-pub(super) fn say(entry: &Entry) -> Result<String, String> {
+pub(super) fn say(entry: &Entry) -> Result<String, EntryError> {
     let one = voters(entry, "cfg")?;
     let two = voters(entry, "cfgj")?;
     let mut all = one.clone();
@@ -26,7 +27,7 @@ pub(super) fn say(entry: &Entry) -> Result<String, String> {
     let name = if entry.command == "vote" { "votes" } else { "idx" };
     let values = entry.argument(name).unwrap_or(&[]);
     if values.len() != all.len() {
-        return Err(format!("mismatched input for voters {all:?}: {values:?}"));
+        return Err(EntryError::ValueCount { voters: all.len(), values: values.len() });
     }
     let known: Vec<(NodeId, &str)> =
         all.into_iter().zip(values.iter().map(String::as_str)).collect();
@@ -36,9 +37,9 @@ pub(super) fn say(entry: &Entry) -> Result<String, String> {
     }
 }
 
-fn vote(one: &[NodeId], two: &[NodeId], known: &[(NodeId, &str)]) -> Result<String, String> {
+fn vote(one: &[NodeId], two: &[NodeId], known: &[(NodeId, &str)]) -> Result<String, EntryError> {
     if let Some((_, word)) = known.iter().find(|(_, word)| !["y", "n", "_"].contains(word)) {
-        return Err(format!("{word} is no vote"));
+        return Err(unexpected("`y`, `n` or `_`", word));
     }
     let cast = |node: NodeId| match known.iter().find(|(id, _)| *id == node) {
         Some((_, "y")) => Some(true),
@@ -47,10 +48,10 @@ fn vote(one: &[NodeId], two: &[NodeId], known: &[(NodeId, &str)]) -> Result<Stri
     };
     let tally = quorum::joint_tally(one, two, cast);
     if tally != quorum::joint_tally(two, one, cast) {
-        return Err("the halves are not alike".into());
+        return Err(EntryError::Asymmetric);
     }
     if two.is_empty() && tally != quorum::tally(one, cast) {
-        return Err("one half beside nobody is not that half alone".into());
+        return Err(EntryError::EmptyHalf);
     }
     Ok(match tally {
         Tally::Won => "VoteWon",
@@ -60,12 +61,16 @@ fn vote(one: &[NodeId], two: &[NodeId], known: &[(NodeId, &str)]) -> Result<Stri
     .into())
 }
 
-fn committed(one: &[NodeId], two: &[NodeId], known: &[(NodeId, &str)]) -> Result<String, String> {
+fn committed(
+    one: &[NodeId],
+    two: &[NodeId],
+    known: &[(NodeId, &str)],
+) -> Result<String, EntryError> {
     let mut numbers: Vec<(NodeId, Option<u64>)> = Vec::new();
     for (node, word) in known {
         let number = match *word {
             "_" => None,
-            word => Some(word.parse().map_err(|_| format!("{word} is no place"))?),
+            word => Some(word.parse().map_err(|_| unexpected("a log index", word))?),
         };
         numbers.push((*node, number));
     }
@@ -75,10 +80,10 @@ fn committed(one: &[NodeId], two: &[NodeId], known: &[(NodeId, &str)]) -> Result
     let both = quorum::reached(one, number).min(quorum::reached(two, number));
     let joint = quorum::joint_reached(one, two, number).0;
     if joint != quorum::joint_reached(two, one, number).0 {
-        return Err("the halves are not alike".into());
+        return Err(EntryError::Asymmetric);
     }
     if both != u64::MAX && both != joint {
-        return Err(format!("both halves have reached {joint}, and each of them {both}"));
+        return Err(EntryError::JointIndex { expected: both, found: joint });
     }
     numbers.sort_by_key(|(node, _)| *node);
     let reached = if both == u64::MAX { "∞".into() } else { joint.to_string() };

@@ -1,5 +1,5 @@
-//! `shardlab route`: a small router of Maelstrom's protocol. It runs several node processes, carries
-//! their messages with latency, loss and cuts, drives them with clients, and judges what they saw.
+//! `shardlab route`: a minimal Maelstrom. Starts node processes, routes their messages with
+//! latency, loss and partitions, and checks the client history.
 
 mod client;
 mod process;
@@ -17,53 +17,73 @@ use shardlab::check::isolation::LEVELS;
 use shardlab::check::{Budget, Judgement, Object, Verdict};
 
 use crate::check::elle::judged;
-use crate::terminal;
+use crate::{fs, terminal};
 
-/// What to run, and on what kind of network.
+/// The run ended without a verdict.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum RouterError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error(transparent)]
+    Check(#[from] crate::check::CheckError),
+    #[error("cannot locate the shardlab executable")]
+    CurrentExe(#[source] std::io::Error),
+    #[error("cannot start {program}")]
+    Spawn { program: PathBuf, source: std::io::Error },
+    #[error("{node}: expected a JSON message, found `{line}`")]
+    InvalidMessage { node: String, line: String },
+    #[error("node {0} exited unexpectedly")]
+    NodeExited(String),
+    #[error("the history has an operation that the checker does not support")]
+    UnsupportedOperation,
+}
+
+/// Arguments of `shardlab route`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Route {
-    /// The program of a node; without it, this one's own `node`.
+    /// Node executable; `shardlab node` by default.
     program: Option<PathBuf>,
     /// Arguments for the program.
     #[arg(last = true)]
     arguments: Vec<String>,
-    /// What clients do.
+    /// Client workload.
     #[arg(long, value_enum, default_value_t = Workload::LinKv)]
     workload: Workload,
-    /// The level of isolation that transactions must have.
+    /// Isolation level that transactions must satisfy.
     #[arg(long, default_value = "strict-serializable", value_parser = LEVELS)]
     level: String,
-    /// How many nodes.
+    /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=25))]
     nodes: u32,
-    /// How many clients, each with one operation at a time.
+    /// Number of clients; each runs one operation at a time.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=100))]
     clients: u32,
-    /// Operations a second of all clients together.
+    /// Total operations per second.
     #[arg(long, default_value_t = 100.0)]
     rate: f64,
-    /// How many keys.
+    /// Number of keys.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1000))]
     keys: u32,
-    /// How long, in seconds.
+    /// Duration in seconds.
     #[arg(long, default_value_t = 10.0)]
     seconds: f64,
-    /// The mean time that a message between nodes takes, in milliseconds.
+    /// Mean latency between nodes, in milliseconds.
     #[arg(long, default_value_t = 5.0)]
     latency: f64,
-    /// How many messages of a hundred between nodes are lost.
+    /// Percentage of messages between nodes to drop.
     #[arg(long, default_value_t = 0.0)]
     loss: f64,
-    /// The nodes fall into two parts for a while, every so many seconds; 0 for never.
+    /// Seconds between network partitions; 0 disables them.
     #[arg(long, default_value_t = 4.0)]
     cuts: f64,
-    /// Some shard is told to move every so many seconds, for nodes with `--shards`; 0 for never.
+    /// Seconds between shard moves, for nodes with `--shards`; 0 disables them.
     #[arg(long, default_value_t = 0.0)]
     moves: f64,
-    /// The number behind all chance of the router.
+    /// Random seed of the router and clients.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Writes the history as JSON lines.
+    /// Write the history to this file as JSON Lines.
     #[arg(long)]
     history: Option<PathBuf>,
 }
@@ -127,13 +147,13 @@ impl Wire {
 
 /// Runs the nodes and judges; `Ok(false)` if what the clients saw is not linearizable or not known to
 /// be.
-pub fn route(wish: &Route) -> Result<bool, String> {
+pub fn route(args: &Route) -> Result<bool, RouterError> {
     let (sender, lines) = mpsc::channel();
-    let mut nodes = Nodes::start(wish.program.as_deref(), &wish.arguments, wish.nodes, &sender)?;
+    let mut nodes = Nodes::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
     let mut wire = Wire {
-        rng: Rng::derive(wish.seed, 1),
-        latency: wish.latency.max(0.0),
-        loss: wish.loss.clamp(0.0, 100.0),
+        rng: Rng::derive(args.seed, 1),
+        latency: args.latency.max(0.0),
+        loss: args.loss.clamp(0.0, 100.0),
         cut: Vec::new(),
         flights: BinaryHeap::new(),
         sent: 0,
@@ -145,19 +165,19 @@ pub fn route(wish: &Route) -> Result<bool, String> {
         wire.send(json!({ "src": "c0", "dest": name, "body": body }));
     }
     let wanted =
-        Wanted { rate: wish.rate.clamp(0.1, 10_000.0), keys: wish.keys, workload: wish.workload };
-    let mut clients = Clients::new(wish.clients, &names, wanted, wish.seed);
+        Wanted { rate: args.rate.clamp(0.1, 10_000.0), keys: args.keys, workload: args.workload };
+    let mut clients = Clients::new(args.clients, &names, wanted, args.seed);
     let began = Instant::now();
-    let end = began + Duration::from_secs_f64(wish.seconds.clamp(1.0, 3_600.0));
+    let end = began + Duration::from_secs_f64(args.seconds.clamp(1.0, 3_600.0));
     // Clients that have asked by then are waited for a little longer.
     let last = end + Duration::from_secs(2);
     let bar = terminal::spinner("route");
-    let mut next_cut = Duration::from_secs_f64(wish.cuts.max(0.0));
+    let mut next_cut = Duration::from_secs_f64(args.cuts.max(0.0));
     let (mut orders, mut moved) = (0, BTreeSet::new());
     loop {
         let now = Instant::now();
-        let is_due = wish.moves > 0.0
-            && (now - began).as_secs_f64() > wish.moves.max(0.01) * f64::from(orders + 1);
+        let is_due = args.moves > 0.0
+            && (now - began).as_secs_f64() > args.moves.max(0.01) * f64::from(orders + 1);
         if is_due && now < end && nodes.ready() {
             orders += 1;
             let [shard, group] = [(); 2].map(|()| wire.rng.below(1 << 32));
@@ -169,8 +189,8 @@ pub fn route(wish: &Route) -> Result<bool, String> {
         if now >= last || (now >= end && clients.waiting() == 0) {
             break;
         }
-        if wish.cuts > 0.0 && now - began >= next_cut {
-            next_cut += Duration::from_secs_f64(wish.cuts / 2.0);
+        if args.cuts > 0.0 && now - began >= next_cut {
+            next_cut += Duration::from_secs_f64(args.cuts / 2.0);
             wire.cut = match wire.cut.is_empty() {
                 true => cut(&names, &mut wire.rng),
                 false => Vec::new(),
@@ -207,20 +227,19 @@ pub fn route(wish: &Route) -> Result<bool, String> {
                 }
             }
             Ok(Line::Garbage(node, line)) => {
-                return Err(format!("{node} said something that is no message: {line}"));
+                return Err(RouterError::InvalidMessage { node, line });
             }
-            Ok(Line::Ended(node)) => return Err(format!("{node} has ended")),
+            Ok(Line::Ended(node)) => return Err(RouterError::NodeExited(node)),
             Err(_) => {}
         }
         bar.set_message(format!("{} operations", clients.ended()));
     }
     bar.finish_and_clear();
     drop(nodes);
-    if let Some(path) = &wish.history {
-        std::fs::write(path, clients.lines().join("\n") + "\n")
-            .map_err(|error| format!("{}: {error}", path.display()))?;
+    if let Some(path) = &args.history {
+        fs::write(path, clients.lines().join("\n") + "\n")?;
     }
-    if wish.moves > 0.0 {
+    if args.moves > 0.0 {
         let hint = if moved.is_empty() {
             " (for that, nodes need -- --shards N and two groups or more)"
         } else {
@@ -228,16 +247,16 @@ pub fn route(wish: &Route) -> Result<bool, String> {
         };
         println!("{} shards moved, by {orders} orders{hint}", moved.len());
     }
-    if wish.workload == Workload::LinKv {
+    if args.workload == Workload::LinKv {
         // Without a move nothing was shown about moves.
-        return Ok(judge(clients, &wire)? && (wish.moves <= 0.0 || !moved.is_empty()));
+        return Ok(judge(clients, &wire)? && (args.moves <= 0.0 || !moved.is_empty()));
     }
-    let list = wish.workload == Workload::TxnListAppend;
+    let list = args.workload == Workload::TxnListAppend;
     let report = judged("history".to_owned(), clients.lines().join("\n").as_bytes(), list)?;
     println!("{} transactions: {}", clients.ended(), clients.counts());
     println!("{} messages, {} of them lost or cut off", wire.sent, wire.lost);
     print!("{}", report.shown(true));
-    Ok(clients.answered() > 0 && report.allows(&wish.level) == Some(true))
+    Ok(clients.answered() > 0 && report.allows(&args.level) == Some(true))
 }
 
 /// Some nodes, but never none and never all.
@@ -260,12 +279,12 @@ fn nobody(wire: &mut Wire, flight: &Flight) {
     wire.send(back);
 }
 
-fn judge(clients: Clients, wire: &Wire) -> Result<bool, String> {
+fn judge(clients: Clients, wire: &Wire) -> Result<bool, RouterError> {
     let counts = clients.counts();
     let history = std::rc::Rc::new(clients.history());
     let count = history.operations.len();
     let mut judgement = Judgement::new(history, Object::Store, Budget::default())
-        .map_err(|_| "an operation is unknown to the judge".to_owned())?;
+        .map_err(|_| RouterError::UnsupportedOperation)?;
     let verdict = judgement.decide();
     println!("{count} operations: {counts}");
     println!("{} messages, {} of them lost or cut off", wire.sent, wire.lost);

@@ -8,6 +8,8 @@ use std::sync::mpsc::Sender;
 
 use serde_json::Value as Json;
 
+use super::RouterError;
+
 /// What a process says.
 pub(super) enum Line {
     /// A message.
@@ -31,8 +33,8 @@ impl Nodes {
         arguments: &[String],
         count: u32,
         lines: &Sender<Line>,
-    ) -> Result<Self, String> {
-        let own = std::env::current_exe().map_err(|error| format!("this program: {error}"))?;
+    ) -> Result<Self, RouterError> {
+        let own = std::env::current_exe().map_err(RouterError::CurrentExe)?;
         let mut nodes = Self { processes: BTreeMap::new(), ready: BTreeSet::new() };
         for number in 1..=count {
             let name = format!("n{number}");
@@ -41,12 +43,12 @@ impl Nodes {
                 command.arg("node");
             }
             command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped());
-            let mut child = command
-                .spawn()
-                .map_err(|error| format!("{}: {error}", program.unwrap_or(&own).display()))?;
-            let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
-                return Err(format!("{name} cannot be talked to"));
-            };
+            let mut child = command.spawn().map_err(|source| RouterError::Spawn {
+                program: program.unwrap_or(&own).into(),
+                source,
+            })?;
+            let stdin = child.stdin.take().expect("stdin is piped");
+            let stdout = child.stdout.take().expect("stdout is piped");
             let (lines, reader) = (lines.clone(), name.clone());
             std::thread::spawn(move || {
                 for line in BufReader::new(stdout).lines().map_while(Result::ok) {

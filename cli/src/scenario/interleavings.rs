@@ -1,4 +1,4 @@
-//! `shardlab interleavings`: all orders in which the steps of a text's sessions can come, and what becomes of each.
+//! `shardlab interleavings`: runs every interleaving of the sessions in a scenario.
 
 use std::path::PathBuf;
 
@@ -9,18 +9,19 @@ use shardlab::labs::transactions::outcome::{Outcome, Tally};
 use shardlab::scenario::{Interleavings, link_of};
 use shardlab::session::Session;
 
+use super::ScenarioError;
 use crate::fs;
 use crate::scenario::report::aligned;
 
-/// Which text, and how many orders.
+/// Arguments of `shardlab interleavings`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Orders {
     /// A scenario file with a database and at least two sessions.
     file: PathBuf,
-    /// So many orders are run at most. If there are more, so many are drawn by chance.
+    /// Maximum number of interleavings; if there are more, a random sample is run.
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..))]
     most: u64,
-    /// Prints a link to the first interleaving of each kind, behind this address of the page.
+    /// Print a link to one example of each outcome, using this playground URL.
     #[arg(long)]
     links: Option<String>,
 }
@@ -44,10 +45,8 @@ impl Found {
 }
 
 /// Runs the orders of a text; an error if it has none.
-pub fn find(text: &str, most: u64) -> Result<Found, String> {
-    let all = Interleavings::of(LABS, text).ok_or(
-        "the text has problems, or fewer than two sessions whose steps have no time of their own",
-    )?;
+pub fn find(text: &str, most: u64) -> Result<Found, ScenarioError> {
+    let all = Interleavings::of(LABS, text).ok_or(ScenarioError::NoInterleavings)?;
     let run = all.total().min(most);
     let is_drawn = run < all.total();
     let mut databases: Vec<(String, Tally)> = Vec::new();
@@ -68,8 +67,8 @@ pub fn find(text: &str, most: u64) -> Result<Found, String> {
 }
 
 /// Prints what became of them.
-pub fn interleavings(wish: &Orders) -> Result<bool, String> {
-    let found = find(&fs::read(&wish.file)?, wish.most)?;
+pub fn interleavings(args: &Orders) -> Result<bool, ScenarioError> {
+    let found = find(&fs::read(&args.file)?, args.most)?;
     let is_drawn = found.is_drawn();
     match found.all.total() {
         total if !is_drawn => println!("All {total} orders of the steps."),
@@ -82,9 +81,9 @@ pub fn interleavings(wish: &Orders) -> Result<bool, String> {
             Vec::from([outcome.text(), count.to_string()])
         };
         print!("{}", aligned(&tally.lines.iter().map(line).collect::<Vec<_>>()));
-        for (outcome, _, first) in tally.lines.iter().filter(|_| wish.links.is_some()) {
+        for (outcome, _, first) in tally.lines.iter().filter(|_| args.links.is_some()) {
             let text = found.all.text(*first, is_drawn);
-            let page = wish.links.as_deref().unwrap_or_default();
+            let page = args.links.as_deref().unwrap_or_default();
             println!("  {}: {page}#{}", outcome.text(), link_of(&text));
         }
     }

@@ -1,4 +1,4 @@
-//! `shardlab words`: the language to look up, as the page has it.
+//! `shardlab words`: searches the keyword reference.
 
 use shardlab::LABS;
 use shardlab::session::{BookEntry, Chapter, book_on};
@@ -38,7 +38,7 @@ pub fn words(sought: &[String]) -> bool {
         println!();
     }
     if chapters.is_empty() {
-        println!("No word of the language speaks of {:?}.", sought.join(" "));
+        println!("No keyword matches {:?}.", sought.join(" "));
     }
     !chapters.is_empty()
 }

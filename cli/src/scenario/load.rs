@@ -1,4 +1,4 @@
-//! Opens a scenario with the files that it reads keys from, which lie beside it.
+//! Loads a scenario and the key files that it refers to.
 
 use std::path::Path;
 use std::rc::Rc;
@@ -7,8 +7,10 @@ use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::source::Files;
 
+use super::ScenarioError;
+
 /// A session of a text whose files lie in the folder of `file`; the error names what is missing.
-pub fn open(file: &str, text: &str) -> Result<Session, String> {
+pub fn open(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = Session::open(LABS, text);
     let missing = session.missing_files();
     if missing.is_empty() {
@@ -19,12 +21,17 @@ pub fn open(file: &str, text: &str) -> Result<Session, String> {
         let folder = Path::new(file).parent().unwrap_or_else(|| Path::new(""));
         let path = folder.join(&name);
         let bytes = std::fs::read(&path)
-            .map_err(|error| format!("{file}: it reads keys from {}: {error}\n", path.display()))?;
+            .map_err(crate::fs::read_error(&path))
+            .map_err(|source| ScenarioError::KeyFile { file: file.into(), source })?;
         files.insert(name, bytes.into());
     }
     let session = Session::open_with(LABS, text, Rc::new(files));
     match session.missing_columns().first() {
-        Some((name, column)) => Err(format!("{file}: {name} has no keys in the column {column}\n")),
+        Some((name, column)) => Err(ScenarioError::EmptyColumn {
+            file: file.into(),
+            keys: name.clone(),
+            column: column.clone(),
+        }),
         None => Ok(session),
     }
 }
@@ -32,6 +39,7 @@ pub fn open(file: &str, text: &str) -> Result<Session, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::describe;
 
     #[test]
     fn a_column_that_a_file_lacks_is_an_error() {
@@ -40,7 +48,7 @@ mod tests {
             format!("place jump, 4 nodes\nload file \"Cargo.toml\" column \"{column}\"\n")
         };
         assert!(open(beside, &text("1")).is_ok());
-        let told = open(beside, &text("nope")).map(drop).expect_err("there is none");
-        assert!(told.contains("no keys in the column nope"), "{told}");
+        let told = describe(&open(beside, &text("nope")).map(drop).expect_err("there is none"));
+        assert!(told.contains("no keys in column `nope`"), "{told}");
     }
 }

@@ -8,3 +8,23 @@ pub mod load;
 pub mod report;
 pub mod run;
 pub mod vary;
+
+use crate::fs;
+
+/// A scenario could not be run.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum ScenarioError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("{}", diagnostics.trim_end())]
+    Invalid { diagnostics: String },
+    #[error("{file}: nothing to run: expected a cluster, such as `ring 4 nodes`")]
+    NoCluster { file: String },
+    #[error("{file}: cannot load keys")]
+    KeyFile { file: String, source: fs::FileError },
+    #[error("{file}: {keys} has no keys in column `{column}`")]
+    EmptyColumn { file: String, keys: String, column: String },
+    #[error("expected a valid scenario with at least two sessions of untimed steps")]
+    NoInterleavings,
+}

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use shardlab::session::{Diagnostic, MetricFact, Session, Verdict};
 
+use super::ScenarioError;
 use super::load::open;
 use crate::scenario::diagnostic::Mark;
 use crate::terminal;
@@ -50,23 +51,21 @@ pub struct Report {
 }
 
 /// A session of a text that is understood in all its lines; the error is its bad places, marked.
-pub fn understood(file: &str, text: &str) -> Result<Session, String> {
+pub fn understood(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = open(file, text)?;
     let problems = marked(file, text, &session, false);
     if !problems.is_empty() {
-        return Err(problems);
+        return Err(ScenarioError::Invalid { diagnostics: problems });
     }
     // What expects nothing of nobody would hold whatever comes.
     if session.scenario().parties().next().is_none() && session.tables().is_empty() {
-        return Err(format!(
-            "{file}: nothing runs: the text has no cluster, such as ring 4 nodes\n"
-        ));
+        return Err(ScenarioError::NoCluster { file: file.into() });
     }
     Ok(session)
 }
 
 /// Runs a text to its end; the error is its bad places, marked.
-pub fn report(file: &str, text: &str) -> Result<Report, String> {
+pub fn report(file: &str, text: &str) -> Result<Report, ScenarioError> {
     let started = Instant::now();
     let mut session = understood(file, text)?;
     session.run_through();

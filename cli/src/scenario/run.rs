@@ -1,77 +1,75 @@
-//! `shardlab run`: plays scenarios to their end and says what held.
+//! `shardlab run`: runs scenarios and checks their expectations.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use shardlab::session::Session;
 
+use super::ScenarioError;
 use super::load::open;
 use super::report::{Report, report, understood};
 use super::vary;
+use crate::error::{BatchError, check_all};
 use crate::fs;
 
 /// Events of a trace written at a stretch.
 const LINES: u32 = 4_096;
 
-/// What to run, and what to leave behind.
+/// Arguments of `shardlab run`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Run {
     /// Scenario files.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Another seed than the one in the text.
+    /// Override the scenario's seed.
     #[arg(long)]
     seed: Option<u64>,
-    /// One JSON line a scenario.
+    /// Print one line of JSON per scenario.
     #[arg(long)]
     json: bool,
-    /// Figures that are zero, too.
+    /// Include metrics that are zero.
     #[arg(long)]
     all: bool,
-    /// Writes all events of the run, one line each, to this file.
+    /// Write every event to this file, one per line.
     #[arg(long)]
     trace: Option<PathBuf>,
 }
 
 /// Runs the files; `Ok(false)` if an expectation does not hold, an error for bad input.
-pub fn run(wish: &Run) -> Result<bool, String> {
-    let (mut held, mut problems) = (true, String::new());
-    for file in &wish.files {
-        let (name, text) = (file.display().to_string(), fs::read(file)?);
-        let seeded = match wish.seed {
-            // Another seed may be a line more, so what is wrong is told of the text as it is written.
-            Some(seed) => understood(&name, &text).map(|session| session.text_with_seed(seed)),
-            None => Ok(text.clone()),
-        };
-        match seeded.and_then(|seeded| Ok((report(&name, &seeded)?, seeded))) {
-            Ok((mut report, seeded)) => {
-                report.tell_of(&text, &seeded);
-                held &= report.holds;
-                eprint!("{}", report.hints);
-                print(&report, wish);
-                if !wish.json
-                    && let Some(table) = vary::table(&name, &seeded)
-                {
-                    print!("{table}");
-                }
-                if let Some(trace) = &wish.trace {
-                    write_trace(trace, &name, &seeded)?;
-                }
-            }
-            Err(problem) => problems.push_str(&problem),
-        }
+pub fn run(args: &Run) -> Result<bool, BatchError<ScenarioError>> {
+    check_all(&args.files, |file| run_file(file, args))
+}
+
+fn run_file(file: &Path, args: &Run) -> Result<bool, ScenarioError> {
+    let (name, text) = (file.display().to_string(), fs::read(file)?);
+    let seeded = match args.seed {
+        // Overriding the seed may add a line, so validate first to report the original positions.
+        Some(seed) => understood(&name, &text)?.text_with_seed(seed),
+        None => text.clone(),
+    };
+    let mut report = report(&name, &seeded)?;
+    report.tell_of(&text, &seeded);
+    eprint!("{}", report.hints);
+    print(&report, args);
+    if !args.json
+        && let Some(table) = vary::table(&name, &seeded)
+    {
+        print!("{table}");
     }
-    if problems.is_empty() { Ok(held) } else { Err(problems) }
+    if let Some(trace) = &args.trace {
+        write_trace(trace, &name, &seeded)?;
+    }
+    Ok(report.holds)
 }
 
-fn print(report: &Report, wish: &Run) {
-    if wish.json { println!("{}", report.json()) } else { print!("{}", report.shown(wish.all)) }
+fn print(report: &Report, args: &Run) {
+    if args.json { println!("{}", report.json()) } else { print!("{}", report.shown(args.all)) }
 }
 
-fn write_trace(file: &Path, source: &str, text: &str) -> Result<(), String> {
+fn write_trace(file: &Path, source: &str, text: &str) -> Result<(), ScenarioError> {
     let mut session = open(source, text)?;
     session.run_through();
-    fs::write(file, trace(&session))
+    Ok(fs::write(file, trace(&session))?)
 }
 
 /// All events of a finished run as lines: number, time, node, cause, what happened.

@@ -49,7 +49,7 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> Outcome<Reply> 
         Ok(())
     })?;
     if names.is_empty() {
-        return Err(Problem::new("there is no first line that names the columns"));
+        return Err(Problem::new("expected a header row with column names"));
     }
     if known.is_none() {
         let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));

@@ -1,22 +1,57 @@
-//! `shardlab sql` and `shardlab slt`: the SQL engine on statements, and on the records of sqllogictest.
+//! `shardlab sql` and `shardlab slt`: run statements and sqllogictest files on sharded tables.
 
-pub mod file;
 pub mod import;
 pub mod slt;
 pub mod tpch;
 pub mod workload;
 
-use std::io::{IsTerminal, Read, Write};
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use shardlab::labs::sql::order;
 use shardlab::sql::adopt::{Left, adopt, is_foreign};
-use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread, Value, csv};
+use shardlab::sql::{Cluster, Dialect, Problem, Reply, Settings, Spread, Value, csv};
 
 use crate::{fs, terminal};
 
-/// How tables are spread that do not say it.
+/// An SQL command could not be run.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum SqlError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error(transparent)]
+    Statement(#[from] StatementError),
+    #[error(transparent)]
+    Script(#[from] slt::ScriptError),
+    #[error("terminal I/O failed")]
+    Terminal(#[source] std::io::Error),
+    #[error("expected 1 to {SHARDS_MAX} shards, found {0}")]
+    ShardCount(usize),
+    #[error("--scenario requires a schema dump, but none of the files is one")]
+    NoSchema,
+    #[error("expected a scale factor from 0.01 to 0.4, found {0}")]
+    Scale(f64),
+    #[error("cannot load table `{table}`: {}", problem.message)]
+    Load { table: &'static str, problem: Problem },
+    #[error("cannot run DuckDB")]
+    DuckDb(#[source] std::io::Error),
+}
+
+/// An engine error, together with the SQL text that its position refers to.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", problem.shown(sql))]
+pub struct StatementError {
+    problem: Problem,
+    sql: String,
+}
+
+fn execute(cluster: &mut Cluster, sql: &str) -> Result<Vec<Reply>, StatementError> {
+    cluster.run(sql).map_err(|problem| StatementError { problem, sql: sql.into() })
+}
+
+/// Sharding of tables without a SHARD BY clause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Placement {
     /// By the primary key's first column, or the first column.
@@ -29,7 +64,7 @@ pub enum Placement {
     Range,
     /// By lists of values of the first column.
     List,
-    /// All rows are on every shard.
+    /// Replicated to every shard.
     Reference,
 }
 
@@ -46,12 +81,12 @@ impl Placement {
     }
 }
 
-/// Whose rules hold.
+/// SQL dialect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Engine {
-    /// NULLs first, values have types.
+    /// Dynamic typing; NULLs sort first.
     Sqlite,
-    /// NULLs last, columns have types.
+    /// Static typing; NULLs sort last.
     Postgresql,
 }
 
@@ -71,50 +106,50 @@ impl Engine {
     }
 }
 
-/// Statements, and where they run.
+/// Arguments of `shardlab sql`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Sql {
-    /// How many shards there are.
+    /// Number of shards.
     #[arg(long, default_value_t = 4)]
     pub shards: usize,
-    /// Whose rules hold.
+    /// SQL dialect.
     #[arg(long, value_enum, default_value_t = Engine::Postgresql)]
     pub engine: Engine,
-    /// How tables are spread that do not say it with SHARD BY.
+    /// Sharding of tables without a SHARD BY clause.
     #[arg(long, visible_alias = "strategy", value_enum, default_value_t = Placement::Key)]
     pub placement: Placement,
-    /// Prints a schema as a scenario of the lab, and runs nothing.
+    /// Convert a schema dump to a scenario instead of running it.
     #[arg(long)]
     pub scenario: bool,
-    /// Prints the rows of answers as CSV, and nothing else.
+    /// Print only result rows, as CSV.
     #[arg(long)]
     pub csv: bool,
-    /// Begins with the tables of TPC-H at this scale, such as 0.01.
+    /// Preload the TPC-H tables at this scale factor, such as 0.01.
     #[arg(long, value_name = "SCALE")]
     pub tpch: Option<f64>,
-    /// Files of statements; `-` is the standard input, on a terminal line by line. They may be a schema of another database:
-    /// what pg_dump --schema-only and mysqldump --no-data write, with Citus's calls, partitions, or a Vitess VSchema.
-    /// A file `orders.csv` is loaded into the table `orders`, which is created if need be.
+    /// SQL files, or `-` for standard input (interactive on a terminal). Also accepts schema dumps
+    /// from pg_dump or mysqldump, including Citus calls and partitions, and Vitess VSchemas. A file
+    /// `orders.csv` is loaded into the table `orders`, which is created if necessary.
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
 }
 
-/// Records of sqllogictest, and where they run.
+/// Arguments of `shardlab slt`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Slt {
-    /// Numbers of shards: all is run with each of them.
+    /// Shard counts to run each file with.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     pub shards: Vec<usize>,
-    /// Ways to spread tables: all is run with each of them.
+    /// Sharding strategies to run each file with.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "key")]
     pub placement: Vec<Placement>,
-    /// Whose records are run, and whose rules hold.
+    /// SQL dialect, also matched against `skipif` and `onlyif`.
     #[arg(long, value_enum, default_value_t = Engine::Sqlite)]
     pub engine: Engine,
-    /// How many of a file's failures are shown.
+    /// Maximum number of failures to print per run.
     #[arg(long, default_value_t = 5)]
     pub show: usize,
-    /// Files, or folders of files that end with `.test` or `.slt`.
+    /// Test files, or directories of `.test` and `.slt` files.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
 }
@@ -122,38 +157,31 @@ pub struct Slt {
 /// The most shards that make sense in one process.
 const SHARDS_MAX: usize = 4_096;
 
-fn settings(shards: usize, engine: Engine, placement: Placement) -> Result<Settings, String> {
+fn settings(shards: usize, engine: Engine, placement: Placement) -> Result<Settings, SqlError> {
     if shards == 0 || shards > SHARDS_MAX {
-        return Err(format!("there can be 1 to {SHARDS_MAX} shards, not {shards}"));
+        return Err(SqlError::ShardCount(shards));
     }
     let (dialect, spread) = (engine.dialect(), placement.spread());
     Ok(Settings { shards, dialect, spread, ..Settings::default() })
 }
 
 /// Runs statements; false if one of them failed.
-pub fn sql(wish: &Sql) -> Result<bool, String> {
-    let mut cluster = Cluster::new(settings(wish.shards, wish.engine, wish.placement)?);
-    if let Some(scale) = wish.tpch {
+pub fn sql(args: &Sql) -> Result<bool, SqlError> {
+    let mut cluster = Cluster::new(settings(args.shards, args.engine, args.placement)?);
+    if let Some(scale) = args.tpch {
         tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::Key::Order)?;
     }
-    let mut texts = Vec::with_capacity(wish.files.len());
-    for file in &wish.files {
-        texts.push(if file != Path::new("-") {
-            Some(fs::read(file)?)
-        } else if std::io::stdin().is_terminal() {
-            None
-        } else {
-            let mut text = String::new();
-            std::io::stdin().read_to_string(&mut text).map_err(|error| error.to_string())?;
-            Some(text)
-        });
+    let mut texts = Vec::with_capacity(args.files.len());
+    for file in &args.files {
+        let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
+        texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
     // A VSchema speaks of tables in the files before it.
     let is_foreign = |text: &Option<String>| text.as_ref().is_some_and(|it| is_foreign(it));
-    let is_schema = wish.engine == Engine::Postgresql || wish.scenario;
+    let is_schema = args.engine == Engine::Postgresql || args.scenario;
     let is_csv =
         |file: &PathBuf| file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv"));
-    let before_rows = wish.files.iter().position(is_csv).unwrap_or(texts.len());
+    let before_rows = args.files.iter().position(is_csv).unwrap_or(texts.len());
     let schema = texts[..before_rows]
         .iter()
         .rposition(is_foreign)
@@ -161,16 +189,16 @@ pub fn sql(wish: &Sql) -> Result<bool, String> {
         .map_or(0, |at| at + 1);
     let mut is_well = true;
     if schema > 0 {
-        let text = taken(&wish.files[..schema], &texts[..schema]);
-        if wish.scenario {
-            println!("sql {} shards\n{}\nend 10s", wish.shards, order::written("schema", &text));
+        let text = taken(&args.files[..schema], &texts[..schema]);
+        if args.scenario {
+            println!("sql {} shards\n{}\nend 10s", args.shards, order::written("schema", &text));
             return Ok(true);
         }
-        is_well = run(&mut cluster, &text, wish);
-    } else if wish.scenario {
-        return Err("none of these files is a schema".to_owned());
+        is_well = run(&mut cluster, &text, args);
+    } else if args.scenario {
+        return Err(SqlError::NoSchema);
     }
-    for (file, text) in wish.files.iter().zip(&texts).skip(schema) {
+    for (file, text) in args.files.iter().zip(&texts).skip(schema) {
         match text {
             Some(text) if is_csv(file) => {
                 let table = file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
@@ -182,8 +210,8 @@ pub fn sql(wish: &Sql) -> Result<bool, String> {
                     loaded.map_or_else(|it| it.message.clone(), |it| it.done)
                 );
             }
-            Some(text) => is_well &= run(&mut cluster, text, wish),
-            None => talk(&mut cluster, wish)?,
+            Some(text) => is_well &= run(&mut cluster, text, args),
+            None => talk(&mut cluster, args)?,
         }
     }
     Ok(is_well)
@@ -204,33 +232,33 @@ fn taken(files: &[PathBuf], texts: &[Option<String>]) -> String {
         let left = Left { line: left.line - before, ..left.clone() };
         eprintln!("{}, {}", file.display(), left.shown());
     }
-    eprintln!("{} tables are taken over", adopted.tables);
+    eprintln!("imported {} tables", adopted.tables);
     if adopted.pieces > 1 {
-        eprintln!("with {} shards each piece of a table has one of its own", adopted.pieces);
+        eprintln!("with {} shards each partition gets its own shard", adopted.pieces);
     }
     adopted.text
 }
 
 /// Takes statements from a terminal: each ends with a semicolon at the end of a line.
-fn talk(cluster: &mut Cluster, wish: &Sql) -> Result<(), String> {
+fn talk(cluster: &mut Cluster, args: &Sql) -> Result<(), SqlError> {
     let mut text = String::new();
     loop {
         print!("{}", if text.is_empty() { "sql> " } else { "  -> " });
-        std::io::stdout().flush().map_err(|error| error.to_string())?;
-        let read = std::io::stdin().read_line(&mut text).map_err(|error| error.to_string())?;
+        std::io::stdout().flush().map_err(SqlError::Terminal)?;
+        let read = std::io::stdin().read_line(&mut text).map_err(SqlError::Terminal)?;
         if read == 0 {
             println!();
             return Ok(());
         }
         if text.trim_end().ends_with(';') || text.trim().is_empty() {
-            run(cluster, &text, wish);
+            run(cluster, &text, args);
             text.clear();
         }
     }
 }
 
-fn run(cluster: &mut Cluster, text: &str, wish: &Sql) -> bool {
-    let engine = wish.engine;
+fn run(cluster: &mut Cluster, text: &str, args: &Sql) -> bool {
+    let engine = args.engine;
     let statements = match shardlab::sql::parse::parse(text, engine.dialect()) {
         Ok(statements) => statements,
         Err(problem) => {
@@ -240,7 +268,7 @@ fn run(cluster: &mut Cluster, text: &str, wish: &Sql) -> bool {
     };
     for (statement, _) in &statements {
         match cluster.statement(statement) {
-            Ok(reply) if wish.csv => print!("{}", exported(&reply, engine.dialect())),
+            Ok(reply) if args.csv => print!("{}", exported(&reply, engine.dialect())),
             Ok(reply) => print!("{}", shown(&reply, engine.dialect())),
             Err(problem) => {
                 eprintln!("{}", problem.shown(text));
@@ -286,59 +314,33 @@ fn shown(reply: &Reply, dialect: Dialect) -> String {
 }
 
 /// Runs records with every number of shards and every placement; false if one is not as it should be.
-pub fn slt(wish: &Slt) -> Result<bool, String> {
+pub fn slt(args: &Slt) -> Result<bool, SqlError> {
     let (mut records, mut wrong) = (0, 0);
-    for path in files(&wish.paths)? {
-        let text = std::fs::read(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+    for path in fs::expand(&args.paths, &["test", "slt"])? {
+        let text = fs::read_bytes(&path)?;
         let text = String::from_utf8_lossy(&text);
-        let all = file::records(&text, wish.engine.word());
-        let all = all.map_err(|problem| format!("{}:{problem}", path.display()))?;
-        for shards in &wish.shards {
-            for placement in &wish.placement {
-                let settings = settings(*shards, wish.engine, *placement)?;
+        let all = slt::parse(&path, &text, args.engine.word())?;
+        for shards in &args.shards {
+            for placement in &args.placement {
+                let settings = settings(*shards, args.engine, *placement)?;
                 let began = Instant::now();
                 let failures = slt::check(&all, settings);
                 println!(
-                    "{}: {} shards, {placement:?}: {} records, {} not as they should be, {}",
+                    "{}: {} shards, {placement:?}: {} records, {} failed, {}",
                     path.display(),
                     shards,
                     all.len(),
                     failures.len(),
                     terminal::duration(began.elapsed()),
                 );
-                for failure in failures.iter().take(wish.show) {
-                    eprintln!(
-                        "{}:{}: {}\n{}",
-                        path.display(),
-                        failure.line,
-                        failure.sql,
-                        failure.problem
-                    );
+                for failure in failures.iter().take(args.show) {
+                    eprintln!("{failure}");
                 }
                 records += all.len();
                 wrong += failures.len();
             }
         }
     }
-    println!("{records} records, {wrong} not as they should be");
+    println!("{records} records, {wrong} failed");
     Ok(wrong == 0)
-}
-
-/// The files that some paths mean, folders opened.
-fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
-    let mut found = Vec::new();
-    for path in paths {
-        if !path.is_dir() {
-            found.push(path.clone());
-            continue;
-        }
-        let is_test =
-            |file: &PathBuf| file.extension().is_some_and(|end| end == "test" || end == "slt");
-        let before = found.len();
-        found.extend(fs::files(path).into_iter().filter(is_test));
-        if found.len() == before {
-            return Err(format!("{} holds no file that ends with .test or .slt", path.display()));
-        }
-    }
-    Ok(found)
 }

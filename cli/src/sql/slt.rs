@@ -1,80 +1,133 @@
-//! Runs records of sqllogictest on a cluster, and says what is not as it should be.
+//! Adapts the `sqllogictest` crate to the engine and to SQLite's original test corpus.
 
-use shardlab::base::hash::md5;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
 use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Settings, Value};
+use sqllogictest::{
+    Condition, Control, DB, DBOutput, DefaultColumnType as Type, QueryExpect, Record, ResultMode,
+    Runner, StatementExpect, TestError,
+};
 
-use super::file::{Expected, Order, Record};
+use super::{StatementError, execute};
 
-/// A record that did not come out as it should.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Failure {
-    /// The line on which the record begins.
-    pub line: usize,
-    /// What was asked.
+/// A script could not be loaded.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum ScriptError {
+    #[error(transparent)]
+    Parse(#[from] sqllogictest::ParseError),
+    #[error("{file}: unsupported record `{}`", record.trim_end())]
+    Unsupported { file: String, record: String },
+}
+
+/// A statement or query with its expected result.
+#[derive(Debug, Clone)]
+pub struct Case {
+    /// The SQL text.
     pub sql: String,
-    /// What is wrong.
-    pub problem: String,
+    record: Record<Type>,
 }
 
-/// Runs all records on new shards, and gives those that did not come out as they should.
+/// Parses a script and returns the cases that apply to `engine`.
+///
+/// Conditions are evaluated here because SQLite's corpus also applies them to `halt`, which the
+/// crate does not. Extensions such as `system`, which runs shell commands, are rejected.
+pub fn parse(path: &Path, script: &str, engine: &str) -> Result<Vec<Case>, ScriptError> {
+    let file = path.display().to_string();
+    let script: String = script.lines().flat_map(|line| [strip_comment(line), "\n"]).collect();
+    let (mut cases, mut applies) = (Vec::new(), true);
+    for mut record in sqllogictest::parse_with_name(&script, file.as_str())? {
+        let is_count =
+            matches!(record, Record::Statement { expected: StatementExpect::Count(_), .. });
+        match &mut record {
+            Record::Comment(_) => {}
+            Record::Condition(Condition::OnlyIf { label }) => applies &= label == engine,
+            Record::Condition(Condition::SkipIf { label }) => applies &= label != engine,
+            _ if !applies => applies = true,
+            Record::Halt { .. } => break,
+            Record::Newline | Record::HashThreshold { .. } => {}
+            Record::Statement { sql, conditions, retry: None, .. }
+            | Record::Query { sql, conditions, retry: None, .. }
+                if !is_count =>
+            {
+                conditions.clear();
+                cases.push(Case { sql: sql.clone(), record });
+            }
+            _ => return Err(ScriptError::Unsupported { file, record: record.to_string() }),
+        }
+    }
+    Ok(cases)
+}
+
+/// Removes a trailing comment from a condition, where the crate's parser allows none.
+fn strip_comment(line: &str) -> &str {
+    let is_condition = line.starts_with("skipif ") || line.starts_with("onlyif ");
+    line.split_once('#').filter(|_| is_condition).map_or(line, |(condition, _)| condition)
+}
+
+type Output = Result<DBOutput<Type>, StatementError>;
+
+/// Passes a precomputed result to the runner. A [`Cluster`] cannot be the [`DB`] itself: it is not
+/// `Send`, and formatting values needs the expected column types, which a `DB` does not receive.
+#[derive(Clone, Default)]
+struct ResultSlot(Arc<Mutex<Option<Output>>>);
+
+impl ResultSlot {
+    fn replace(&self, output: Option<Output>) -> Option<Output> {
+        std::mem::replace(&mut self.0.lock().expect("only one thread uses the slot"), output)
+    }
+}
+
+impl DB for ResultSlot {
+    type Error = StatementError;
+    type ColumnType = Type;
+
+    fn run(&mut self, _sql: &str) -> Output {
+        self.replace(None).expect("the slot is filled before each record")
+    }
+}
+
+/// Runs the cases on a new cluster and returns all failures.
 #[must_use]
-pub fn check(records: &[Record], settings: Settings) -> Vec<Failure> {
-    let mut cluster = Cluster::new(settings);
-    let failure = |record: &Record| {
-        let problem = one(record, &mut cluster, settings.dialect).err()?;
-        Some(Failure { line: record.line, sql: record.sql.clone(), problem })
-    };
-    records.iter().filter_map(failure).collect()
+pub fn check(cases: &[Case], settings: Settings) -> Vec<TestError> {
+    let (mut cluster, slot) = (Cluster::new(settings), ResultSlot::default());
+    let mut runner = Runner::new(|| std::future::ready(Ok(slot.clone())));
+    runner.with_normalizer(String::clone);
+    runner.with_column_validator(|actual, expected| actual.len() == expected.len());
+    runner
+        .run(Record::Control(Control::ResultMode(ResultMode::ValueWise)))
+        .expect("control records cannot fail");
+    let mut failures = Vec::new();
+    for Case { sql, record } in cases {
+        let output = execute(&mut cluster, sql).map(|mut replies| match record {
+            Record::Query { expected: QueryExpect::Results { types, results, .. }, .. } => {
+                // Some corpus files contain hashes but declare no `hash-threshold`.
+                let is_hashed =
+                    results.first().is_some_and(|it| it.contains(" values hashing to "));
+                runner.with_hash_threshold(usize::from(is_hashed));
+                format_rows(&replies.pop().unwrap_or_default().rows, types, settings.dialect)
+            }
+            _ => DBOutput::StatementComplete(0),
+        });
+        slot.replace(Some(output));
+        failures.extend(runner.run(record.clone()).err());
+    }
+    failures
 }
 
-fn one(record: &Record, cluster: &mut Cluster, dialect: Dialect) -> Result<(), String> {
-    let done = cluster.run(&record.sql);
-    let (types, order, expected) = match (&record.expected, &done) {
-        (Expected::Success, Ok(_)) | (Expected::Failure, Err(_)) => return Ok(()),
-        (Expected::Failure, Ok(_)) => return Err("it should have failed".into()),
-        (_, Err(problem)) => return Err(problem.shown(&record.sql)),
-        (Expected::Rows { types, order, lines }, Ok(_)) => (types, *order, lines),
+fn format_rows(rows: &[Row], expected: &[Type], dialect: Dialect) -> DBOutput<Type> {
+    let mut types = expected.to_vec();
+    types.resize(rows.first().map_or(expected.len(), |row| row.len()), Type::Any);
+    let format_row = |row: &Row| {
+        row.iter().zip(&types).map(|(value, kind)| format_value(value, kind, dialect)).collect()
     };
-    let rows =
-        done.ok().and_then(|mut replies| replies.pop()).map(|it| it.rows).unwrap_or_default();
-    if let Some(row) = rows.iter().find(|row| row.len() != types.len()) {
-        return Err(format!("it gives {} columns, not {}", row.len(), types.len()));
-    }
-    let values = values(&rows, types, order, dialect);
-    let said = match expected.first().and_then(|first| first.split_once(" values hashing to ")) {
-        Some(_) => vec![format!("{} values hashing to {}", values.len(), digest(&values))],
-        None => values.clone(),
-    };
-    if said == *expected {
-        return Ok(());
-    }
-    let short = |lines: &[String]| {
-        let rest = lines.len().saturating_sub(12);
-        let shown = lines[..lines.len() - rest].join(", ");
-        if rest > 0 { format!("{shown} and {rest} more") } else { shown }
-    };
-    Err(format!("it should give {}\nit gives {}", short(expected), short(&values)))
+    DBOutput::Rows { rows: rows.iter().map(format_row).collect(), types }
 }
 
-/// The values of rows as texts, in the order in which they are compared.
-fn values(rows: &[Row], types: &str, order: Order, dialect: Dialect) -> Vec<String> {
-    let line = |row: &Row| -> Vec<String> {
-        row.iter().zip(types.chars()).map(|(value, letter)| text(value, letter, dialect)).collect()
-    };
-    let mut lines: Vec<Vec<String>> = rows.iter().map(line).collect();
-    if order == Order::Rows {
-        lines.sort();
-    }
-    let mut values = lines.concat();
-    if order == Order::Values {
-        values.sort();
-    }
-    values
-}
-
-/// A value as the format writes it: the letter of its column decides.
-fn text(value: &Value, letter: char, dialect: Dialect) -> String {
+/// Formats a value as SQLite's runner does, coercing it to the expected column type.
+fn format_value(value: &Value, kind: &Type, dialect: Dialect) -> String {
     use shardlab::sql::value::number_of;
     let real = |value: &Value| match number_of(value) {
         Value::Integer(number) => number as f64,
@@ -82,13 +135,13 @@ fn text(value: &Value, letter: char, dialect: Dialect) -> String {
         Value::Numeric(number) => number.real(),
         _ => 0.0,
     };
-    match (value, letter) {
+    match (value, kind) {
         (Value::Null, _) => "NULL".into(),
-        (value, 'I') => match number_of(value) {
+        (value, Type::Integer) => match number_of(value) {
             Value::Integer(number) => number.to_string(),
             value => (real(&value) as i64).to_string(),
         },
-        (value, 'R') => thousandths(real(value)),
+        (value, Type::FloatingPoint) => thousandths(real(value)),
         (value, _) => {
             let text = value.shown(dialect);
             let plain = |letter: char| if (' '..='~').contains(&letter) { letter } else { '@' };
@@ -97,7 +150,7 @@ fn text(value: &Value, letter: char, dialect: Dialect) -> String {
     }
 }
 
-/// A number with three digits behind the point; like SQLite's it has sixteen digits that count.
+/// Formats with three decimals and, like SQLite, at most 16 significant digits.
 fn thousandths(number: f64) -> String {
     let rounded =
         if number.abs() < 1e12 { None } else { format!("{number:.15e}").parse::<f64>().ok() };
@@ -112,8 +165,70 @@ fn thousandths(number: f64) -> String {
     format!("{}{}{zeros}.{rest}", &digits[..sign], said.split('e').next().unwrap_or_default())
 }
 
-/// The MD5 of all values, each with the end of its line.
-fn digest(values: &[String]) -> String {
-    let text: String = values.iter().map(|value| format!("{value}\n")).collect();
-    md5(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SCRIPT: &str = "\
+onlyif mysql # neither halts nor affects the next record
+halt
+
+query IR rowsort
+select 2, 1 union all select 1, 0.5
+----
+1
+0.500
+2
+1.000
+
+query II nosort
+select 1, 2
+----
+2 values hashing to 6ddb4095eb719e2a9f0a3f95677d24e0
+
+query T
+select 'a b'
+----
+a b
+
+statement error
+select missing
+
+skipif sqlite
+statement ok
+skipped
+
+halt
+
+statement ok
+unreachable
+";
+
+    fn failures(script: &str) -> usize {
+        let cases = parse(Path::new("a.slt"), script, "sqlite").unwrap();
+        assert_eq!(cases.len(), 4);
+        check(&cases, Settings { dialect: Dialect::Sqlite, ..Settings::default() }).len()
+    }
+
+    #[test]
+    fn detects_each_kind_of_mismatch() {
+        assert_eq!(failures(SCRIPT), 0);
+        for (right, wrong) in [
+            ("0.500", "0.501"),
+            ("rowsort", "nosort"),
+            ("6ddb", "6ddc"),
+            ("query II", "query I"),
+            ("'a b'", "'a  b'"),
+            ("missing", "1"),
+            ("statement error", "statement ok"),
+        ] {
+            assert_eq!(failures(&SCRIPT.replace(right, wrong)), 1, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn rejects_shell_commands() {
+        let parsed = parse(Path::new("a.slt"), "system ok\ntrue\n", "sqlite");
+        assert!(matches!(parsed, Err(ScriptError::Unsupported { .. })));
+    }
 }

@@ -6,6 +6,33 @@
 
 use super::seed::Share;
 
+/// The environment does not identify exactly one part.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum JobArrayError {
+    #[error("{name}: expected a non-negative integer, found `{value}`")]
+    NotANumber { name: String, value: String, source: std::num::ParseIntError },
+    #[error("{0}: expected at least one part, found 0")]
+    ZeroCount(&'static str),
+    #[error("{set} is set but {missing} is not set; set {missing} or pass --part K/N")]
+    MissingVariable { set: &'static str, missing: &'static str },
+    #[error("{variables}: the parts are numbered {first} to {last}")]
+    OutOfRange { variables: String, first: u64, last: u64 },
+    #[error("{} selects part {}, but {} selects part {}; pass --part K/N", .0.source, .0.share, .1.source, .1.share)]
+    ConflictingParts(Found, Found),
+    #[error("{} implies {} parts, but {COUNT}={count}; pass --part K/N", found.source, found.share.of)]
+    ConflictingCount { found: Found, count: u64 },
+    #[error("SLURM_ARRAY_TASK_MAX={max}, but {COUNT}={count}; number the tasks 0-{}", count - 1)]
+    SlurmTooManyTasks { max: u64, count: u64 },
+    #[error("cannot infer the array size of Slurm task {task}; {SLURM_HINT}")]
+    SlurmUnknownSize { task: u64 },
+    #[error("Slurm task {task} is not in a regular array {low}-{high}:{step}; {SLURM_HINT}")]
+    SlurmIrregular { task: u64, low: u64, high: u64, step: u64 },
+}
+
+const SLURM_HINT: &str =
+    "number the tasks from 0 and set SHARDLAB_PART_COUNT to their total, or pass --part K/N";
+
 /// The index of this part, counted from 0.
 const INDEX: &str = "SHARDLAB_PART_INDEX";
 /// How many parts there are.
@@ -46,17 +73,14 @@ pub struct Found {
 
 /// The part that the variables ask for: none outside an array, an error where they contradict each
 /// other or do not say how many parts there are.
-pub fn found(environment: impl Fn(&str) -> Option<String>) -> Result<Option<Found>, String> {
+pub fn found(environment: impl Fn(&str) -> Option<String>) -> Result<Option<Found>, JobArrayError> {
     let read = Variables(&environment);
     let all = [read.own()?, read.kubernetes()?, read.slurm()?].into_iter().flatten();
     let pairs = PAIRS.iter().map(|pair| read.pair(pair)).collect::<Result<Vec<_>, _>>()?;
     let mut all = all.chain(pairs.into_iter().flatten());
     let Some(first) = all.next() else { return read.nobody() };
     if let Some(other) = all.find(|other| other.share != first.share) {
-        return Err(format!(
-            "which part is this? {} makes it {}, but {} makes it {}; --part K/N decides",
-            first.source, first.share, other.source, other.share
-        ));
+        return Err(JobArrayError::ConflictingParts(first, other));
     }
     read.counted(first).map(Some)
 }
@@ -66,45 +90,43 @@ struct Variables<'e, E>(&'e E);
 
 impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     /// The number in a variable; what is empty is not set.
-    fn number(&self, name: &str) -> Result<Option<u64>, String> {
+    fn number(&self, name: &str) -> Result<Option<u64>, JobArrayError> {
         let Some(text) = (self.0)(name).filter(|text| !text.trim().is_empty()) else {
             return Ok(None);
         };
-        let wrong = |_| format!("{name}={text} should be a whole number");
+        let wrong =
+            |source| JobArrayError::NotANumber { name: name.into(), value: text.clone(), source };
         text.trim().parse().map(Some).map_err(wrong)
     }
 
     /// How many parts there are, by our own variable.
-    fn count(&self) -> Result<Option<u64>, String> {
+    fn count(&self) -> Result<Option<u64>, JobArrayError> {
         match self.number(COUNT)? {
-            Some(0) => Err(format!("{COUNT}=0: there is at least one part")),
+            Some(0) => Err(JobArrayError::ZeroCount(COUNT)),
             count => Ok(count),
         }
     }
 
     /// Both of our own variables.
-    fn own(&self) -> Result<Option<Found>, String> {
+    fn own(&self) -> Result<Option<Found>, JobArrayError> {
         let Some(index) = self.number(INDEX)? else { return Ok(None) };
         let Some(count) = self.count()? else {
-            return Err(format!("{INDEX}={index} does not tell of how many parts: set {COUNT}"));
+            return Err(JobArrayError::MissingVariable { set: INDEX, missing: COUNT });
         };
         part(index, 0, count, format!("{INDEX}={index} {COUNT}={count}")).map(Some)
     }
 
-    fn kubernetes(&self) -> Result<Option<Found>, String> {
+    fn kubernetes(&self) -> Result<Option<Found>, JobArrayError> {
         let Some(index) = self.number(KUBERNETES)? else { return Ok(None) };
         let Some(count) = self.count()? else {
-            return Err(format!(
-                "{KUBERNETES}={index} does not tell of how many parts: \
-                 let the Job set {COUNT} to its completions, or give --part K/N"
-            ));
+            return Err(JobArrayError::MissingVariable { set: KUBERNETES, missing: COUNT });
         };
         part(index, 0, count, format!("{KUBERNETES}={index} {COUNT}={count}")).map(Some)
     }
 
     /// The task of a Slurm array. With a count of our own its tasks are numbered from 0, so that a few of
     /// them can be submitted again: Slurm tells such an array only of the tasks that it has itself.
-    fn slurm(&self) -> Result<Option<Found>, String> {
+    fn slurm(&self) -> Result<Option<Found>, JobArrayError> {
         let word = |end: &str| format!("SLURM_ARRAY_TASK_{end}");
         let (id, min, max) = (word("ID"), word("MIN"), word("MAX"));
         let Some(task) = self.number(&id)? else { return Ok(None) };
@@ -112,20 +134,12 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         if let Some(count) = self.count()? {
             let source = format!("{id}={task} {COUNT}={count}");
             if let Some(high) = high.filter(|high| *high >= count) {
-                let last = count - 1;
-                return Err(format!(
-                    "{max}={high}, but {COUNT}={count}: number the tasks 0-{last}"
-                ));
+                return Err(JobArrayError::SlurmTooManyTasks { max: high, count });
             }
             return part(task, 0, count, source).map(Some);
         }
         let (step, count) = (self.number(&word("STEP"))?, self.number(&word("COUNT"))?);
-        let open = || {
-            format!(
-                "{id}={task} does not tell of how many parts: set {COUNT} to all tasks of the array, \
-                 numbered from 0, or give --part K/N"
-            )
-        };
+        let open = || JobArrayError::SlurmUnknownSize { task };
         let (Some(low), Some(high)) = (low, high) else { return Err(open()) };
         let step = step.unwrap_or(1);
         let even = step > 0
@@ -133,11 +147,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             && (task - low) % step == 0
             && count.is_none_or(|count| count.checked_sub(1) == Some((high - low) / step));
         if !even {
-            return Err(format!(
-                "{id}={task} is no task of an even array ({min}={low} {max}={high} step {step}{}): \
-                 set {COUNT} to all tasks of the array, numbered from 0, or give --part K/N",
-                count.map(|count| format!(", {count} tasks")).unwrap_or_default()
-            ));
+            return Err(JobArrayError::SlurmIrregular { task, low, high, step });
         }
         // One task of a larger array, submitted again, looks like this.
         if low == high && low > 1 {
@@ -147,9 +157,10 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         part((task - low) / step, 0, ((high - low) / step).saturating_add(1), source).map(Some)
     }
 
-    fn pair(&self, pair: &Pair) -> Result<Option<Found>, String> {
+    fn pair(&self, pair: &Pair) -> Result<Option<Found>, JobArrayError> {
         match (self.number(pair.index)?, self.number(pair.count)?) {
             (None, None) => Ok(None),
+            (_, Some(0)) => Err(JobArrayError::ZeroCount(pair.count)),
             // Many schedulers set both for every job: one that runs alone is the first of one.
             (_, Some(1)) => Ok(None),
             (Some(index), None) => match self.count()? {
@@ -157,13 +168,12 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
                     let source = format!("{}={index} {COUNT}={count}", pair.index);
                     part(index, pair.first, count, source).map(Some)
                 }
-                None => Err(format!(
-                    "{}={index} does not tell of how many parts: {} is not set",
-                    pair.index, pair.count
-                )),
+                None => {
+                    Err(JobArrayError::MissingVariable { set: pair.index, missing: pair.count })
+                }
             },
-            (None, Some(count)) => {
-                Err(format!("{}={count}, but {} is not set", pair.count, pair.index))
+            (None, Some(_)) => {
+                Err(JobArrayError::MissingVariable { set: pair.count, missing: pair.index })
             }
             (Some(index), Some(count)) => {
                 let source = format!("{}={index} {}={count}", pair.index, pair.count);
@@ -173,35 +183,31 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     }
 
     /// What a count of our own means where nobody tells the number.
-    fn nobody(&self) -> Result<Option<Found>, String> {
+    fn nobody(&self) -> Result<Option<Found>, JobArrayError> {
         match self.count()? {
             None | Some(1) => Ok(None),
-            Some(count) => Err(format!(
-                "{COUNT}={count}, but no variable tells which part this is: \
-                 set {INDEX}, counted from 0, or give --part K/N"
-            )),
+            Some(_) => Err(JobArrayError::MissingVariable { set: COUNT, missing: INDEX }),
         }
     }
 
     /// The part, unless our own count says that there are more or fewer.
-    fn counted(&self, found: Found) -> Result<Found, String> {
+    fn counted(&self, found: Found) -> Result<Found, JobArrayError> {
         match self.count()? {
-            Some(count) if count != found.share.of => Err(format!(
-                "how many parts are there? {} makes it {}, but {COUNT}={count}; --part K/N decides",
-                found.source, found.share.of
-            )),
+            Some(count) if count != found.share.of => {
+                Err(JobArrayError::ConflictingCount { found, count })
+            }
             _ => Ok(found),
         }
     }
 }
 
 /// The part with that number, if the first of them has the number `first`.
-fn part(number: u64, first: u64, of: u64, source: String) -> Result<Found, String> {
+fn part(number: u64, first: u64, of: u64, source: String) -> Result<Found, JobArrayError> {
     match number.checked_sub(first) {
         Some(index) if index < of => Ok(Found { share: Share { number: index + 1, of }, source }),
         _ => {
             let last = first.saturating_add(of - 1);
-            Err(format!("{source}: the parts are numbered {first} to {last}"))
+            Err(JobArrayError::OutOfRange { variables: source, first, last })
         }
     }
 }
@@ -209,6 +215,7 @@ fn part(number: u64, first: u64, of: u64, source: String) -> Result<Found, Strin
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::describe;
 
     /// The variables of a Slurm task.
     macro_rules! slurm {
@@ -229,7 +236,7 @@ mod tests {
     }
 
     /// The part that some variables stand for, as `K/N`.
-    fn told(variables: &str) -> Result<String, String> {
+    fn told(variables: &str) -> Result<String, JobArrayError> {
         let lookup = |name: &str| {
             let mut pairs = variables.split_whitespace().filter_map(|pair| pair.split_once('='));
             pairs.find(|(it, _)| *it == name).map(|(_, value)| value.to_owned())
@@ -271,7 +278,7 @@ mod tests {
             // Two that say the same are one.
             ("CI_NODE_INDEX=2 CI_NODE_TOTAL=4 SHARDLAB_PART_INDEX=1 SHARDLAB_PART_COUNT=4", "2/4"),
         ] {
-            assert_eq!(told(variables).as_deref(), Ok(part), "{variables}");
+            assert_eq!(told(variables).unwrap(), part, "{variables}");
         }
     }
 
@@ -279,42 +286,43 @@ mod tests {
     fn tasks_of_a_slurm_array_that_run_again_keep_their_part() {
         // `sbatch --array=7`, and `--array=3,7`, of an array that was 0-19.
         let again = concat!(slurm!(7, 7, 7, 1, 1), " SHARDLAB_PART_COUNT=20");
-        assert_eq!(told(again).as_deref(), Ok("8/20"));
+        assert_eq!(told(again).unwrap(), "8/20");
         let again = concat!(slurm!(7, 3, 7, 2, 1), " SHARDLAB_PART_COUNT=20");
-        assert_eq!(told(again).as_deref(), Ok("8/20"));
+        assert_eq!(told(again).unwrap(), "8/20");
         // Without the count they are refused: they would take another part than before.
         for again in [slurm!(7, 7, 7, 1, 1), slurm!(7, 3, 7, 2, 1)] {
-            let told = told(again).unwrap_err();
-            assert!(told.contains("set SHARDLAB_PART_COUNT to all tasks"), "{told}");
+            let told = describe(&told(again).unwrap_err());
+            assert!(told.contains("set SHARDLAB_PART_COUNT to their total"), "{told}");
         }
     }
 
     #[test]
     fn variables_that_contradict_or_say_too_little_are_told() {
         for (variables, words) in [
-            ("JOB_COMPLETION_INDEX=3", "let the Job set SHARDLAB_PART_COUNT"),
+            ("JOB_COMPLETION_INDEX=3", "set SHARDLAB_PART_COUNT"),
             ("JOB_COMPLETION_INDEX=20 SHARDLAB_PART_COUNT=20", "numbered 0 to 19"),
             ("SHARDLAB_PART_INDEX=3", "set SHARDLAB_PART_COUNT"),
             ("SHARDLAB_PART_COUNT=5", "set SHARDLAB_PART_INDEX"),
             ("SHARDLAB_PART_INDEX=0 SHARDLAB_PART_COUNT=0", "at least one part"),
             ("SLURM_ARRAY_TASK_ID=3", "set SHARDLAB_PART_COUNT"),
             (concat!(slurm!(3, 1, 20, 20, 1), " SHARDLAB_PART_COUNT=20"), "number the tasks 0-19"),
-            (slurm!(3, 0, 8, 3, 4), "no task of an even array"),
-            (slurm!(3, 0, 8, 9, 0), "no task of an even array"),
-            (slurm!(3, 4, 2, 9, 1), "no task of an even array"),
+            (slurm!(3, 0, 8, 3, 4), "not in a regular array"),
+            (slurm!(3, 0, 8, 9, 0), "not in a regular array"),
+            (slurm!(3, 4, 2, 9, 1), "not in a regular array"),
             ("CI_NODE_INDEX=0 CI_NODE_TOTAL=4", "numbered 1 to 4"),
             ("CI_NODE_INDEX=5 CI_NODE_TOTAL=4", "numbered 1 to 4"),
+            ("CI_NODE_INDEX=1 CI_NODE_TOTAL=0", "at least one part"),
             ("CI_NODE_TOTAL=4", "CI_NODE_INDEX is not set"),
-            ("CIRCLE_NODE_INDEX=one CIRCLE_NODE_TOTAL=4", "should be a whole number"),
-            ("CIRCLE_NODE_INDEX=-1 CIRCLE_NODE_TOTAL=4", "should be a whole number"),
+            ("CIRCLE_NODE_INDEX=one CIRCLE_NODE_TOTAL=4", "expected a non-negative integer"),
+            ("CIRCLE_NODE_INDEX=-1 CIRCLE_NODE_TOTAL=4", "expected a non-negative integer"),
             ("CI_NODE_INDEX=2 CI_NODE_TOTAL=4 SHARDLAB_PART_COUNT=5", "SHARDLAB_PART_COUNT=5"),
             (
                 "CI_NODE_INDEX=2 CI_NODE_TOTAL=4 CIRCLE_NODE_INDEX=2 CIRCLE_NODE_TOTAL=4",
-                "makes it 2/4, but CIRCLE_NODE_INDEX=2 CIRCLE_NODE_TOTAL=4 makes it 3/4",
+                "selects part 2/4, but CIRCLE_NODE_INDEX=2 CIRCLE_NODE_TOTAL=4 selects part 3/4",
             ),
             ("CI_NODE_INDEX=2", "CI_NODE_TOTAL is not set"),
         ] {
-            let told = told(variables).unwrap_err();
+            let told = describe(&told(variables).unwrap_err());
             assert!(told.contains(words), "{variables}: {told}");
         }
     }

@@ -6,8 +6,22 @@
 
 use std::path::PathBuf;
 
-use super::summary::Summary;
-use crate::terminal;
+use super::summary::{Summary, SummaryError};
+use crate::fs;
+
+/// Result files could not be merged.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum MergeError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("{file}:{line}")]
+    Parse { file: String, line: usize, source: SummaryError },
+    #[error("cannot merge {file}{}{}", if earlier.is_empty() { "" } else { " with " }, earlier.join(", "))]
+    Conflict { file: String, earlier: Vec<String>, source: SummaryError },
+    #[error("no results to merge in {}", .0.join(", "))]
+    Empty(Vec<String>),
+}
 
 /// A line of a file, as far as it can be read.
 enum Line {
@@ -19,7 +33,7 @@ enum Line {
 
 impl Line {
     /// Reads a line; `last` if the file ends without ending it.
-    fn read(bytes: &[u8], last: bool) -> Result<Self, String> {
+    fn read(bytes: &[u8], last: bool) -> Result<Self, SummaryError> {
         let wrong = match Summary::read(bytes) {
             Ok(one) => return Ok(Self::Whole(one)),
             Err(wrong) => wrong,
@@ -35,20 +49,18 @@ impl Line {
 }
 
 /// The seeds of a file, and what was found torn in it, one sentence each.
-fn read(name: &str, bytes: &[u8]) -> Result<(Vec<Summary>, Vec<String>), String> {
+fn read(name: &str, bytes: &[u8]) -> Result<(Vec<Summary>, Vec<String>), MergeError> {
     let (mut found, mut torn) = (Vec::new(), Vec::new());
     let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
     while let Some((index, line)) = lines.next() {
         if line.trim_ascii().is_empty() {
             continue;
         }
-        let place = format!("{name}:{}", index + 1);
-        match Line::read(line, lines.peek().is_none()).map_err(|it| format!("{place}: {it}"))? {
+        let located = |source| MergeError::Parse { file: name.into(), line: index + 1, source };
+        match Line::read(line, lines.peek().is_none()).map_err(located)? {
             Line::Whole(one) => found.push(one),
             Line::Torn(next) => {
-                torn.push(format!(
-                    "{place}: half a line, left by a sweep that was killed: passed over"
-                ));
+                torn.push(format!("{name}:{}: skipped a truncated line", index + 1));
                 found.extend(next);
             }
         }
@@ -57,32 +69,33 @@ fn read(name: &str, bytes: &[u8]) -> Result<(Vec<Summary>, Vec<String>), String>
 }
 
 /// Joins the seeds of files; an error names the file whose line does not go with those before it.
-fn merged(files: Vec<(String, Vec<Summary>)>) -> Result<Summary, String> {
+fn merged(files: Vec<(String, Vec<Summary>)>) -> Result<Summary, MergeError> {
     let mut joined: Option<Summary> = None;
     let mut before = Vec::new();
     for (name, lines) in files {
         for one in lines {
             match &mut joined {
                 None => joined = Some(one),
-                Some(all) => all.take(one).map_err(|problem| match &before[..] {
-                    [] => format!("{name}: {problem}"),
-                    others => format!("{name} beside {}: {problem}", others.join(", ")),
+                Some(all) => all.take(one).map_err(|source| MergeError::Conflict {
+                    file: name.clone(),
+                    earlier: before.clone(),
+                    source,
                 })?,
             }
         }
         before.push(name);
     }
-    joined.ok_or_else(|| format!("there is no line to join in {}", before.join(", ")))
+    joined.ok_or(MergeError::Empty(before))
 }
 
 /// Joins files of JSON lines and prints the summary; `Ok(false)` if a seed failed or is missing.
-pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, String> {
+pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
     let mut found = Vec::new();
     for file in files {
         let name = file.display().to_string();
-        let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
+        let bytes = fs::read_bytes(file)?;
         let (some, torn) = read(&name, &bytes)?;
-        torn.iter().for_each(|sentence| terminal::step(sentence));
+        torn.iter().for_each(|warning| eprintln!("{warning}"));
         found.push((name, some));
     }
     let summary = merged(found)?;
@@ -98,16 +111,17 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, String> {
 mod tests {
     use super::super::summary::tests::line;
     use super::*;
+    use crate::error::describe;
 
     /// The summary of some files, and what was torn in them.
-    fn joined(files: &[&[u8]]) -> Result<(Summary, usize), String> {
+    fn joined(files: &[&[u8]]) -> Result<(Summary, usize), MergeError> {
         let (mut found, mut torn) = (Vec::new(), 0);
         for file in files {
             let (some, sentences) = read("part.jsonl", file)?;
             found.extend(some);
             torn += sentences.len();
         }
-        Ok((Summary::sum(found.into_iter().map(Ok))?, torn))
+        Ok((Summary::sum(found.into_iter().map(Ok)).unwrap(), torn))
     }
 
     fn file(lines: &[String]) -> Vec<u8> {
@@ -160,8 +174,8 @@ mod tests {
     #[test]
     fn a_line_that_is_broken_elsewhere_is_no_half_line() {
         let broken = [b"{\"seed\":\n".as_slice(), &file(&[line(1, true)])].concat();
-        let told = joined(&[&broken]).unwrap_err();
-        assert!(told.starts_with("part.jsonl:1: this is no line of"), "{told}");
+        let told = describe(&joined(&[&broken]).unwrap_err());
+        assert!(told.starts_with("part.jsonl:1: expected a line of"), "{told}");
         assert!(joined(&[b"title  Four shards"]).is_err());
     }
 
@@ -174,10 +188,13 @@ mod tests {
             ("two.jsonl".to_owned(), of(line(3, true))),
             ("six.jsonl".to_owned(), of(other)),
         ];
-        let told = merged(files).unwrap_err();
-        assert!(told.starts_with("six.jsonl beside one.jsonl, two.jsonl: these are two"), "{told}");
-        let told = merged(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err();
-        assert_eq!(told, "there is no line to join in one.jsonl");
+        let told = describe(&merged(files).unwrap_err());
+        assert!(
+            told.starts_with("cannot merge six.jsonl with one.jsonl, two.jsonl: the"),
+            "{told}"
+        );
+        let told = describe(&merged(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err());
+        assert_eq!(told, "no results to merge in one.jsonl");
     }
 
     #[test]

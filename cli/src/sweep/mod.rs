@@ -22,24 +22,37 @@ use self::summary::Summary;
 use crate::scenario::report::{FAILS, outcome, report, understood};
 use crate::{fs, terminal};
 
-/// What to sweep.
+/// A sweep could not be run.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum SweepError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error(transparent)]
+    Scenario(#[from] crate::scenario::ScenarioError),
+    #[error("cannot determine which part of the sweep to run")]
+    JobArray(#[from] job_array::JobArrayError),
+    #[error(transparent)]
+    Summary(#[from] summary::SummaryError),
+}
+
+/// Arguments of `shardlab sweep`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Sweep {
     /// The scenario file.
     file: PathBuf,
-    /// Seeds from A up to, but without, B: `1..1000`.
+    /// Half-open range of seeds, such as `1..1000`.
     #[arg(long)]
     seeds: Range,
-    /// Only the K-th of N parts, `K/N`, so that machines can share the work. Without it the part comes
-    /// from the job array around: Kubernetes, Slurm, a CI matrix, or `SHARDLAB_PART_INDEX` (from 0) and
-    /// `SHARDLAB_PART_COUNT`.
+    /// Run only part `K/N` of the seeds. By default the part is read from the environment:
+    /// Kubernetes, Slurm, a CI matrix, or `SHARDLAB_PART_INDEX` (from 0) and `SHARDLAB_PART_COUNT`.
     #[arg(long)]
     part: Option<Share>,
-    /// One JSON line a seed, in the order of the seeds, for `shardlab merge`.
+    /// Print one line of JSON per seed, in order, for `shardlab merge`.
     #[arg(long)]
     json: bool,
-    /// The first seed that fails becomes the shortest text that fails in the same way: faults keep what mends
-    /// them, and what else was expected and held still holds.
+    /// Reduce the first failing run to a minimal scenario that fails in the same way. Faults keep
+    /// their recovery steps, and expectations that held still hold.
     #[arg(long)]
     shrink: bool,
 }
@@ -48,15 +61,15 @@ pub struct Sweep {
 const TEXTS_MAX: usize = 3;
 
 /// Sweeps; `Ok(false)` if some seed fails, an error for bad input.
-pub fn sweep(wish: &Sweep) -> Result<bool, String> {
-    let name = wish.file.display().to_string();
-    let text = fs::read(&wish.file)?;
+pub fn sweep(args: &Sweep) -> Result<bool, SweepError> {
+    let name = args.file.display().to_string();
+    let text = fs::read(&args.file)?;
     let session = understood(&name, &text)?;
-    let share = part(wish.part)?;
-    let seeds: Vec<u64> = share.seeds(wish.seeds).collect();
+    let share = part(args.part)?;
+    let seeds: Vec<u64> = share.seeds(args.seeds).collect();
     if seeds.is_empty() {
         // What is read by `merge` has lines of seeds only.
-        terminal::step(&nobody(share, wish.seeds));
+        eprintln!("{}", nobody(share, args.seeds));
         return Ok(true);
     }
     let bar = terminal::bar(&name, seeds.len() as u64);
@@ -65,11 +78,11 @@ pub fn sweep(wish: &Sweep) -> Result<bool, String> {
     let mut lines = Vec::new();
     every(
         &seeds,
-        |seed| line(&name, &text, &with_seed(&text, seed), &digest, wish.seeds),
-        |line| {
+        |seed| line(&name, &text, &with_seed(&text, seed), &digest, args.seeds),
+        |line| -> Result<(), SweepError> {
             bar.inc(1);
             let line = line?.to_string();
-            if wish.json {
+            if args.json {
                 println!("{line}");
             }
             lines.push(line);
@@ -80,9 +93,9 @@ pub fn sweep(wish: &Sweep) -> Result<bool, String> {
     let summary = Summary::join(lines.iter().map(String::as_str))?;
     let (failing, undecided, untested) =
         (summary.failing(), summary.undecided(), summary.untested());
-    if !wish.json {
+    if !args.json {
         print!("{}", summary.counts());
-        if let (true, Some(seed)) = (wish.shrink, failing.first()) {
+        if let (true, Some(seed)) = (args.shrink, failing.first()) {
             print!("{}", shrunk(session.beside(&session.text_with_seed(*seed))));
             return Ok(false);
         }
@@ -108,14 +121,14 @@ fn nobody(share: Share, seeds: Range) -> String {
 }
 
 /// The part to run: the one that was asked for, or that of the job array around, which is told.
-fn part(asked: Option<Share>) -> Result<Share, String> {
+fn part(asked: Option<Share>) -> Result<Share, SweepError> {
     if let Some(share) = asked {
         return Ok(share);
     }
     let Some(found) = job_array::found(|name| std::env::var(name).ok())? else {
         return Ok(Share::WHOLE);
     };
-    terminal::step(&format!("part {} of the seeds, by {}", found.share, found.source));
+    eprintln!("part {} of the seeds, by {}", found.share, found.source);
     Ok(found.share)
 }
 
@@ -146,7 +159,13 @@ fn shrunk(mut session: Session) -> String {
 }
 
 /// The JSON line of one seed: of the text as it is written, which runs as `seeded`.
-fn line(name: &str, text: &str, seeded: &str, digest: &str, range: Range) -> Result<Value, String> {
+fn line(
+    name: &str,
+    text: &str,
+    seeded: &str,
+    digest: &str,
+    range: Range,
+) -> Result<Value, SweepError> {
     let mut report = report(name, seeded)?;
     report.tell_of(text, seeded);
     let mut value = report.json();
@@ -157,11 +176,11 @@ fn line(name: &str, text: &str, seeded: &str, digest: &str, range: Range) -> Res
 
 /// Does the work for every seed on all cores and hands the results over in the order of the seeds;
 /// the first error ends it.
-fn every<T: Send>(
+fn every<T: Send, E>(
     seeds: &[u64],
     work: impl Fn(u64) -> T + Sync,
-    mut take: impl FnMut(T) -> Result<(), String>,
-) -> Result<(), String> {
+    mut take: impl FnMut(T) -> Result<(), E>,
+) -> Result<(), E> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let next = AtomicUsize::new(0);
     let (sender, results) = mpsc::channel();
@@ -200,23 +219,24 @@ fn every<T: Send>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::describe;
 
     #[test]
     fn a_mistake_is_told_in_the_line_where_it_stands() {
-        let told = understood("a.lab", "rng 4 nodes\n").map(drop).unwrap_err();
+        let told = describe(&understood("a.lab", "rng 4 nodes\n").map(drop).unwrap_err());
         assert!(told.starts_with("a.lab:1:1: error:"), "{told}");
-        let told = understood("a.lab", "# nothing yet\n").map(drop).unwrap_err();
-        assert!(told.starts_with("a.lab: nothing runs"), "{told}");
+        let told = describe(&understood("a.lab", "# nothing yet\n").map(drop).unwrap_err());
+        assert!(told.starts_with("a.lab: nothing to run"), "{told}");
         let dir = tempfile::tempdir().unwrap();
-        let wish = Sweep {
+        let args = Sweep {
             file: dir.path().join("mistake.lab"),
             seeds: Range { start: 0, end: 2 },
             part: None,
             json: false,
             shrink: false,
         };
-        fs::write(&wish.file, "rng 4 nodes\n").unwrap();
-        let told = sweep(&wish).unwrap_err();
+        fs::write(&args.file, "rng 4 nodes\n").unwrap();
+        let told = describe(&sweep(&args).unwrap_err());
         assert!(told.contains("mistake.lab:1:1: error:"), "{told}");
     }
 
@@ -232,7 +252,7 @@ mod tests {
     fn results_come_in_the_order_of_the_seeds_and_an_error_ends_the_work() {
         let seeds: Vec<u64> = (0..500).collect();
         let mut seen = Vec::new();
-        let took = every(
+        let took: Result<(), ()> = every(
             &seeds,
             |seed| seed,
             |seed| {

@@ -3,6 +3,16 @@
 use std::fmt;
 use std::str::FromStr;
 
+/// An invalid `--seeds` or `--part` argument.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum ParseError {
+    #[error("expected a non-empty range, such as `1..100` for seeds 1 to 99")]
+    Range,
+    #[error("expected `K/N` with K from 1 to N, such as `2/5`")]
+    Part,
+}
+
 /// Seeds from one up to, but without, another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Range {
@@ -13,10 +23,10 @@ pub struct Range {
 }
 
 impl FromStr for Range {
-    type Err = String;
+    type Err = ParseError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is no range of seeds: write 1..100 for 1 to 99");
+    fn from_str(text: &str) -> Result<Self, ParseError> {
+        let wrong = || ParseError::Range;
         let (start, end) = text.split_once("..").ok_or_else(wrong)?;
         let number = |text: &str| text.parse().map_err(|_| wrong());
         let (start, end) = (number(start)?, number(end)?);
@@ -52,10 +62,10 @@ impl fmt::Display for Share {
 }
 
 impl FromStr for Share {
-    type Err = String;
+    type Err = ParseError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is no part: write 2/5 for the second of five");
+    fn from_str(text: &str) -> Result<Self, ParseError> {
+        let wrong = || ParseError::Part;
         let (number, of) = text.split_once('/').ok_or_else(wrong)?;
         let read = |text: &str| text.parse().map_err(|_| wrong());
         let (number, of) = (read(number)?, read(of)?);

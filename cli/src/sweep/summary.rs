@@ -9,6 +9,22 @@ use serde_json::Value;
 use super::seed::Range;
 use crate::scenario::report::{OPEN, UNTESTED};
 
+/// Sweep results could not be combined.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum SummaryError {
+    #[error("no results to merge")]
+    Empty,
+    #[error("expected a line of `shardlab sweep --json`, found `{0}`")]
+    InvalidLine(String),
+    #[error("the results come from two versions of the scenario `{title}`")]
+    DifferentVersions { title: String },
+    #[error("the results come from two scenarios, `{0}` and `{1}`")]
+    DifferentScenarios(String, String),
+    #[error("seed {seed} has conflicting results (traces {}); run all parts with the same version", hashes.join(" and "))]
+    ConflictingSeed { seed: u64, hashes: [String; 2] },
+}
+
 /// What many seeds showed of one scenario.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Summary {
@@ -38,14 +54,14 @@ const SEEDS_SHOWN: usize = 20;
 
 impl Summary {
     /// Joins the lines of all parts; refuses mixed scenarios, and a seed that came to two ends.
-    pub fn join<'a>(lines: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
+    pub fn join<'a>(lines: impl IntoIterator<Item = &'a str>) -> Result<Self, SummaryError> {
         let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
         Self::sum(lines.map(|line| Self::read(line.as_bytes())))
     }
 
     pub(super) fn sum(
-        lines: impl IntoIterator<Item = Result<Self, String>>,
-    ) -> Result<Self, String> {
+        lines: impl IntoIterator<Item = Result<Self, SummaryError>>,
+    ) -> Result<Self, SummaryError> {
         let mut joined: Option<Self> = None;
         for one in lines {
             match &mut joined {
@@ -53,13 +69,13 @@ impl Summary {
                 Some(all) => all.take(one?)?,
             }
         }
-        joined.ok_or_else(|| "there is no line to join".to_owned())
+        joined.ok_or(SummaryError::Empty)
     }
 
-    pub(super) fn read(line: &[u8]) -> Result<Self, String> {
+    pub(super) fn read(line: &[u8]) -> Result<Self, SummaryError> {
         let wrong = || {
             let start: String = String::from_utf8_lossy(line).chars().take(LINE_SHOWN).collect();
-            format!("this is no line of `shardlab sweep --json`: {start}")
+            SummaryError::InvalidLine(start)
         };
         let value: Value = serde_json::from_slice(line).map_err(|_| wrong())?;
         let number = |value: &Value| value.as_u64().ok_or_else(wrong);
@@ -70,11 +86,11 @@ impl Summary {
         Ok(Self { title, digest, range, seeds, repeated: 0 })
     }
 
-    pub(super) fn take(&mut self, one: Self) -> Result<(), String> {
+    pub(super) fn take(&mut self, one: Self) -> Result<(), SummaryError> {
         if one.digest != self.digest {
             return Err(match self.title == one.title {
-                true => format!("these are two texts, though both are called {}", self.title),
-                false => format!("these are two scenarios: {} and {}", self.title, one.title),
+                true => SummaryError::DifferentVersions { title: one.title },
+                false => SummaryError::DifferentScenarios(self.title.clone(), one.title),
             });
         }
         self.range.start = self.range.start.min(one.range.start);
@@ -84,11 +100,8 @@ impl Summary {
                 None => drop(self.seeds.insert(seed, value)),
                 Some(before) if same(before, &value) => self.repeated += 1,
                 Some(before) => {
-                    return Err(format!(
-                        "seed {seed} is there twice and came to two ends, with the traces {} and {}: \
-                         all parts should be run by the same version",
-                        before["hash"], value["hash"]
-                    ));
+                    let hashes = [before, &value].map(|it| it["hash"].to_string());
+                    return Err(SummaryError::ConflictingSeed { seed, hashes });
                 }
             }
         }
@@ -238,6 +251,7 @@ fn same(one: &Value, other: &Value) -> bool {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use crate::error::describe;
     use serde_json::json;
 
     /// The line of a seed.
@@ -310,8 +324,8 @@ pub(super) mod tests {
     #[test]
     fn parts_of_two_texts_with_one_title_are_refused_as_such() {
         let other = line(2, true).replace("a1", "b2");
-        let told = Summary::join([line(1, true).as_str(), &other]).unwrap_err();
-        assert_eq!(told, "these are two texts, though both are called t");
+        let told = describe(&Summary::join([line(1, true).as_str(), &other]).unwrap_err());
+        assert_eq!(told, "the results come from two versions of the scenario `t`");
     }
 
     #[test]
@@ -330,12 +344,12 @@ pub(super) mod tests {
     #[test]
     fn a_seed_that_came_to_two_ends_and_a_second_scenario_are_refused() {
         let twice = [line(1, true), line(1, false)];
-        let told = Summary::join(twice.iter().map(String::as_str)).unwrap_err();
-        assert!(told.contains("seed 1 is there twice and came to two ends"), "{told}");
+        let told = describe(&Summary::join(twice.iter().map(String::as_str)).unwrap_err());
+        assert!(told.contains("seed 1 has conflicting results"), "{told}");
         let other = line(2, true).replace("a1", "b2");
         assert!(Summary::join([line(1, true).as_str(), other.as_str()]).is_err());
         assert!(Summary::join(["{}"]).is_err() && Summary::join([]).is_err());
-        let told = Summary::join(["title  Four shards"]).unwrap_err();
-        assert!(told.contains("sweep --json`: title  Four shards"), "{told}");
+        let told = describe(&Summary::join(["title  Four shards"]).unwrap_err());
+        assert!(told.contains("sweep --json`, found `title  Four shards"), "{told}");
     }
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use super::VectorError;
 use crate::fs;
 
 /// A file of vectors, read.
@@ -30,20 +31,19 @@ const CHECKED: [&str; 2] = ["smhasher_verification", "crc16_check"];
 
 impl File {
     /// Reads a file; refuses what is none.
-    pub fn read(path: &Path) -> Result<Self, String> {
+    pub fn read(path: &Path) -> Result<Self, VectorError> {
         Self::of(path, &fs::read(path)?)
     }
 
     /// The file of that name with this content.
-    pub fn of(path: &Path, content: &str) -> Result<Self, String> {
-        let name = path.display();
-        let mut header: Value =
-            serde_json::from_str(content).map_err(|it| format!("{name}: {it}"))?;
+    pub fn of(path: &Path, content: &str) -> Result<Self, VectorError> {
+        let mut header: Value = serde_json::from_str(content)
+            .map_err(|source| VectorError::Json { path: path.into(), source })?;
         let Some(Value::Array(vectors)) = header.get_mut("vectors").map(Value::take) else {
-            return Err(format!("{name}: this is no file of vectors: it has no list \"vectors\""));
+            return Err(VectorError::NoVectors(path.into()));
         };
         if vectors.is_empty() || !vectors.iter().all(Value::is_object) {
-            return Err(format!("{name}: \"vectors\" should hold objects"));
+            return Err(VectorError::NoVectors(path.into()));
         }
         Ok(Self { path: path.to_path_buf(), header, vectors })
     }
@@ -62,12 +62,12 @@ impl File {
     }
 
     /// Checks every vector in this process.
-    pub fn check(&self) -> Result<Count, String> {
+    pub fn check(&self) -> Result<Count, VectorError> {
         self.grade(&self.requests().iter().map(|it| oracle::answer(it)).collect::<Vec<_>>())
     }
 
     /// Counts the answers to [`Self::requests`]. Fails if no vector was recognized.
-    pub fn grade(&self, answers: &[String]) -> Result<Count, String> {
+    pub fn grade(&self, answers: &[String]) -> Result<Count, VectorError> {
         let entries = self.entries();
         let mut count = Count { vectors: self.vectors.len(), ..Count::default() };
         let mut unknown = 0;
@@ -83,10 +83,10 @@ impl File {
         }
         if unknown == entries.len() || answers.len() != entries.len() {
             let why = answers.first().map_or("no answer", String::as_str);
-            return Err(format!(
-                "{}: no vector of this file is understood: {why}",
-                self.path.display()
-            ));
+            return Err(VectorError::Unrecognized {
+                path: self.path.clone(),
+                first_answer: why.into(),
+            });
         }
         Ok(count)
     }
@@ -100,7 +100,7 @@ impl Count {
     /// The count in a line.
     #[must_use]
     pub fn line(&self, file: &File) -> String {
-        let said = if self.failures.is_empty() { "as we say" } else { "FAILED" };
+        let said = if self.failures.is_empty() { "ok" } else { "FAILED" };
         format!(
             "{:<36} {:>4} vectors, {:>4} fields  {said}",
             file.name(),

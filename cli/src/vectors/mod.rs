@@ -1,28 +1,42 @@
-//! `shardlab vectors`: published test vectors put to the core, natively or in a browser.
+//! `shardlab vectors`: checks the engine against published test vectors.
 
 mod file;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 pub use file::{Count, File};
 
 use crate::fs;
 
-/// Which vectors, and where they are put to the core.
+/// A vector file could not be checked.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum VectorError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error("cannot parse {path}")]
+    Json { path: PathBuf, source: serde_json::Error },
+    #[error("{0}: expected `vectors` to be a non-empty array of objects")]
+    NoVectors(PathBuf),
+    #[error("{path}: no vector was recognized ({first_answer})")]
+    Unrecognized { path: PathBuf, first_answer: String },
+}
+
+/// Arguments of `shardlab vectors`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Vectors {
-    /// Files of vectors, or folders of such files.
+    /// Vector files, or directories of `.json` files.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
 
-    /// Prints one JSON object a file.
+    /// Print one line of JSON per file.
     #[arg(long)]
     pub json: bool,
 }
 
 /// Checks every vector; false if some are not as we say.
-pub fn vectors(wish: &Vectors) -> Result<bool, String> {
-    let files = files(&wish.paths)?;
+pub fn vectors(args: &Vectors) -> Result<bool, VectorError> {
+    let files = files(&args.paths)?;
     let files: Vec<File> = files.iter().map(|path| File::read(path)).collect::<Result<_, _>>()?;
 
     let (mut all, mut failed) = (0, 0);
@@ -30,7 +44,7 @@ pub fn vectors(wish: &Vectors) -> Result<bool, String> {
         let count = file.check()?;
         all += count.vectors;
         failed += count.failures.len();
-        if wish.json {
+        if args.json {
             println!("{}", count.json(file));
         } else {
             println!("{}", count.line(file));
@@ -39,26 +53,13 @@ pub fn vectors(wish: &Vectors) -> Result<bool, String> {
             eprintln!("  {failure}");
         }
     }
-    if !wish.json {
-        println!("{all} vectors in {} files, {failed} not as we say", files.len());
+    if !args.json {
+        println!("{all} vectors in {} files, {failed} failed", files.len());
     }
     Ok(failed == 0)
 }
 
-/// The files that some paths mean, folders opened.
-pub fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
-    let mut found = Vec::new();
-    for path in paths {
-        if path.is_dir() {
-            let json = |file: &PathBuf| file.extension().is_some_and(|end| end == "json");
-            let before = found.len();
-            found.extend(fs::files(path).into_iter().filter(json));
-            if found.len() == before {
-                return Err(format!("{} holds no file of vectors", path.display()));
-            }
-        } else {
-            found.push(Path::new(path).to_path_buf());
-        }
-    }
-    Ok(found)
+/// Expands directories to their `.json` files.
+pub fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, fs::FileError> {
+    fs::expand(paths, &["json"])
 }

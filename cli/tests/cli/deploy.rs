@@ -53,8 +53,7 @@ fn lab(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
 
 /// The files of the parts that a folder holds.
 fn parts(folder: &Path) -> Vec<String> {
-    let found = fs::files(folder).into_iter();
-    let found = found.filter(|file| file.extension().is_some_and(|end| end == "jsonl"));
+    let found = fs::expand(&[folder], &["jsonl"]).expect("result files").into_iter();
     found.map(|file| file.display().to_string()).collect()
 }
 
@@ -188,6 +187,6 @@ fn a_part_that_is_asked_for_wins_and_a_contradiction_is_bad_input() {
     both.extend([("JOB_COMPLETION_INDEX", "2".into()), ("SHARDLAB_PART_COUNT", "4".into())]);
     let refused = shell(&folder, LAB, &sweep, &both);
     let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("JOB_COMPLETION_INDEX=2") && said.contains("makes it 2/4"), "{said}");
+    assert!(said.contains("JOB_COMPLETION_INDEX=2") && said.contains("selects part 2/4"), "{said}");
     assert_eq!(refused.status.code(), Some(2));
 }

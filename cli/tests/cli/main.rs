@@ -1,6 +1,7 @@
 //! Integration tests of the command line, linked as one binary.
 
 mod deploy;
+mod errors;
 mod histories;
 mod maelstrom;
 mod tables;

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use shardlab_cli::fs;
-use shardlab_cli::vectors::File;
+use shardlab_cli::vectors::{File, VectorError};
 
 fn own() -> String {
     fs::read(&crate::root().join("tests/golden/vectors/own.json")).expect("our own vectors")
 }
 
-fn check(content: &str) -> Result<(usize, Vec<String>), String> {
+fn check(content: &str) -> Result<(usize, Vec<String>), VectorError> {
     let file = File::of(Path::new("some.json"), content)?;
     let count = file.check()?;
     Ok((count.vectors, count.failures))
@@ -96,6 +96,6 @@ fn a_ring_without_memory_and_a_huge_one_are_answered() {
         check(&text).map(|(_, failures)| failures.len())
     };
     for memory in ["0", "1", "9223372036854775807", "18446744073709551615"] {
-        assert_eq!(ring(memory), Ok(1), "{memory}: one wrong count, not a panic");
+        assert_eq!(ring(memory).unwrap(), 1, "{memory}: one wrong count, not a panic");
     }
 }

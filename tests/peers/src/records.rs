@@ -4,16 +4,13 @@
 //! sqlparser's tree is written out with parentheses round each operator, and read by us. If both parsers agree on what belongs
 //! together, that gives the tree that we make of the text itself.
 
-#[allow(dead_code, reason = "only the texts of the records are wanted here")]
-#[path = "../../../cli/src/sql/file.rs"]
-mod file;
-
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use rusqlite::Connection;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Settings};
+use shardlab_cli::sql::slt;
 use sqlparser::ast::{BinaryOperator, Expr, visit_expressions_mut};
 use sqlparser::dialect::SQLiteDialect;
 use sqlparser::parser::Parser;
@@ -93,8 +90,9 @@ pub(crate) fn records() -> bool {
     }
     let (mut ours, mut theirs, mut count, mut refused, mut differ) = (0.0, 0.0, 0, 0, 0);
     for path in paths {
-        let text = std::fs::read(path).expect("a file");
-        let records = file::records(&String::from_utf8_lossy(&text), "sqlite").expect("records");
+        let text = std::fs::read(&path).expect("a file");
+        let records =
+            slt::parse(&path, &String::from_utf8_lossy(&text), "sqlite").expect("records");
         let mut cluster =
             Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
         let lite = Connection::open_in_memory().expect("SQLite");

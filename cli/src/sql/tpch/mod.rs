@@ -1,4 +1,4 @@
-//! `shardlab tpch`: TPC-H's tables and its 22 queries on shards, beside DuckDB.
+//! `shardlab tpch`: runs TPC-H on sharded tables and compares with DuckDB.
 
 pub mod duckdb;
 
@@ -9,7 +9,7 @@ use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Reply, Value};
 use tpchgen::{csv, generators};
 
-use super::{Engine, Placement, import, settings};
+use super::{Engine, Placement, SqlError, execute, import, settings};
 
 const SCHEMA: &str = include_str!("schema.sql");
 
@@ -19,24 +19,24 @@ pub type Tables = [(&'static str, String); 8];
 /// By what the large tables are sharded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Key {
-    /// Line items lie with their orders.
+    /// Co-locate line items with their orders.
     Order,
-    /// Orders lie with their customers.
+    /// Co-locate orders with their customers.
     Customer,
-    /// Line items lie with their parts.
+    /// Co-locate line items with their parts.
     Part,
 }
 
-/// How much is generated, and where it lies.
+/// Arguments of `shardlab tpch`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Tpch {
     /// The scale factor, from 0.01 (60,000 line items) to 0.4.
     #[arg(long, default_value_t = 0.01)]
     pub scale: f64,
-    /// How many shards there are.
+    /// Number of shards.
     #[arg(long, default_value_t = 4)]
     pub shards: usize,
-    /// Shard keys: all is run with each of them.
+    /// Shard keys to run the queries with.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "order")]
     pub key: Vec<Key>,
 }
@@ -51,9 +51,9 @@ fn lines(rows: impl Iterator<Item = impl Display>) -> String {
 }
 
 /// The rows that dbgen makes.
-pub fn generate(scale: f64) -> Result<Tables, String> {
+pub fn generate(scale: f64) -> Result<Tables, SqlError> {
     if !(0.01..=0.4).contains(&scale) {
-        return Err(format!("the scale can be 0.01 to 0.4, not {scale}"));
+        return Err(SqlError::Scale(scale));
     }
     macro_rules! rows {
         ($generator:ident, $record:ident) => {
@@ -73,11 +73,11 @@ pub fn generate(scale: f64) -> Result<Tables, String> {
 }
 
 /// Creates the tables and fills them.
-pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), String> {
+pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), SqlError> {
     ask(cluster, SCHEMA)?;
     for (name, text) in tables {
         import::copy(cluster, name, &[], text.clone())
-            .map_err(|problem| problem.message.clone())?;
+            .map_err(|problem| SqlError::Load { table: name, problem })?;
     }
     let moves = match key {
         Key::Order => return Ok(()),
@@ -87,8 +87,8 @@ pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), Stri
     ask(cluster, moves).map(drop)
 }
 
-fn ask(cluster: &mut Cluster, text: &str) -> Result<Reply, String> {
-    Ok(cluster.run(text).map_err(|problem| problem.shown(text))?.pop().unwrap_or_default())
+fn ask(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlError> {
+    Ok(execute(cluster, text)?.pop().unwrap_or_default())
 }
 
 /// The first difference between our rows and DuckDB's. Its quotients are doubles; all else must have the same digits.
@@ -110,19 +110,19 @@ pub fn difference(ours: &[Row], theirs: &[String]) -> Option<String> {
 }
 
 /// Runs the queries; false if an answer is not DuckDB's.
-pub fn tpch(wish: &Tpch) -> Result<bool, String> {
-    let (tables, mut oracle, mut is_well) = (generate(wish.scale)?, Vec::new(), true);
+pub fn tpch(args: &Tpch) -> Result<bool, SqlError> {
+    let (tables, mut oracle, mut is_well) = (generate(args.scale)?, Vec::new(), true);
     if duckdb::is_there() {
-        oracle = duckdb::answers(&tables).map_err(|error| format!("DuckDB: {error}"))?;
+        oracle = duckdb::answers(&tables).map_err(SqlError::DuckDb)?;
     } else {
-        eprintln!("answers are not compared: python3 has no duckdb here");
+        eprintln!("skipped the comparison: the Python module `duckdb` is not installed");
     }
-    for key in &wish.key {
-        let mut cluster = Cluster::new(settings(wish.shards, Engine::Postgresql, Placement::Key)?);
+    for key in &args.key {
+        let mut cluster = Cluster::new(settings(args.shards, Engine::Postgresql, Placement::Key)?);
         load(&mut cluster, &tables, *key)?;
         println!(
             "{} shards, by {key:?}\nquery rounds rows moved bytes moved       ms   DuckDB",
-            wish.shards
+            args.shards
         );
         let (mut bytes, mut logs) = (0, 0.0);
         for (at, query) in queries().enumerate() {

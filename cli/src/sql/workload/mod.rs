@@ -11,6 +11,24 @@ use std::collections::BTreeMap;
 use shardlab::base::Rng;
 use shardlab::sql::{Cluster, Dialect, Settings};
 
+use super::{StatementError, execute};
+
+/// A statement failed or returned a wrong result.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum WorkloadError {
+    #[error(transparent)]
+    Statement(#[from] StatementError),
+    #[error("expected a row from `{sql}`, found none")]
+    NoRow { sql: String },
+    #[error("consistency check `{sql}` found {row:?}")]
+    Inconsistent { sql: String, row: Vec<String> },
+    #[error("expected an integer balance, found `{value}`")]
+    InvalidBalance { value: String, source: std::num::ParseIntError },
+    #[error("no customer has the generated last name")]
+    NoCustomer,
+}
+
 /// A workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Name {
@@ -32,31 +50,32 @@ pub enum Name {
     YcsbF,
 }
 
-/// A workload, and where it runs.
+/// Arguments of `shardlab workload`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Workload {
-    /// Which one.
+    /// Workload to run.
     #[arg(value_enum)]
     pub name: Name,
-    /// How many shards there are.
+    /// Number of shards.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=4_096))]
     pub shards: u16,
-    /// Warehouses of TPC-C, each a hundredth of the standard's size; else thousands of customers or records.
+    /// Number of TPC-C warehouses (each 1% of the standard size), or thousands of customers or
+    /// records.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=1_000))]
     pub scale: u64,
-    /// How many transactions are run.
+    /// Number of transactions.
     #[arg(long, default_value_t = 2_000)]
     pub transactions: u64,
-    /// TPC-C: how many of a hundred order lines come from another warehouse.
+    /// TPC-C: percentage of order lines supplied by a remote warehouse.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(..=100))]
     pub remote_lines: u64,
-    /// TPC-C: how many of a hundred payments are for a customer of another warehouse.
+    /// TPC-C: percentage of payments by a customer of a remote warehouse.
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u64).range(..=100))]
     pub remote_payments: u64,
-    /// The seed of all choices.
+    /// Random seed.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Prints the statements instead of the costs.
+    /// Print the statements instead of their costs.
     #[arg(long)]
     pub print: bool,
 }
@@ -94,7 +113,7 @@ struct Client<'w> {
     watch: Watch<'w>,
 }
 
-type Done = Result<(), String>;
+type Done = Result<(), WorkloadError>;
 
 impl Client<'_> {
     /// What follows counts as one transaction of a kind.
@@ -104,9 +123,9 @@ impl Client<'_> {
     }
 
     /// Runs statements; the rows are those of the last one.
-    fn ask(&mut self, sql: &str) -> Result<Rows, String> {
+    fn ask(&mut self, sql: &str) -> Result<Rows, WorkloadError> {
         let mut rows = Rows::new();
-        for reply in self.cluster.run(sql).map_err(|it| it.shown(sql))? {
+        for reply in execute(&mut self.cluster, sql)? {
             if let Some(cost) = self.kind.and_then(|it| self.costs.get_mut(it)) {
                 cost.rounds += reply.traffic.rounds;
                 cost.messages += reply.traffic.messages;
@@ -130,16 +149,20 @@ impl Client<'_> {
     }
 
     /// The first value of an answer that must have one.
-    fn value(&mut self, sql: &str) -> Result<String, String> {
-        self.ask(sql)?.into_iter().flatten().next().ok_or_else(|| format!("no row: {sql}"))
+    fn value(&mut self, sql: &str) -> Result<String, WorkloadError> {
+        self.ask(sql)?
+            .into_iter()
+            .flatten()
+            .next()
+            .ok_or_else(|| WorkloadError::NoRow { sql: sql.into() })
     }
 
     /// A consistency condition: a query that must find nothing.
     fn check(&mut self, sql: &str) -> Done {
         self.kind = None;
-        self.ask(sql)?
-            .first()
-            .map_or(Ok(()), |row| Err(format!("inconsistent: {row:?} from {sql}")))
+        self.ask(sql)?.first().map_or(Ok(()), |row| {
+            Err(WorkloadError::Inconsistent { sql: sql.into(), row: row.clone() })
+        })
     }
 
     fn chance(&mut self, percent: u64) -> bool {
@@ -148,30 +171,33 @@ impl Client<'_> {
 }
 
 /// Loads the tables, runs the transactions, and checks that the tables are consistent.
-pub fn run(wish: &Workload, watch: Watch<'_>) -> Result<BTreeMap<&'static str, Cost>, String> {
-    let cluster = Cluster::new(Settings { shards: wish.shards.into(), ..Settings::default() });
+pub fn run(
+    args: &Workload,
+    watch: Watch<'_>,
+) -> Result<BTreeMap<&'static str, Cost>, WorkloadError> {
+    let cluster = Cluster::new(Settings { shards: args.shards.into(), ..Settings::default() });
     let mut client = Client {
         cluster,
-        rng: Rng::derive(wish.seed, 9),
+        rng: Rng::derive(args.seed, 9),
         costs: BTreeMap::new(),
         kind: None,
         watch,
     };
-    match wish.name {
-        Name::Tpcc => tpcc::run(&mut client, wish)?,
-        Name::Smallbank => smallbank::run(&mut client, wish)?,
-        _ => ycsb::run(&mut client, wish)?,
+    match args.name {
+        Name::Tpcc => tpcc::run(&mut client, args)?,
+        Name::Smallbank => smallbank::run(&mut client, args)?,
+        _ => ycsb::run(&mut client, args)?,
     }
     Ok(client.costs)
 }
 
 /// Runs a workload and prints what it has cost.
-pub fn workload(wish: &Workload) -> Result<bool, String> {
-    if wish.print {
-        return run(wish, &mut |sql, _| println!("{};", sql.trim_end_matches([';', '\n'])))
+pub fn workload(args: &Workload) -> Result<bool, WorkloadError> {
+    if args.print {
+        return run(args, &mut |sql, _| println!("{};", sql.trim_end_matches([';', '\n'])))
             .map(|_| true);
     }
-    let costs = run(wish, &mut |_, _| {})?;
+    let costs = run(args, &mut |_, _| {})?;
     println!(
         "transaction         count  rolled back  distributed  scatters  rounds each  messages each"
     );

@@ -1,13 +1,13 @@
 //! SmallBank (Alomari, Cahill, Fekete and Röhm, 2008), with H-Store's sixth transaction and its mix.
 
-use super::{Client, Done, Workload};
+use super::{Client, Done, Workload, WorkloadError};
 
 /// What each account has at first, in cents.
 const OPENING: i64 = 10_000;
 
-fn balance(client: &mut Client<'_>, table: &str, id: &str) -> Result<i64, String> {
+fn balance(client: &mut Client<'_>, table: &str, id: &str) -> Result<i64, WorkloadError> {
     let value = client.value(&format!("select bal from {table} where custid = {id}"))?;
-    value.parse().map_err(|_| format!("{value} is no balance"))
+    value.parse().map_err(|source| WorkloadError::InvalidBalance { value, source })
 }
 
 fn add(client: &mut Client<'_>, table: &str, id: &str, amount: i64) -> Done {
@@ -15,17 +15,17 @@ fn add(client: &mut Client<'_>, table: &str, id: &str, amount: i64) -> Done {
 }
 
 /// Looks a customer up by name. Nine in ten are among the first hundred.
-fn customer(client: &mut Client<'_>, all: u64) -> Result<String, String> {
+fn customer(client: &mut Client<'_>, all: u64) -> Result<String, WorkloadError> {
     let among = if client.chance(90) { 100 } else { all };
     let number = client.rng.between(1, among);
     client.value(&format!("select custid from accounts where name = 'c{number}'"))
 }
 
 /// How much money a transaction brings into the bank; none if an account has too little.
-fn transact(client: &mut Client<'_>, kind: &str, all: u64) -> Result<Option<i64>, String> {
+fn transact(client: &mut Client<'_>, kind: &str, all: u64) -> Result<Option<i64>, WorkloadError> {
     let (id, amount) = (&customer(client, all)?, client.rng.between(1, 2_000) as i64);
     let both = |client: &mut Client<'_>| {
-        Ok::<_, String>((balance(client, "savings", id)?, balance(client, "checking", id)?))
+        Ok::<_, WorkloadError>((balance(client, "savings", id)?, balance(client, "checking", id)?))
     };
     let (table, amount) = match kind {
         "balance" => return both(client).map(|_| Some(0)),
@@ -53,8 +53,8 @@ fn transact(client: &mut Client<'_>, kind: &str, all: u64) -> Result<Option<i64>
     add(client, table, id, amount).map(|()| Some(amount))
 }
 
-pub(super) fn run(client: &mut Client<'_>, wish: &Workload) -> Done {
-    let all = wish.scale * 1_000;
+pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
+    let all = args.scale * 1_000;
     client.run("create table accounts (name text primary key, custid bigint)")?;
     client.run(&format!(
         "insert into accounts select 'c' || i, i from generate_series(1, {all}) as i"
@@ -64,7 +64,7 @@ pub(super) fn run(client: &mut Client<'_>, wish: &Workload) -> Done {
         client.run(&format!("insert into {table} select custid, {OPENING} from accounts"))?;
     }
     let mut money = 2 * OPENING * all as i64;
-    for _ in 0..wish.transactions {
+    for _ in 0..args.transactions {
         // 15 % each, and the rest are payments.
         let kinds =
             ["amalgamate", "balance", "deposit-checking", "transact-savings", "write-check"];

@@ -1,6 +1,6 @@
 //! TPC-C's five transactions (clauses 2.4 to 2.8) in the standard mix. Warehouses take turns among the shards.
 
-use super::{Client, Done, Workload};
+use super::{Client, Done, Workload, WorkloadError};
 
 const ITEMS: u64 = 1_000;
 const CUSTOMERS: u64 = 30;
@@ -24,22 +24,22 @@ const BROKEN: [&str; 8] = [
 
 /// Where and when a transaction is entered.
 struct Terminal<'w> {
-    wish: &'w Workload,
+    args: &'w Workload,
     /// The warehouse and the district.
     w: u64,
     d: u64,
     now: String,
 }
 
-pub(super) fn run(client: &mut Client<'_>, wish: &Workload) -> Done {
-    let bounds: Vec<String> = (2..=wish.scale + 1).map(|it| it.to_string()).collect();
+pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
+    let bounds: Vec<String> = (2..=args.scale + 1).map(|it| it.to_string()).collect();
     let tables = include_str!("tpcc.sql").replace(":bounds", &bounds.join(", "));
-    client.run(&tables.replace(":warehouses", &wish.scale.to_string()))?;
-    for second in 0..wish.transactions {
+    client.run(&tables.replace(":warehouses", &args.scale.to_string()))?;
+    for second in 0..args.transactions {
         let now = format!("timestamptz '2024-01-02' + interval '{second} seconds'");
         let at = Terminal {
-            wish,
-            w: client.rng.between(1, wish.scale),
+            args,
+            w: client.rng.between(1, args.scale),
             d: client.rng.between(1, 10),
             now,
         };
@@ -65,7 +65,7 @@ fn skewed(client: &mut Client<'_>, mask: u64, most: u64) -> u64 {
 
 /// Another warehouse in so many of a hundred cases, else the terminal's own.
 fn warehouse(client: &mut Client<'_>, at: &Terminal<'_>, percent: u64) -> u64 {
-    let all = at.wish.scale;
+    let all = at.args.scale;
     if all > 1 && client.chance(percent) {
         (at.w + client.rng.below(all - 1)) % all + 1
     } else {
@@ -74,7 +74,7 @@ fn warehouse(client: &mut Client<'_>, at: &Terminal<'_>, percent: u64) -> u64 {
 }
 
 /// A customer: by number, or the middle one of those with a last name.
-fn customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, String> {
+fn customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, WorkloadError> {
     if client.chance(40) {
         return Ok(skewed(client, 7, CUSTOMERS).to_string());
     }
@@ -82,16 +82,14 @@ fn customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, String> {
     let all = client.ask(&format!(
         "select c_id from customer where c_w_id = {w} and c_d_id = {d} and c_last = 'last {last}' order by c_first"
     ))?;
-    all.get(all.len().saturating_sub(1) / 2)
-        .map(|it| it.concat())
-        .ok_or_else(|| "a last name is missing".into())
+    all.get(all.len().saturating_sub(1) / 2).map(|it| it.concat()).ok_or(WorkloadError::NoCustomer)
 }
 
 fn new_order(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
-    let Terminal { wish, w, d, now } = at;
+    let Terminal { args, w, d, now } = at;
     let (c, count) = (skewed(client, 7, CUSTOMERS), client.rng.between(5, 15));
     let suppliers: Vec<u64> =
-        (0..count).map(|_| warehouse(client, at, wish.remote_lines)).collect();
+        (0..count).map(|_| warehouse(client, at, args.remote_lines)).collect();
     let local = u8::from(suppliers.iter().all(|it| it == w));
     client.value(&format!(
         "select c_discount, c_last, c_credit, w_tax from customer, warehouse \
@@ -124,7 +122,7 @@ fn new_order(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
 }
 
 fn payment(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
-    let Terminal { wish, w, d, now } = at;
+    let Terminal { args, w, d, now } = at;
     let cents = client.rng.between(100, 500_000);
     let amount = format!("{}.{:02}", cents / 100, cents % 100);
     let house = client.value(&format!(
@@ -133,7 +131,7 @@ fn payment(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
     let district = client.value(&format!(
         "update district set d_ytd = d_ytd + {amount} where d_w_id = {w} and d_id = {d} returning d_name"
     ))?;
-    let c_w = warehouse(client, at, wish.remote_payments);
+    let c_w = warehouse(client, at, args.remote_payments);
     let c_d = if c_w == *w { *d } else { client.rng.between(1, 10) };
     let c = customer(client, c_w, c_d)?;
     client.value(&format!(

@@ -5,8 +5,8 @@ use super::{Client, Done, Name, Workload};
 /// YCSB's Zipfian constant.
 const SKEW: f64 = 0.99;
 
-pub(super) fn run(client: &mut Client<'_>, wish: &Workload) -> Done {
-    let mut records = wish.scale * 1_000;
+pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
+    let mut records = args.scale * 1_000;
     let columns: Vec<String> = (0..10).map(|at| format!("field{at} text")).collect();
     let fields = vec![format!("'{:0100}'", 0); 10].join(", ");
     client.run(&format!(
@@ -21,7 +21,7 @@ pub(super) fn run(client: &mut Client<'_>, wish: &Workload) -> Done {
         total += (rank as f64).powf(-SKEW);
         weights.push(total);
     }
-    let (percent, usual, other) = match wish.name {
+    let (percent, usual, other) = match args.name {
         Name::YcsbA => (50, "read", "update"),
         Name::YcsbB => (95, "read", "update"),
         Name::YcsbD => (95, "read", "insert"),
@@ -29,10 +29,10 @@ pub(super) fn run(client: &mut Client<'_>, wish: &Workload) -> Done {
         Name::YcsbF => (50, "read", "read-modify-write"),
         _ => (100, "read", "read"),
     };
-    for turn in 1..=wish.transactions {
+    for turn in 1..=args.transactions {
         let drawn = total * client.rng.below(1 << 40) as f64 / (1_u64 << 40) as f64;
         let rank = weights.partition_point(|it| *it < drawn) as u64;
-        let key = if wish.name == Name::YcsbD { records - rank } else { rank + 1 };
+        let key = if args.name == Name::YcsbD { records - rank } else { rank + 1 };
         let (field, length) = (client.rng.below(10), client.rng.between(1, 100));
         let read = format!("select * from usertable where ycsb_key = {key}");
         let update =

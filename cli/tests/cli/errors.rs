@@ -1,0 +1,36 @@
+//! Invalid input exits with status 2 and a message that includes the cause.
+
+use std::process::Command;
+
+#[test]
+fn invalid_input_is_reported_with_its_cause() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("bad"), "nonsense\n").unwrap();
+    for (args, expected) in [
+        ("run missing", "cannot read missing: No such file"),
+        ("run missing bad", "bad:1:1: error:"),
+        ("link --read x", "invalid link: "),
+        ("place --column 0", "found `0`"),
+        ("key bad --nodes 0", "--nodes"),
+        ("rebalance bad", "line 1: expected `group`, `shards` or `shard`, found `nonsense`"),
+        ("interleavings bad", "at least two sessions"),
+        ("sweep bad --seeds 9..1", "expected a non-empty range"),
+        ("merge bad", "bad:1: expected a line of"),
+        ("check elle-append bad", "bad:1: "),
+        ("isolation bad", "cannot parse bad: expected `setup`"),
+        ("sql bad --shards 0", "expected 1 to 4096 shards, found 0"),
+        ("slt bad", "bad:1"),
+        ("slt .", "no .test or .slt files in ."),
+        ("tpch --scale 9", "found 9"),
+        ("tables bad", "cannot parse bad: line 1: expected `----`"),
+        ("vectors bad", "cannot parse bad: expected"),
+        ("node --reads x", "found `x`"),
+        ("route ./missing", "cannot start ./missing: No such file"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+        let output = command.args(args.split(' ')).current_dir(&dir).output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{args}: {stderr}");
+        assert!(stderr.contains(expected), "{args}: {stderr}");
+    }
+}
