@@ -9,7 +9,7 @@ pub mod place;
 pub mod postgres;
 pub mod scenario;
 pub mod site;
-pub mod sql;
+pub mod sqlite;
 pub mod vector;
 pub mod webdriver;
 

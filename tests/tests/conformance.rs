@@ -35,7 +35,7 @@ fn rows() -> Vec<(String, String)> {
 /// The names of all tests of the engine and of the suites.
 fn tests() -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for folder in ["core/src", "tests/tests"] {
+    for folder in ["core", "tests/tests"] {
         for file in place::files(&place::root().join(folder)) {
             if file.extension().is_none_or(|kind| kind != "rs") {
                 continue;
@@ -44,7 +44,9 @@ fn tests() -> BTreeSet<String> {
             let mut lines = source.lines().map(str::trim);
             while let Some(line) = lines.next() {
                 if line == "#[test]" {
-                    let name = lines.next().and_then(|it| it.strip_prefix("fn "));
+                    let name = lines
+                        .find(|it| !it.starts_with("#["))
+                        .and_then(|it| it.strip_prefix("fn "));
                     names.extend(name.and_then(|it| it.split_once('(')).map(|it| it.0.to_owned()));
                 }
             }

@@ -1,14 +1,18 @@
-//! A million texts and links that nobody would write: the parser and the link decoder survive all.
+//! Fuzzes the scenario parser and the link decoder.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use harness::noise::Noise;
 use harness::place;
+use shardlab::LABS;
 use shardlab::scenario::{self, link_of, text_of};
+use shardlab_testkit::scale;
 
-/// Inputs in all, shared by the cores.
-const INPUTS: u64 = 1_000_000;
+/// Total number of inputs, divided among the tests.
+fn inputs() -> u64 {
+    scale::count(10_000, 1_000_000)
+}
 
 /// The gallery, as examples to damage.
 fn examples() -> Vec<String> {
@@ -36,9 +40,9 @@ fn everywhere(count: u64, attempt: impl Fn(&mut Noise<'_>) + Sync) {
 #[test]
 fn the_parser_survives_and_print_is_its_inverse() {
     let understood = AtomicU64::new(0);
-    everywhere(INPUTS * 6 / 10, |noise| {
+    everywhere(inputs() * 6 / 10, |noise| {
         let text = noise.text();
-        let (scenario, problems) = scenario::parse(&text);
+        let (scenario, problems) = scenario::parse(LABS, &text);
         for problem in &problems {
             let (start, end) = (problem.start as usize, problem.end as usize);
             let sound = start <= end && text.get(start..end).is_some();
@@ -47,14 +51,14 @@ fn the_parser_survives_and_print_is_its_inverse() {
         let printed = scenario::print(&scenario);
         if problems.is_empty() {
             understood.fetch_add(1, Ordering::Relaxed);
-            let (again, more) = scenario::parse(&printed);
+            let (again, more) = scenario::parse(LABS, &printed);
             assert!(more.is_empty(), "{more:?} in the print of {text:?}");
             assert_eq!(scenario::print(&again), printed, "printing is not stable for {text:?}");
             assert_eq!(said(&again), said(&scenario), "printing changes {text:?}");
         }
     });
     // The sometimes-twin: enough of the noise is a scenario after all.
-    assert!(understood.into_inner() > INPUTS / 20);
+    assert!(understood.into_inner() > inputs() / 20);
 }
 
 /// What a scenario says, without the places where it says it.
@@ -74,7 +78,7 @@ fn said(scenario: &scenario::Scenario) -> String {
 #[test]
 fn the_link_decoder_survives_damage() {
     let sound: Vec<String> = examples().iter().map(|text| link_of(text)).collect();
-    everywhere(INPUTS * 4 / 10, |noise| {
+    everywhere(inputs() * 4 / 10, |noise| {
         let text = &sound[noise.place(sound.len())];
         // Whatever comes out is a text or an error; it must only come out.
         drop(text_of(&noise.link(text)));

@@ -1,73 +1,135 @@
-//! Every scenario of the gallery: its expectations hold, and its trace is the same in every way
-//! to run it.
+//! Every gallery scenario meets its expectations and has a pinned, reproducible trace.
 
-use harness::place;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
+use std::fmt::Write as _;
 
+use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::scenario;
 use shardlab::session::{Session, link_of, text_of};
-use shardlab_cli::scenario::report::{Report, report};
+use shardlab_testkit::{assert_holds, bugs, events, files, run_headless, scale};
 
-/// All scenarios of the gallery: their names and texts.
-fn gallery() -> Vec<(String, String)> {
-    let files = place::files(&place::root().join("static/scenarios"));
-    let named = files.iter().filter(|file| file.extension().is_some_and(|kind| kind == "lab"));
-    let read = |file: &std::path::PathBuf| {
-        let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        (name, place::read(file).expect("a scenario can be read"))
-    };
-    named.map(read).collect()
-}
+use crate::golden::format_event;
 
-/// The hash of a run to its end.
-fn hash(text: &str) -> u64 {
-    let mut session = Session::open(text);
-    while !session.compute(100_000) {}
-    session.hash()
-}
+/// Declares one test per directory of the gallery.
+macro_rules! lab_tests {
+    ($($lab:ident),*) => {
+        const DIRECTORIES: &[&str] = &[$(stringify!($lab)),*];
 
-/// The name and the text of a scenario, and what its run brought.
-type Known = (String, String, Result<Report, String>);
-
-static KNOWN: LazyLock<Vec<Known>> = LazyLock::new(|| {
-    let known = gallery().into_iter().map(|(name, text)| {
-        let report = report(&name, &text);
-        (name, text, report)
-    });
-    known.collect()
-});
-
-#[test]
-fn there_is_a_gallery_and_all_its_expectations_hold() {
-    assert!(KNOWN.len() >= 8, "only {} scenarios", KNOWN.len());
-    let (mut problems, mut titles) = (Vec::new(), BTreeSet::new());
-    for (name, text, report) in KNOWN.iter() {
-        if !titles.insert(scenario::parse(text).0.title) {
-            problems.push(format!("{name} has the title of another one"));
+        mod verdicts_and_traces {
+            $(#[test]
+            fn $lab() {
+                super::check_lab(stringify!($lab));
+            })*
         }
-        match report {
-            Ok(report) if report.holds && !report.verdicts.is_empty() => {}
-            Ok(report) => problems.push(format!("{name}: {}", report.shown(false))),
-            Err(problem) => problems.push(problem.clone()),
+    };
+}
+
+lab_tests!(commit, ids, placement, quorum, raft, ring, shards, sql, storage, transactions);
+
+/// The name and text of every scenario.
+fn gallery() -> Vec<(String, String)> {
+    let scenarios = DIRECTORIES.iter().flat_map(|lab| files::gallery(lab));
+    scenarios.map(|file| (file.name, file.text)).collect()
+}
+
+fn hash(text: &str) -> u64 {
+    run_headless(LABS, text).hash()
+}
+
+/// Runs each scenario of a lab once, and checks its verdicts, descriptions and trace hash.
+fn check_lab(lab: &str) {
+    let scenarios = files::gallery(lab);
+    let rows = scale::par_map(&scenarios, |files::ScenarioFile { name, text }| {
+        let session = run_headless(LABS, text);
+        assert_holds(&session);
+        assert_described(name, &session);
+        format!("{name:<32} {:016x} {:>8} events\n", session.hash(), session.event_count())
+    });
+    insta::assert_snapshot!(format!("{lab}_traces"), rows.concat());
+}
+
+/// Events, metrics and verdicts all have a description. The quick scale samples long traces.
+fn assert_described(name: &str, session: &Session) {
+    const CHUNK: u32 = 1_000;
+    for from in (0..session.event_count()).step_by(CHUNK as usize * scale::step(20, 1)) {
+        for event in session.events(from, CHUNK) {
+            assert!(!event.text.is_empty() && !event.kind.is_empty(), "{name}: {event:?}");
         }
     }
-    assert!(problems.is_empty(), "\n{}", problems.join("\n"));
+    for metric in session.final_metrics() {
+        assert!(!metric.shown.is_empty(), "{name}: {}", metric.name);
+    }
+    for verdict in session.verdicts() {
+        assert!(verdict.gloss.iter().all(|it| verdict.reason.ends_with(it)), "{name}: {verdict:?}");
+    }
+}
+
+#[test]
+fn pinned_bugs_are_described() {
+    for lab in DIRECTORIES {
+        let directory = files::root().join("core/labs").join(lab);
+        let cases = bugs::pinned_cases(&directory.to_string_lossy());
+        for case in cases.iter().step_by(scale::step(20, 1)) {
+            assert_described(&case.name, &run_headless(LABS, &case.text));
+        }
+    }
+}
+
+/// Records the first event of each kind, and the final metrics, for one scenario per lab.
+#[test]
+fn sample_descriptions_match_their_snapshots() {
+    let gallery = gallery();
+    for sample in [
+        "commit-in-doubt",
+        "ids-snowflake-limit",
+        "paper-jump",
+        "quorum-hints",
+        "raft-bug-figure-8",
+        "weights",
+        "region-locks",
+        "sql-joins",
+        "storage-bug-ack",
+        "txn-deadlock",
+    ] {
+        let (_, text) = gallery.iter().find(|(name, _)| name == sample).expect(sample);
+        let session = run_headless(LABS, text);
+        let (mut kinds, mut lines) = (BTreeSet::new(), String::new());
+        for event in events(&session).iter().filter(|event| kinds.insert(event.kind)) {
+            let kind = format!("{:?} {}", event.lane, event.kind);
+            let _ = writeln!(lines, "{kind:<24} {}", format_event(event));
+        }
+        let mut metrics = session.final_metrics();
+        metrics.sort_by(|a, b| a.name.cmp(&b.name));
+        for metric in metrics.iter().filter(|metric| metric.value != 0) {
+            let _ = write!(lines, "\n{} = {}", metric.name, metric.shown);
+        }
+        insta::assert_snapshot!(format!("sample_{sample}"), lines);
+    }
+}
+
+#[test]
+fn every_scenario_is_tested_and_has_a_unique_title() {
+    let (gallery, mut titles) = (gallery(), BTreeSet::new());
+    let on_disk = harness::place::files(&files::root().join("static/scenarios"));
+    assert_eq!(gallery.len(), on_disk.len(), "add the new directory to `lab_tests!`");
+    for (name, text) in gallery {
+        assert!(titles.insert(scenario::parse(LABS, &text).0.title), "{name} repeats a title");
+    }
 }
 
 #[test]
 fn every_card_says_its_question_and_its_answer() {
     for (name, text) in gallery() {
-        let summary = Session::open_in_steps(&text).summary();
+        let summary = Session::open_in_steps(LABS, &text).summary();
         assert!(summary.contains("? ") && summary.ends_with('.'), "{name}: {summary}");
     }
 }
 
 /// The same run in small pieces, with a look back between.
 fn by_ways(text: &str) -> u64 {
-    let mut session = Session::open(text);
+    let mut session = Session::open(LABS, text);
     while !session.compute(777) {}
     let end = session.end();
     for share in [70, 20, 90, 0, 50] {
@@ -80,7 +142,7 @@ fn by_ways(text: &str) -> u64 {
 
 /// The text as the engine prints it.
 fn printed(text: &str) -> String {
-    let (scenario, problems) = scenario::parse(text);
+    let (scenario, problems) = scenario::parse(LABS, text);
     assert!(problems.is_empty(), "{problems:?}");
     scenario::print(&scenario)
 }
@@ -88,10 +150,10 @@ fn printed(text: &str) -> String {
 #[test]
 fn pieces_seeking_printing_and_the_order_of_statements_change_no_trace() {
     let mut differing = Vec::new();
-    for (name, text, report) in KNOWN.iter() {
-        let Ok(Report { hash: known, .. }) = report else { continue };
+    for (name, text) in gallery().iter().step_by(scale::step(25, 1)) {
+        let known = hash(text);
         // All at once; one by one only where that gives another trace.
-        if by_ways(&turned(&printed(text))) == *known {
+        if by_ways(&turned(&printed(text))) == known {
             continue;
         }
         let ways = [
@@ -99,7 +161,7 @@ fn pieces_seeking_printing_and_the_order_of_statements_change_no_trace() {
             ("printing", hash(&printed(text))),
             ("another order of statements", hash(&turned(text))),
         ];
-        let blamed = ways.iter().filter(|way| way.1 != *known).map(|way| way.0);
+        let blamed = ways.iter().filter(|way| way.1 != known).map(|way| way.0);
         differing.push(format!("{name}: {}", blamed.collect::<Vec<_>>().join(", ")));
     }
     assert!(differing.is_empty(), "another trace by\n{}", differing.join("\n"));
@@ -143,6 +205,7 @@ fn a_link_brings_back_the_very_text_and_stays_short() {
 
 #[test]
 fn another_seed_gives_another_trace() {
-    let differs = |text: &String| hash(text) != hash(&Session::open(text).text_with_seed(987_654));
+    let differs =
+        |text: &String| hash(text) != hash(&Session::open(LABS, text).text_with_seed(987_654));
     assert!(gallery().iter().any(|(_, text)| differs(text)));
 }

@@ -1,41 +1,58 @@
-//! Every golden file gives the lines that stand in it; `UPDATE=1` writes them anew.
+//! Each scenario in `tests/golden` produces the transcript in the `.snap` file beside it.
 
-use harness::place;
-use harness::scenario::golden::Golden;
+use std::fmt::Write as _;
+
+use shardlab::LABS;
+use shardlab::session::{EventFact, Lane, Session};
+use shardlab_testkit::{events, files};
+
+/// A scenario with this comment also records messages and timers.
+const ALL_EVENTS: &str = "# snapshot: all events";
 
 #[test]
-fn golden_files_give_what_stands_in_them() {
-    let update = std::env::var_os("UPDATE").is_some();
-    let files = place::files(&place::root().join("tests/golden"));
-    let mut different = Vec::new();
-    for file in files.iter().filter(|file| file.extension().is_some_and(|kind| kind == "lab")) {
-        let written = place::read(file).expect("a golden file can be read");
-        let golden = Golden::read(&written);
-        let lines = golden.play();
-        if golden.with(&lines) == written {
-            continue;
-        }
-        if update {
-            place::write(file, golden.with(&lines)).expect("a golden file can be written");
-        } else {
-            different.push(format!("{}:\n{}", file.display(), difference(golden.lines, &lines)));
+fn scenarios_match_their_snapshots() {
+    let entries = files::root().join("tests/golden").read_dir().expect("the directory exists");
+    let mut count = 0;
+    for directory in entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()) {
+        let mut settings = insta::Settings::clone_current();
+        settings.set_snapshot_path(&directory);
+        settings.set_prepend_module_to_snapshot(false);
+        settings.set_omit_expression(true);
+        let _guard = settings.bind_to_scope();
+        for file in files::scenarios(&directory) {
+            insta::assert_snapshot!(file.name.as_str(), transcript(&file.text));
+            count += 1;
         }
     }
-    let advice = "UPDATE=1 writes them anew: keep only what you can explain";
-    assert!(different.is_empty(), "\n{}\n{advice}", different.join("\n"));
+    assert!(count > 50, "only {count} scenarios");
 }
 
-/// The first lines in which two texts part.
-fn difference(wanted: &str, given: &str) -> String {
-    let (mut wanted, mut given) = (wanted.lines(), given.lines());
-    loop {
-        match (wanted.next(), given.next()) {
-            (None, None) => return "  only white space differs".to_owned(),
-            (one, other) if one == other => {}
-            (one, other) => {
-                let shown = |line: Option<&str>| line.unwrap_or("(the end)").to_owned();
-                return format!("  written: {}\n  given:   {}", shown(one), shown(other));
-            }
-        }
+/// The diagnostics, events and verdicts of a run, one per line.
+fn transcript(scenario: &str) -> String {
+    let mut session = Session::open(LABS, scenario);
+    let mut lines = String::new();
+    for diagnostic in session.diagnostics() {
+        let _ = writeln!(lines, "! line {}: {}", diagnostic.line, diagnostic.message);
     }
+    session.run_through();
+    let all_events = scenario.contains(ALL_EVENTS);
+    for event in events(&session).iter().filter(|it| all_events || it.lane != Lane::Wire) {
+        let _ = writeln!(lines, "{}", format_event(event));
+    }
+    for verdict in session.verdicts() {
+        let sign = match verdict.holds {
+            Some(true) => '✓',
+            Some(false) => '✗',
+            None => '?',
+        };
+        let _ = writeln!(lines, "{sign} {}  ({})", verdict.text, verdict.measured);
+    }
+    lines
+}
+
+/// The time in seconds, the node and the description.
+pub(crate) fn format_event(event: &EventFact) -> String {
+    let (seconds, micros) = (event.at.0 / 1_000_000, event.at.0 % 1_000_000);
+    let line = format!("{seconds:>3}.{micros:06} {:<8} {}", event.place, event.text);
+    line.trim_end().to_owned()
 }

@@ -1,15 +1,15 @@
-//! Golden links: each was sent to somebody once, and has to bring back its text for ever.
+//! Published links must always decode to the same scenario.
 //!
-//! A link and its text never change. A trace follows the engine: `UPDATE=1` writes the traces anew,
-//! for a commit that says why.
+//! `golden/links.txt` is an append-only fixture. Trace hashes follow the engine, so they are a snapshot.
 
 use harness::place;
-use shardlab::session::{Session, text_of};
+use shardlab::LABS;
+use shardlab::session::text_of;
+use shardlab_testkit::run_headless;
 
-/// A link with its text and the trace that its run gave.
+/// A published link and the scenario that it encodes.
 struct Golden {
     link: String,
-    trace: String,
     text: String,
 }
 
@@ -29,11 +29,7 @@ fn golden() -> Vec<Golden> {
         let lines = entry.lines().filter_map(|line| line.strip_prefix("  "));
         lines.map(|line| format!("{line}\n")).collect::<String>()
     };
-    let golden = |entry| Golden {
-        link: part(entry, "link "),
-        trace: part(entry, "trace "),
-        text: text(entry),
-    };
+    let golden = |entry| Golden { link: part(entry, "link "), text: text(entry) };
     entries.map(golden).collect()
 }
 
@@ -41,26 +37,19 @@ fn golden() -> Vec<Golden> {
 fn every_golden_link_still_brings_back_its_text() {
     let golden = golden();
     assert!(golden.len() >= 3, "{} links", golden.len());
-    for Golden { link, text, .. } in golden {
+    for Golden { link, text } in golden {
         assert_eq!(text_of(&link).as_deref(), Ok(text.as_str()), "{link}");
     }
 }
 
 #[test]
 fn every_golden_text_still_gives_its_trace() {
-    let mut file = held();
-    for Golden { trace, text, .. } in golden() {
-        let mut session = Session::open(&text);
-        session.run_through();
-        let found = format!("{:016x}", session.hash());
-        if std::env::var_os("UPDATE").is_some() {
-            file = file.replace(&trace, &found);
-        } else {
-            assert_eq!(found, trace, "{text}");
-        }
-    }
-    if file != held() {
-        let path = place::root().join("tests/golden/links.txt");
-        std::fs::write(path, file).expect("the golden links can be written");
-    }
+    let traces: Vec<String> = golden()
+        .iter()
+        .map(|Golden { text, .. }| {
+            let session = run_headless(LABS, text);
+            format!("{:016x}  {}", session.hash(), session.title())
+        })
+        .collect();
+    insta::assert_snapshot!("traces", traces.join("\n"));
 }

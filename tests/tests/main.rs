@@ -1,59 +1,36 @@
-//! The suites that look at the engine from outside: one program, so that it is linked once and its tests share the
-//! cores. `cargo test -p lab --test suites told::` runs those of one file.
+//! Suites that span several labs, or need the CLI or an external oracle.
+//!
+//! Tests of a single crate live in that crate's `tests/it` directory.
 
-mod bad_store;
-mod bugs;
-mod columns;
 mod conformance;
-mod databases;
-mod dynamo;
+mod cross_lab;
 mod fuzz;
 mod gallery;
 mod golden;
+mod hermitage;
 mod histories;
-mod judge;
-mod leaderless;
 mod links;
-mod pbs;
-mod placement;
-mod postgres;
-mod replicas;
-mod sessions;
-mod shards_audited;
-mod shards_courses;
-mod shards_crash;
-mod shards_figures;
+mod postgres_fixtures;
+mod postgres_isolation;
+mod postgres_queries;
+mod postgres_sessions;
 mod sketches;
 mod sql;
-mod sql_atomicity;
 mod sql_data;
-mod sql_faults;
-mod sql_halts;
-mod sql_keys;
-mod sql_lab;
 mod sql_placement;
 mod sql_prepared;
-mod sql_routes;
-mod sql_server;
-mod sql_typed;
 mod sql_workloads;
-mod storage;
-mod store;
-mod surveys;
-mod swarm;
-mod swarm_groups;
-mod swarm_quorum;
-mod swarm_raft;
-mod sweep_locks;
-mod sweep_quorum;
-mod sweep_raft;
-mod sweep_regions;
-mod sweep_shards;
-mod sweep_transfers;
-mod theory;
-mod told;
-mod transactions;
-mod transfers;
-mod transfers_audited;
-mod transfers_moving;
-mod unique;
+
+use std::fs;
+use std::path::Path;
+
+/// Asserts that a fixture equals an external oracle's output. A differing output is saved for review.
+fn assert_recorded(fixture: &Path, output: &str) {
+    if fs::read_to_string(fixture).is_ok_and(|recorded| recorded == output) {
+        return;
+    }
+    let name = fixture.file_name().expect("a fixture is a file");
+    let saved = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    fs::write(&saved, output).expect("the target directory is writable");
+    panic!("the oracle disagrees; to accept its output: cp {saved:?} {fixture:?}");
+}

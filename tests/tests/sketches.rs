@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::{env, fs, path::Path};
 
 use shardlab::base::Rng;
 use shardlab::base::hash::mix;
@@ -94,10 +93,5 @@ fn sketches_err_as_their_papers_say() {
     hyperloglog(&mut table);
     count_min(&stream, &truth, &mut table);
     space_saving(&stream, &truth, &mut table);
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/table/sketches.txt");
-    if env::var_os("UPDATE").is_some() {
-        fs::create_dir_all(path.parent().expect("a folder")).expect("a folder for tables");
-        fs::write(&path, &table).expect("a table to write");
-    }
-    assert_eq!(table, fs::read_to_string(&path).unwrap_or_default(), "UPDATE=1 rewrites it");
+    insta::assert_snapshot!("errors", table);
 }

@@ -1,13 +1,13 @@
-//! The SQL engine beside others: records of our own, SQLite as an oracle, and texts that are no SQL.
-//!
-//! `SQL_SEEDS=667` puts 100,000 queries to SQLite (`SQL_FIRST` is the first seed), `GARBAGE=500000` tries a million broken ones.
+//! Checks the SQL engine against sqllogictest files and against SQLite.
 
 use harness::place;
-use harness::sql::{oracle, random, typed};
+use harness::sqlite::{self, Oracle};
 use shardlab::base::Rng;
 use shardlab::sql::spread::JoinStrategy;
-use shardlab::sql::{Cluster, Dialect, Reply, Settings, Spread, Value};
+use shardlab::sql::{Cluster, Dialect, Settings, Spread};
 use shardlab_cli::sql::slt;
+use shardlab_testkit::scale;
+use shardlab_testkit_sql::{random, reply};
 
 /// Numbers of shards and ways to spread tables; what is asked has the same answer with all of them.
 fn everywhere(dialect: Dialect) -> Vec<Settings> {
@@ -16,30 +16,6 @@ fn everywhere(dialect: Dialect) -> Vec<Settings> {
     let others = [Spread::Ring, Spread::Last, Spread::Range, Spread::List, Spread::Reference]
         .map(|it| (3, it));
     keyed.into_iter().chain(others).map(with).collect()
-}
-
-/// How often something is tried: as the variable of this name says, or as usual.
-pub(crate) fn tries(name: &str, usual: u64) -> u64 {
-    std::env::var(name).ok().and_then(|it| it.parse().ok()).unwrap_or(usual)
-}
-
-/// So many shards after some statements.
-pub(crate) fn cluster(shards: usize, text: &str) -> Cluster {
-    let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
-    reply(&mut cluster, text);
-    cluster
-}
-
-/// What the last statement of a text comes to.
-pub(crate) fn reply(cluster: &mut Cluster, text: &str) -> Reply {
-    cluster.run(text).unwrap_or_else(|it| panic!("{}", it.shown(text))).pop().unwrap_or_default()
-}
-
-/// Its rows as psql prints them.
-pub(crate) fn rows(cluster: &mut Cluster, text: &str) -> Vec<String> {
-    let cells =
-        |row: &[Value]| row.iter().map(|it| it.shown(Dialect::Postgres)).collect::<Vec<_>>();
-    reply(cluster, text).rows.iter().map(|row| cells(row).join("|")).collect()
 }
 
 #[test]
@@ -61,15 +37,16 @@ fn records_come_out_as_they_should() {
 }
 
 #[test]
+#[ignore = "full tier: needs SQLite"]
 fn sqlite_says_the_same() {
-    if oracle::Oracle::new().is_none() {
+    if Oracle::new().is_none() {
         eprintln!("skipped: python3 has no SQLite of 3.39 or later here");
         return;
     }
     let mut wrong = 0;
-    for seed in (tries("SQL_FIRST", 1)..).take(tries("SQL_SEEDS", 8) as usize) {
+    for seed in scale::seeds(2, 1..=8) {
         let mut questions = random::Questions::new(seed);
-        let mut sqlite = oracle::Oracle::new().expect("it was there just now");
+        let mut sqlite = Oracle::new().expect("it was there just now");
         let mut clusters: Vec<Cluster> =
             everywhere(Dialect::Sqlite).into_iter().map(Cluster::new).collect();
         for statement in questions.tables() {
@@ -107,7 +84,7 @@ fn sqlite_says_the_same() {
             let expected = sqlite.ask(&question.sql).map(sorted);
             for (at, cluster) in clusters.iter_mut().enumerate() {
                 let replies = cluster.run(&question.sql);
-                let rows = replies.map(|it| sorted(oracle::said(&it[0].rows)));
+                let rows = replies.map(|it| sorted(sqlite::said(&it[0].rows)));
                 let rows = rows.map_err(|problem| problem.shown(&question.sql));
                 let settings = cluster.gateway().settings;
                 if rows != expected {
@@ -122,138 +99,61 @@ fn sqlite_says_the_same() {
     assert_eq!(wrong, 0);
 }
 
-/// Pieces that garbage is made of, besides those of real queries.
-const PIECES: [&str; 40] = [
-    "(",
-    ")",
-    ",",
-    ";",
-    "'",
-    "\"",
-    "--",
-    "/*",
-    "*/",
-    "$$",
-    "$1",
-    "::",
-    "NOT",
-    "NULL",
-    "SELECT",
-    "FROM",
-    "WHERE",
-    "x'0",
-    "1e999",
-    "9223372036854775808",
-    "-",
-    "é",
-    "\u{0}",
-    "🦀",
-    "CASE",
-    "END",
-    "OVER",
-    "GROUP BY",
-    "ORDER BY",
-    "LIMIT",
-    "IN",
-    "IS",
-    "DISTINCT",
-    "UNION",
-    "VALUES",
-    "*",
-    "t1",
-    "0",
-    "%",
-    "||",
-];
-
 #[test]
-fn garbage_brings_nothing_down() {
-    let mut rng = Rng::derive(4, 4);
-    let mut questions = random::Questions::new(99);
-    let mut clusters = [Dialect::Sqlite, Dialect::Postgres].map(|dialect| {
-        Cluster::new(Settings { shards: 3, dialect, work: 100_000, ..Settings::default() })
-    });
-    for statement in questions.tables() {
-        for cluster in &mut clusters {
-            assert_eq!(cluster.run(&statement).err(), None, "{statement}");
-        }
-    }
-    let (mut done, mut refused) = (0, 0);
-    for _ in 0..tries("GARBAGE", 4_000) {
-        let question = questions.question().sql;
-        let mut pieces: Vec<&str> = question.split_inclusive([' ', '(', ',']).collect();
-        let is_operand =
-            |piece: &&str| piece.starts_with(|sign: char| sign == 'x' || sign.is_ascii_digit());
-        for _ in 0..=rng.below(2) {
-            let (one, other) =
-                (rng.below(pieces.len() as u64) as usize, rng.below(pieces.len() as u64) as usize);
-            match rng.below(12) {
-                0 => pieces.swap(one, other),
-                1 if pieces.len() > 1 => drop(pieces.remove(one)),
-                2 => pieces.insert(one, pieces[other]),
-                3 => pieces.insert(one, PIECES[rng.below(PIECES.len() as u64) as usize]),
-                // What is still a query gets further than the parser.
-                _ if is_operand(&pieces[one]) && is_operand(&pieces[other]) => {
-                    pieces.swap(one, other);
+#[ignore = "full tier: needs SQLite"]
+fn global_indexes_follow_changes_as_sqlite_s_own_do() {
+    for seed in scale::seeds(2, 0..=7) {
+        let Some(mut sqlite) = Oracle::new() else {
+            return eprintln!("skipped: python3 has no SQLite here");
+        };
+        let mut ours =
+            Cluster::new(Settings { shards: 5, dialect: Dialect::Sqlite, ..Settings::default() });
+        let lags = if seed % 2 == 0 { "" } else { "async" };
+        let table = "create table t (id integer primary key, a int, b int)";
+        assert!(sqlite.ask(table).and(sqlite.ask("create unique index a on t (a)")).is_ok());
+        reply(
+            &mut ours,
+            &format!(
+                "{table}; create unique index a on t (a) global; create index b on t (b, a) global {lags}"
+            ),
+        );
+        let mut rng = Rng::derive(seed, 16);
+        for _ in 0..300 {
+            let [id, a, b] = [30, 30, 5].map(|most| rng.below(most));
+            let text = match rng.below(14) {
+                0 | 1 => format!("insert into t values ({id}, {a}, {b})"),
+                2 => format!("insert or ignore into t values ({id}, null, {b}), ({a}, {id}, null)"),
+                3 => format!("replace into t values ({id}, {a}, {b})"),
+                4 => format!(
+                    "insert into t values ({id}, {a}, {b}) on conflict (a) do update set b = {b}"
+                ),
+                5 => format!("insert into t values ({id}, {a}, {b}) on conflict (a) do nothing"),
+                6 => format!("update t set id = {id} where a = {a}"),
+                7 => format!("update t set a = {a}, b = {b} where id = {id}"),
+                8 => format!("delete from t where a in ({a}, {id})"),
+                9 => {
+                    let keys = [
+                        "hash (id)",
+                        "ring (b)",
+                        "range (a) at (9, 19)",
+                        "reference",
+                        "hash (id) using citus",
+                    ];
+                    reply(&mut ours, &format!("alter table t shard by {}", keys[b as usize]));
+                    "select * from t order by id".into()
                 }
-                _ => {}
-            }
-        }
-        let text = pieces.concat();
-        for cluster in &mut clusters {
-            match cluster.run(&text) {
-                Ok(_) => done += 1,
-                Err(problem) => {
-                    assert!(!problem.shown(&text).contains("planner has lost"), "{text}");
-                    refused += 1;
+                10 => format!("select * from t where a = {a}"),
+                _ => {
+                    reply(&mut ours, "refresh index b");
+                    format!("select * from t where b = {b} order by id")
                 }
-            }
-        }
-    }
-    // If all were refused by the parser, nothing else was tried.
-    assert!(done > 500 && refused > 500, "{done} done, {refused} refused");
-}
-
-/// Statements that the generators do not make.
-const OTHERS: [&str; 9] = [
-    "create unique index i on t1 ( a , s ) where 6 / b > 1 global",
-    "alter table t2 shard by ( a , b ) colocate with t1",
-    "alter table t1 drop column b",
-    "alter table t1 add column c int default 1 check ( c > a )",
-    "begin isolation level serializable read only deferrable",
-    "begin ; delete from t1 where a = 1 ; prepare transaction 'x'",
-    "commit prepared 'x'",
-    "rollback prepared 'x'",
-    "select timestamp with time zone '9999-12-31 23:00 -0é' , timestamptz '0001-01-01 00:00 +15'",
-];
-
-#[test]
-fn broken_changes_and_schemas_bring_nothing_down() {
-    let (mut done, mut refused) = (0, 0);
-    for seed in 0..tries("GARBAGE", 4_000) / 100 {
-        let mut made = typed::Statements::new(seed);
-        let mut cluster = cluster(5, "set semi_join = on; set eager_aggregate = on");
-        typed::TABLES.map(|it| made.table(it)).concat().iter().for_each(|it| drop(cluster.run(it)));
-        for at in 0..40 {
-            let text = match at % 4 {
-                0 => format!("rollback; alter table t1 shard by {}", made.one(&typed::SHARDINGS)),
-                1 => made.one(&OTHERS).to_owned(),
-                2 => made.change(),
-                _ => made.question().sql,
             };
-            let mut pieces: Vec<&str> = text.split_inclusive([' ', '(', ',']).collect();
-            let at = made.one(&(0..pieces.len()).collect::<Vec<_>>());
-            let others = [pieces[at], "", made.one(&pieces), made.one(&PIECES)];
-            pieces[at] = made.one(&others);
-            let text = pieces.concat();
-            match cluster.run(&text) {
-                Ok(_) => done += 1,
-                Err(problem) => {
-                    assert!(!problem.shown(&text).contains("planner has lost"), "{text}");
-                    refused += 1;
-                }
-            }
+            let said = ours.run(&text).map(|it| sqlite::said(&it[0].rows));
+            assert_eq!(
+                said.as_ref().ok(),
+                sqlite.ask(&text).ok().as_ref(),
+                "{seed}: {text}: {said:?}"
+            );
         }
     }
-    assert!(done > 200 && refused > 200, "{done} done, {refused} refused");
 }

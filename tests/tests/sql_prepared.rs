@@ -1,12 +1,11 @@
-//! PREPARE TRANSACTION and READ ONLY DEFERRABLE: beside a PostgreSQL server where there is one, and under crashes.
+//! PREPARE TRANSACTION and READ ONLY DEFERRABLE, in scripts that PostgreSQL also runs.
 
 use harness::postgres::{Client, Server};
 use shardlab::base::Rng;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Outcome, Progress, Reply};
-
-use crate::sql::{cluster, rows, tries};
-use crate::sql_lab::{came, run};
+use shardlab_testkit::scale;
+use shardlab_testkit_sql::{cluster, rows};
 
 const TABLE: &str =
     "create table t (id int primary key, n int); insert into t values (1, 0), (2, 0), (3, 0)";
@@ -69,6 +68,7 @@ fn plays_come_out_as_written() {
 }
 
 #[test]
+#[ignore = "full tier: needs PostgreSQL"]
 fn a_server_plays_them_alike() {
     let server = match Server::start("prepared") {
         Ok(server) => server,
@@ -109,7 +109,8 @@ fn a_server_plays_them_alike() {
 #[test]
 fn a_prepared_transaction_always_commits_and_closes_no_circle() {
     let (table, mut circles) = (cluster(3, TABLE), 0);
-    for seed in 0..tries("PLAYS", 1_500) {
+    let runs = scale::count(300, 1_500);
+    for seed in 0..runs {
         let (mut rng, mut cluster) = (Rng::derive(seed, 3), table.clone());
         let scripts = [1, 2, 3].map(|own| {
             let end = if rng.below(4) == 0 {
@@ -138,36 +139,5 @@ fn a_prepared_transaction_always_commits_and_closes_no_circle() {
         );
         circles += u32::from(zeros == 3);
     }
-    assert!(circles > 100, "{circles}");
-}
-
-#[test]
-fn what_is_prepared_outlives_any_crash() {
-    let (mut kept, mut lost) = (0, 0);
-    for (who, end) in
-        ["gateway", "n1"].into_iter().flat_map(|it| [(it, "commit"), (it, "rollback")])
-    {
-        for at in (0..16).flat_map(|it| [3_000_000 + it * 997, 4_000_000 + it * 997]) {
-            let text = format!(
-                "sql 2 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 3ms\n\
-                at 1s ann: run \"{TABLE}; alter table t shard by range (id) at (2); begin; update t set n = 1\"\n\
-                at 3s bob: run \"select 1\"\nat 3s ann: run \"prepare transaction 'a'\"\n\
-                at {at}us crash {who}\nat {}us restart {who}\n\
-                at 4s bob: run \"{end} prepared 'a'\"\nat 5s bob: run \"{end} prepared 'a'\"\n\
-                at 6s cyd: run \"update t set n = n + 10; select sum(n) from t\"\nend 7s\nexpect right-answers\n",
-                at + 400_000
-            );
-            let session = run(&text);
-            assert!(
-                session.verdicts().iter().all(|it| it.holds == Some(true)),
-                "{text}{:?}",
-                session.verdicts()
-            );
-            let is_prepared = came(&session, "ann").contains(&"PREPARE TRANSACTION".into());
-            *(if is_prepared { &mut kept } else { &mut lost }) += 1;
-            let sum = if is_prepared && end == "commit" { "33" } else { "30" };
-            assert_eq!(came(&session, "cyd"), ["UPDATE 3", sum], "{text}");
-        }
-    }
-    assert!(kept > 70 && lost > 8, "{kept} kept, {lost} lost");
+    assert!(u64::from(circles) > runs / 15, "{circles}");
 }

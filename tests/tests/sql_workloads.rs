@@ -18,12 +18,21 @@ fn wish(name: Name, scale: u64, transactions: u64) -> Workload {
 }
 
 #[test]
+#[ignore = "full tier: needs PostgreSQL"]
 fn a_server_answers_each_statement_alike() {
-    let server = Server::start("workloads");
-    let server = server.inspect_err(|why| {
-        eprintln!("only our own checks: there is no PostgreSQL server here ({why})");
-    });
-    let mut client = server.as_ref().ok().map(Client::open);
+    match Server::start("workloads") {
+        Ok(server) => run_all(Some(Client::open(&server))),
+        Err(why) => eprintln!("skipped: PostgreSQL is not available ({why})"),
+    }
+}
+
+#[test]
+fn workloads_pass_their_consistency_checks() {
+    run_all(None);
+}
+
+/// Runs every workload, and compares each result with PostgreSQL's if there is a client.
+fn run_all(mut client: Option<Client>) {
     for name in Name::value_variants() {
         client.iter_mut().for_each(|it| drop(it.ask("drop table if exists usertable;")));
         let costs = run(&wish(*name, 2, 100), &mut |sql, rows| {

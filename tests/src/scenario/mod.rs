@@ -1,4 +1,3 @@
 //! Reference results of scenarios: golden traces and native trace hashes.
 
-pub mod golden;
 pub mod traced;

@@ -123,7 +123,7 @@ fn long(levels: &[Level], seed: u64) -> Mixed {
 
 #[test]
 fn long_runs_keep_what_their_weakest_level_promises() {
-    let plays = std::env::var("PLAYS").ok().and_then(|it| it.parse().ok()).unwrap_or(100);
+    let plays = shardlab_test_scale::count(8, 100);
     let mut broken = Vec::new();
     for (levels, promised) in [
         (&[Level::Serializable][..], "serializable"),

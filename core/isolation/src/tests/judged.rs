@@ -254,10 +254,11 @@ fn ssi_aborts_where_it_must_and_its_false_positives_are_counted() {
 }
 
 fn hold(levels: &[Promise]) {
+    let rounds = shardlab_test_scale::count(1_000, 4_000) as u32;
     for (level, promised, all) in levels.iter().copied() {
         let mut rng = Rng::derive(15, 16);
         let (mut missed, mut needless, mut failed) = (0, 0, 0);
-        for round in 0..4_000 {
+        for round in 0..rounds {
             let mut play = mixed(level, &mut rng);
             let told = judged(&play);
             let passes = told.allows("serializable");
@@ -281,6 +282,6 @@ fn hold(levels: &[Promise]) {
         assert_eq!(missed == 0, all, "{level:?}: {missed}");
         // What a cycle rules out may still have an order by chance, as values happen to be the same.
         assert!(needless * 2 <= missed.max(1), "{level:?}: {needless} of {missed}");
-        assert!(!all || failed > 100, "{level:?}: {failed} refused");
+        assert!(!all || failed > rounds / 40, "{level:?}: {failed} refused");
     }
 }

@@ -140,7 +140,7 @@ fn play(level: Level, deadlocks: Deadlocks, seed: u64) -> u32 {
 
 #[test]
 fn every_option_keeps_serializability_and_every_abort_is_explained() {
-    let plays = std::env::var("PLAYS").ok().and_then(|it| it.parse().ok()).unwrap_or(1_500);
+    let plays = shardlab_test_scale::count(300, 1_500);
     for level in [
         Level::Serializable,
         Level::LockedSerializable,
@@ -151,7 +151,7 @@ fn every_option_keeps_serializability_and_every_abort_is_explained() {
     ] {
         for deadlocks in [Deadlocks::Detect, Deadlocks::WoundWait, Deadlocks::WaitDie] {
             let explained: u32 = (0..plays).map(|seed| play(level, deadlocks, seed)).sum();
-            assert!(explained > 50, "{level:?} {deadlocks:?}: {explained}");
+            assert!(u64::from(explained) > plays / 30, "{level:?} {deadlocks:?}: {explained}");
         }
     }
 }

@@ -161,7 +161,7 @@ fn query(rng: &mut Rng) -> String {
 
 #[test]
 fn chunks_answer_what_rows_answer() {
-    let mut failed = 0;
+    let (rounds, mut failed) = (shardlab_test_scale::count(72, 300) as u32, 0);
     for (seed, rows, work) in [(1, 5_000, u64::MAX), (2, 700, u64::MAX), (3, 5_000, 4_500)] {
         let mut rng = Rng::derive(seed, 11);
         let settings = Settings { work, ..Settings::default() };
@@ -189,7 +189,7 @@ fn chunks_answer_what_rows_answer() {
             )
         });
         run(&format!("INSERT INTO u VALUES {}", all.collect::<Vec<_>>().join(", ")));
-        for round in 0..300 {
+        for round in 0..rounds {
             failed += u32::from(run(&query(&mut rng)));
             let id = rng.below(3 * rows + 50);
             match round % 12 {
@@ -205,7 +205,11 @@ fn chunks_answer_what_rows_answer() {
             };
         }
     }
-    assert!((50..600).contains(&failed), "some fail, and not most: {failed} of 900");
+    assert!(
+        (rounds / 6..2 * rounds).contains(&failed),
+        "some fail, and not most: {failed} of {}",
+        3 * rounds
+    );
 }
 
 #[test]

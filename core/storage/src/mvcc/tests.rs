@@ -123,7 +123,8 @@ impl Rig {
 
 #[test]
 fn reads_are_those_of_a_list_of_versions_and_all_garbage_goes() {
-    for (seed, (name, setting)) in (0..12).zip(settings().into_iter().cycle()) {
+    let seeds = 0..shardlab_test_scale::count(settings().len() as u64, 12);
+    for (seed, (name, setting)) in seeds.zip(settings().into_iter().cycle()) {
         let (mut rig, mut rng) = (Rig::open(setting, Files::default()), Rng::derive(seed, 8));
         let mut snapshots = Vec::new();
         for round in 1..=1_500 {

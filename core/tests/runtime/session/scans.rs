@@ -125,8 +125,7 @@ fn every_store_runs_every_workload_of_ycsb() {
 
 #[test]
 fn scans_keep_the_promise_of_their_store_on_bad_days() {
-    let days = std::env::var("DAYS").map_or(3, |days| days.parse().expect("a number of days"));
-    for seed in 1..=days {
+    for seed in shardlab_test_scale::seeds(1, 1..=3) {
         for (store, law, mix) in STORES {
             let session = run(&format!(
                 "seed {seed}\n{store}\nnetwork latency 1ms..3ms\nload 12 keys \"k{{n}}\"\nend 14s\n\

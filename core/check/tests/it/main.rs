@@ -1,0 +1,3 @@
+//! Integration tests of `shardlab-check`.
+
+mod brute_force;

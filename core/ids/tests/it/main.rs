@@ -1,0 +1,3 @@
+//! Integration tests of `shardlab-ids`.
+
+mod properties;

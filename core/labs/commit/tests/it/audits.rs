@@ -1,0 +1,296 @@
+//! Transfers with audits, clocks and Raft groups, under Calvin and in escrow: what they cost, and a crash at each of their steps.
+
+use shardlab_base::Time;
+use shardlab_lab_commit::{Process, fact};
+use shardlab_runtime::session::Session;
+use shardlab_testkit::{events, metric, metric_millionths, run, violations};
+
+use crate::LABS;
+use crate::transfers::{one, wrong};
+
+const NOTHING: [String; 0] = [];
+
+/// Over groups each write is a round of consensus: two message delays and a sync, and an append to each follower with its answer.
+/// The messages between groups stay those of Gray and Lamport, with a confirmation by each shard.
+#[test]
+fn over_groups_parallel_commits_save_one_round_of_consensus() {
+    for (n, replicas) in [(2, 3), (5, 3), (3, 5)] {
+        // Delays and rounds until the client knows; messages between groups, rounds that something waits for, and all rounds.
+        for (protocol, delays, rounds, messages, forced, all) in [
+            ("two-phase", 4, 2, 4 * n, 2 * n + 1, Some(2 * n + 2)),
+            ("two-phase, at-client", 2, 1, 4 * n, 2 * n + 1, Some(2 * n)),
+            ("parallel", 4, 1, 3 * n, n, Some(2 * n)),
+            ("calvin", 4, 1, 3 * n, 1, None),
+        ] {
+            let text = one(
+                &format!("{protocol}, {replicas} replicas"),
+                n as u32,
+                "disk sync 0ms\nend 1s\n",
+            );
+            let text = text.replace("at 10ms", "at 200ms").replace("latency 1ms", "latency 10ms");
+            let session = run(LABS, &text);
+            assert_eq!(violations(&session), NOTHING);
+            assert_eq!(
+                metric_millionths(&session, "latency") / 1_000,
+                (delays + 2 * rounds) * 10,
+                "{text}"
+            );
+            assert_eq!(metric(&session, "transfer-messages"), messages, "{text}");
+            assert_eq!(metric(&session, "transfer-writes"), forced, "{text}");
+            let late = events(&session).into_iter().filter(|it| it.at.0 >= 200_000);
+            let appends =
+                late.filter(|it| it.kind == "sent" && it.text.contains("append")).count() as i64;
+            assert!(all.is_none_or(|all| appends == all * (replicas - 1)), "{appends}\n{text}");
+        }
+    }
+}
+
+/// Lets each node fall at each moment at which it does something for a transfer and the audits beside it. Afterwards another
+/// transfer and another audit must succeed; a replica need not come back for that.
+fn crash_everywhere(how: &str, laws: &str) {
+    let day = |faults: &str| {
+        let audits = "at 31ms audit\nat 35ms audit\nat 2s pay 1 from 1 to 2\nat 2300ms audit";
+        let more = format!("{audits}\n{faults}end 2400ms\nexpect no-lock-left\n{laws}");
+        one(how, 2, &more).replace("at 10ms pay 60", "at 30ms pay 40")
+    };
+    let whole = events(&run(LABS, &day("")));
+    let until = if how.contains("timeout") { 90_000 } else { 60_000 };
+    let during = whole.iter().filter(|it| (30_000..until).contains(&it.at.0));
+    let mut moments: Vec<_> =
+        during.flat_map(|it| [(&it.place, it.at.0), (&it.place, it.at.0 + 1)]).collect();
+    moments.retain(|(node, _)| !node.is_empty());
+    moments.sort_unstable();
+    moments.dedup();
+    let mut outcomes = [0, 0];
+    for (node, at) in &moments {
+        let is_replica = how.contains("replicas") && *node != "c";
+        for back in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
+            let restart = back.map(|at| format!("at {at}us restart {node}\n")).unwrap_or_default();
+            let text = day(&format!("at {at}us crash {node}\n{restart}"));
+            let mut session = run(LABS, &text);
+            assert_eq!(violations(&session), NOTHING, "{text}");
+            session.seek(Time(2_400_000));
+            let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
+            let got = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
+            assert!(got == 101 || got == 141, "account 2 has {got}\n{text}");
+            let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
+            assert_eq!(bank.audit, sums.collect::<Vec<i64>>(), "{text}");
+            outcomes[usize::from(got == 141)] += 1;
+        }
+    }
+    println!("{how}: {outcomes:?} crashes after which it was aborted, and committed");
+    assert!(outcomes[0] > 0 && outcomes[1] > 0, "{how}: {outcomes:?}");
+}
+
+const OF_AUDITS: &str = "expect one-snapshot\nexpect fresh-audits\n";
+
+#[test]
+fn audits_see_one_snapshot_after_a_crash_at_any_moment() {
+    for protocol in ["two-phase", "percolator", "two-phase, at-client", "percolator, at-client"] {
+        for clock in ["snapshot-reads", "hybrid 2ms", "commit-wait 2ms"] {
+            crash_everywhere(&format!("{protocol}, {clock}"), OF_AUDITS);
+        }
+    }
+    for place in ["", ", at-first", ", at-client"] {
+        crash_everywhere(&format!("parallel, hybrid 2ms{place}"), OF_AUDITS);
+    }
+    crash_everywhere("calvin, snapshot-reads", OF_AUDITS);
+    crash_everywhere("two-phase, lock-order, hybrid 2ms", OF_AUDITS);
+}
+
+#[test]
+fn groups_do_not_block_when_a_replica_falls_for_good_at_any_moment() {
+    for how in ["two-phase, commit-wait 2ms", "percolator, hybrid 2ms", "calvin, snapshot-reads"] {
+        crash_everywhere(&format!("{how}, 3 replicas"), OF_AUDITS);
+    }
+    crash_everywhere("parallel, 3 replicas", "");
+    crash_everywhere("parallel, hybrid 2ms, 3 replicas", OF_AUDITS);
+}
+
+#[test]
+fn shares_add_up_after_a_crash_at_any_moment() {
+    crash_everywhere("escrow, timeout 40ms", "expect stock-drift = 0\n");
+    crash_everywhere("counters, timeout 40ms", "expect stock-drift = 0\n");
+}
+
+#[test]
+fn a_commit_waits_twice_the_bound_and_an_oracle_costs_two_round_trips() {
+    let latency = |how: &str| {
+        metric_millionths(&run(LABS, &one(how, 2, "disk sync 0ms\nend 1s\n")), "latency") / 1_000
+    };
+    let hybrid = latency("percolator, hybrid 7ms");
+    assert_eq!(latency("percolator, commit-wait 7ms"), hybrid + 14);
+    assert_eq!(latency("percolator"), hybrid + 4);
+}
+
+/// n1 answers an audit and falls. The auditor's clock is ahead, so by its own clock n1 would vote below that read.
+#[test]
+fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
+    let text = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
+        link c n2 latency 100ms
+        skew c 1s
+        at 100ms audit
+        at 110ms crash n1
+        at 115ms restart n1
+        at 120ms pay 30 from 1 to 2
+        expect audits = 1
+        expect one-snapshot";
+    assert_eq!(wrong(text), NOTHING);
+}
+
+/// Both shards promise, by clocks that are far apart, and the coordinator falls for good. Each shard finds the commit's timestamp
+/// for itself, also after a crash. The audit reads between both clocks, so it has either all of the transfer or nothing.
+#[test]
+fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
+    for (ahead, falls) in [("n1", ""), ("n2", ""), ("n1", "n1"), ("n1", "n2"), ("n2", "n1")] {
+        let crash = format!("at 200ms crash {falls}\nat 300ms restart {falls}");
+        let text = format!(
+            "transfers 2 shards, 2 accounts, parallel, hybrid 1ms
+            network latency 10ms
+            skew {ahead} 3s
+            at 100ms pay 30 from 1 to 2
+            at 125ms crash coordinator
+            {}
+            at 2s audit
+            at 4s audit
+            end 5s
+            expect audits = 2
+            expect doubt-time > 0ms
+            expect one-snapshot",
+            if falls.is_empty() { "" } else { &crash }
+        );
+        let mut session = run(LABS, &text.replace("            ", ""));
+        assert_eq!(violations(&session), NOTHING, "{text}");
+        for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
+            session.seek(Time(at));
+            let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
+            assert_eq!(bank.audit, sums, "{text}");
+        }
+    }
+}
+
+/// n1 is cut off, and its clock is slow: it believes that it leads while its group commits a transfer. The auditor hears only n1.
+#[test]
+fn a_deposed_leader_answers_no_audit() {
+    let text = "transfers 2 shards, 2 accounts, two-phase, 3 replicas
+        clock n1 drift -50%
+        at 50ms cut n3 n4 -> c
+        at 620ms cut n1 | n3 n4
+        at 1s pay 30 from 1 to 2
+        at 1050ms audit
+        expect transferred = 1
+        expect audits = 0";
+    assert_eq!(wrong(text), NOTHING);
+}
+
+/// The oracle answers each request twice, and some answers take long.
+#[test]
+fn a_late_copy_of_the_first_timestamp_is_not_that_of_the_commit() {
+    let text = "transfers 2 shards, 200 accounts, 16 clients, 4 auditors, percolator, snapshot-reads, until 2s
+        link coordinator oracle latency 1ms..100ms, duplicate 100%
+        link c n2 latency 60ms
+        expect one-snapshot";
+    assert_eq!(wrong(text), NOTHING);
+}
+
+/// The second transfer waits for account 1 and will empty account 3, which is not locked meanwhile.
+#[test]
+fn under_calvin_nobody_overtakes_a_transfer_that_waits() {
+    let text = "transfers 2 shards, 4 accounts, calvin
+        link n1 n2 latency 50ms
+        at 100ms pay 1 from 2 to 1
+        at 105ms pay 100 from 3 to 1
+        at 110ms pay 10 from 3 to 4
+        at 115ms pay 10 from 3 to 4
+        expect transferred = 2";
+    assert_eq!(wrong(text), NOTHING);
+}
+
+/// The sequencer falls before the first place is on its disk, and gives that to another transfer.
+#[test]
+fn an_audit_gets_no_place_that_a_crash_can_take_back() {
+    let text = "transfers 3 shards, 3 accounts, calvin, snapshot-reads
+        disk sync 20ms
+        at 100ms pay 1 from 1 to 2
+        at 105ms audit
+        at 110ms crash coordinator
+        at 120ms restart coordinator
+        at 200ms pay 5 from 1 to 3
+        at 300ms pay 7 from 2 to 3
+        at 2s audit
+        expect one-snapshot";
+    assert_eq!(wrong(text), NOTHING);
+}
+
+/// n1 falls while it writes a grant down, and then pays out its whole share.
+#[test]
+fn a_grant_is_told_only_once_it_is_on_the_disk() {
+    let text = "transfers 2 shards, 3 accounts, escrow, timeout 20ms
+        disk n1 sync 50ms
+        at 5ms pay 50 from 1 to 2
+        at 50ms crash n1
+        at 55ms cut n1 | n2
+        at 60ms restart n1
+        at 100ms pay 50 from 1 to 3
+        at 100ms pay 25 from 1 to 2
+        expect transferred = 2";
+    assert_eq!(wrong(text), NOTHING);
+}
+
+/// All of it is wanted at n2, which has half of it.
+#[test]
+fn escrow_refuses_beyond_its_share_until_it_is_granted_more() {
+    let text = "transfers 2 shards, 2 accounts, escrow
+        at 10ms pay 50 from 1 to 2
+        at 20ms pay 20 from 1 to 2
+        at 1s pay 20 from 1 to 2";
+    assert_eq!(wrong(&format!("{text}\nexpect transferred = 2")), NOTHING);
+    let counted = text.replace("escrow", "counters");
+    assert_eq!(wrong(&format!("{counted}\nexpect transferred = 3")), NOTHING);
+}
+
+#[test]
+fn counters_drift_apart_behind_a_cut_and_agree_after_it() {
+    let day = |more: &str| {
+        let pay = "at 10ms pay 70 from 1 to 2\nat 1s pay 60 from 1 to 3";
+        run(
+            LABS,
+            &format!("transfers 2 shards, counters\nat 1ms cut n1 | n2\n{pay}\n{more}end 3s\n"),
+        )
+    };
+    let found = |more| ["stock-drift", "oversold"].map(|word| metric(&day(more), word));
+    assert_eq!(found(""), [70, 30]);
+    assert_eq!(found("at 2s heal\n"), [0, 30]);
+    assert_eq!(found("at 500ms heal\n"), [0, 0]);
+}
+
+/// The question to n2 takes longer than n2 keeps its versions.
+#[test]
+fn a_snapshot_that_is_too_old_fails() {
+    let bank = "transfers 2 shards, 2000 accounts, 16 clients, calvin, snapshot-reads";
+    for (delay, audits) in [(50, 1), (400, 0)] {
+        let links = format!("network latency 1ms\nlink c n2 latency {delay}ms");
+        let session = run(LABS, &format!("{bank}\n{links}\nat 10ms audit\nend 900ms\n{OF_AUDITS}"));
+        assert_eq!(violations(&session), NOTHING);
+        assert_eq!(metric(&session, "audits"), audits);
+    }
+}
+
+#[test]
+fn options_that_do_not_go_together_are_refused() {
+    for how in [
+        "saga, snapshot-reads",
+        "saga, hybrid 1ms",
+        "parallel, snapshot-reads",
+        "parallel, commit-wait 1ms",
+        "commit-wait 100ms",
+        "percolator, lock-wait",
+        "calvin, at-first",
+        "escrow, at-client",
+        "escrow\nat 1ms pay 1 from 2 to 3",
+    ] {
+        let problems =
+            Session::open(LABS, &format!("transfers 3 shards, {how}\nend 1s\n")).diagnostics();
+        assert!(problems.iter().any(|it| !it.mild), "{how}");
+    }
+}

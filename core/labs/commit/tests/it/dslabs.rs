@@ -1,0 +1,77 @@
+//! The transaction tests of DSLabs lab 4, under their original names.
+
+use shardlab_runtime::session::Session;
+use shardlab_testkit::{assert_holds, run, scale};
+
+use crate::LABS;
+
+const RELIABLE: &str = "network latency 1ms..3ms\n";
+/// The unreliable network of DSLabs drops a fifth of all messages.
+const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
+const UNORDERED: &str = "network latency 1ms..40ms, duplicate 20%, reorder 50%\n";
+
+/// Transfers, and audits of all accounts.
+fn bank(seed: u64, network: &str, shape: &str, story: &str) -> Session {
+    let session = run(
+        LABS,
+        &format!(
+            "seed {seed}\n{network}transfers {shape}, 12 accounts = 100, two-phase, snapshot-reads\n{story}\nend 6s\n\
+        expect bank-total\nexpect all-or-nothing\nexpect true-answers\n"
+        ),
+    );
+    assert_holds(&session);
+    session
+}
+
+#[test]
+fn transactions_test01_single_basic() {
+    // Both accounts lie in one group.
+    bank(1, RELIABLE, "2 shards, 3 replicas", "at 1s pay 30 from 1 to 3\nexpect transferred = 1");
+}
+
+#[test]
+fn transactions_test02_multi_basic() {
+    bank(1, RELIABLE, "2 shards, 3 replicas", "at 1s pay 30 from 1 to 2\nexpect transferred = 1");
+}
+
+#[test]
+fn transactions_test03_no_progress() {
+    let story = "at 1s pay 30 from 1 to 2\nat 2s cut n1 | n2\nat 3s pay 30 from 1 to 2\nexpect transferred = 1";
+    bank(1, RELIABLE, "2 shards, at-first", story);
+}
+
+#[test]
+fn transactions_test04_to_test06_put_get_isolation() {
+    for network in [RELIABLE, LOSSY] {
+        let story = "expect one-snapshot\nexpect transferred > 0\nexpect audits > 0";
+        bank(1, network, "3 shards, 3 replicas, 5 clients, 1 auditor, until 4s", story);
+    }
+}
+
+#[test]
+fn transactions_test07_constant_movement() {
+    use crate::migration::{accounts, by_the_trace};
+    for network in [RELIABLE, LOSSY] {
+        let story =
+            "expect one-snapshot\nexpect no-lock-left\nexpect relocated > 0\nexpect misrouted > 0";
+        let shape = "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
+        let session = bank(1, network, shape, story);
+        let found: Vec<i64> = accounts(&session).iter().map(|it| it.2).collect();
+        assert_eq!(found, by_the_trace(&session, 12, 100));
+    }
+}
+
+#[test]
+fn transactions_test08_to_test12_searches() {
+    for seed in scale::seeds(8, 0..=19) {
+        let shape =
+            ["2 shards, 2 clients, 1 auditor", "2 shards, 3 replicas, 2 clients, 1 auditor"]
+                [seed as usize % 2];
+        bank(
+            seed,
+            UNORDERED,
+            &format!("{shape}, until 4s"),
+            "expect one-snapshot\nexpect no-lock-left",
+        );
+    }
+}

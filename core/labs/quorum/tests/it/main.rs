@@ -1,0 +1,26 @@
+//! Integration tests of `shardlab-lab-quorum`.
+
+mod dynamo;
+mod pbs;
+mod regressions;
+mod swarm;
+mod sweep;
+mod views;
+
+use shardlab_runtime::lab::Registry;
+use shardlab_testkit::bugs;
+
+static LABS: Registry = Registry::new(&[&shardlab_lab_quorum::LAB]);
+
+#[test]
+fn every_planted_bug_has_a_pinned_failing_case() {
+    bugs::assert_all_pinned(LABS, env!("CARGO_MANIFEST_DIR"));
+}
+
+#[test]
+#[ignore = "full tier: shrinking reruns each scenario many times"]
+fn pinned_cases_shrink_to_a_few_statements() {
+    for case in bugs::pinned_cases(env!("CARGO_MANIFEST_DIR")) {
+        bugs::assert_shrinks(LABS, &case.text, 14);
+    }
+}

@@ -1,0 +1,70 @@
+//! Scenarios with random faults: invariants hold and replicas converge.
+
+use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
+
+use crate::LABS;
+
+/// The text of a day; the seed makes the rest.
+const DAY: &str = "\
+network  latency 1ms..3ms
+traffic  c: 40/s, 50% get 40% put 10% delete, keys uniform of 6, 5 clients
+traffic  d: 4/s, 100% delete, keys uniform of 6, 2 clients
+link     d1 -> n1 n2 latency 900ms
+nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 15s
+end      27s
+at 16s   quiet c
+at 16s   quiet d
+expect   sees-last
+expect   kept
+expect   deleted-stays
+expect   converged
+";
+
+/// The stores that the days befall, in turn.
+const STORES: [&str; 5] = [
+    "quorum 5 nodes, 3 replicas, tombstones keep 2s",
+    "quorum 3 nodes, 3 replicas, lww, no hints",
+    "quorum 6 nodes, 3 replicas, sloppy, tombstones keep 2s",
+    "quorum 5 nodes, 5 replicas, read 3, write 3, anti-entropy every 300ms",
+    "quorum 6 nodes, 3 replicas, sloppy, lww, tombstones keep 1s",
+];
+
+/// What befalls them: everything, what the seed draws, or one emptied disk after the other.
+const MIXES: [&str; 4] = [
+    "crash blackout pause wipe cut one-way lose duplicate reorder slow skew jump corrupt tear full lie double",
+    "mix",
+    "mix",
+    "wipe crash cut wipe",
+];
+
+/// The text of a day.
+fn day(seed: u64) -> String {
+    let store = STORES[(seed % STORES.len() as u64) as usize];
+    let mix = MIXES[(seed % MIXES.len() as u64) as usize];
+    format!("seed {seed}\n{store}\n{}", DAY.replace("MIX", mix))
+}
+
+#[test]
+fn whatever_the_seed_the_laws_hold() {
+    let seeds = scale::seeds(8, 1..=300);
+    let totals = sweep(&seeds, |seed| {
+        let session = run_headless(LABS, &day(seed));
+        assert_eq!(session.diagnostics(), []);
+        let names = ["judged-reads", "repaired-records", "collected", "handed-over", "operations"];
+        let verdicts = session.verdicts();
+        let untested = ["sees-last", "deleted-stays", "converged", "kept"]
+            .map(|name| u64::from(verdicts.iter().any(|it| it.text == name && it.is_untested())));
+        let counts = [&counters(&session, names)[..], &untested].concat();
+        (<[u64; 9]>::try_from(counts).expect("nine counters"), violations(&session))
+    });
+    if scale::is_replay() {
+        return;
+    }
+    let [judged, repaired, collected, handed, operations, untested @ .., kept_untested] = totals;
+    let runs = seeds.len() as u64;
+    assert!(judged > runs * 100 && repaired > runs && collected > runs);
+    assert!(handed > runs && operations > runs * 300);
+    assert!(untested.iter().all(|count| 10 * count < runs));
+    // Only the minority of schedules that lose a disk exercise `kept`.
+    assert!(10 * kept_untested < 9 * runs);
+}

@@ -1,0 +1,17 @@
+//! Integration tests of `shardlab-lab-raft`.
+
+mod clients;
+mod diagnostics;
+mod multi_group;
+mod sweep;
+mod views;
+
+use shardlab_runtime::lab::Registry;
+use shardlab_testkit::bugs;
+
+static LABS: Registry = Registry::new(&[&shardlab_lab_raft::LAB]);
+
+#[test]
+fn every_planted_bug_has_a_pinned_failing_case() {
+    bugs::assert_all_pinned(LABS, env!("CARGO_MANIFEST_DIR"));
+}

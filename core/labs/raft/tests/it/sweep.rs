@@ -1,0 +1,63 @@
+//! Under random faults the store keeps Raft's invariants, stays linearizable and recovers.
+
+mod membership;
+
+use membership::unasked;
+use shardlab_testkit::{counters, run_headless, scale, sweep};
+
+use crate::LABS;
+
+/// The text of a day; the seed makes the rest.
+const DAY: &str = "\
+network  latency 1ms..3ms
+traffic  c: 40/s, 50% get 30% put 10% cas 10% append, keys uniform of 5, 5 clients
+nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 20s
+end      30s
+expect   agreement
+expect   linearizable
+expect   fresh
+expect   durable
+expect   replicated
+expect   idle < 1s
+";
+
+/// The stores that the days befall, in turn.
+const STORES: [&str; 4] = [
+    "raft 5 nodes, snapshot every 4kB",
+    "raft 3 nodes, snapshot every 4kB, pieces of 200B",
+    "raft 5 nodes, snapshot every 20kB, reads lease, lease 100ms",
+    "raft 5 nodes, reads follower",
+];
+
+/// What befalls them: mostly what the seed draws; in between orders and newcomers while leaders change.
+const MIXES: [&str; 5] = ["members join cut transfer crash", "mix", "mix", "mix", "mix"];
+
+/// The text of a day.
+fn day(seed: u64) -> String {
+    let store = STORES[(seed % STORES.len() as u64) as usize];
+    let mix = MIXES[(seed % MIXES.len() as u64) as usize];
+    // An order is for the leader of that moment: the nemesis's last one is lost where nobody leads. So the
+    // members of the beginning are asked for once more when the faults are over.
+    let count: usize = if store.starts_with("raft 3") { 3 } else { 5 };
+    let names: Vec<String> = (1..=count).map(|number| format!("n{number}")).collect();
+    let day = DAY.replace("MIX", mix);
+    format!("seed {seed}\n{store}\n{day}at 22000ms members {}\n", names.join(" "))
+}
+
+#[test]
+fn whatever_the_seed_nothing_wrong_is_answered() {
+    let seeds = scale::seeds(8, 1..=400);
+    let [elections, truncated, installed, repeated, operations] = sweep(&seeds, |seed| {
+        let session = run_headless(LABS, &day(seed));
+        assert_eq!(session.diagnostics(), []);
+        let failed = session.verdicts().into_iter().filter(|it| it.holds != Some(true));
+        let failed = failed.map(|it| format!("{}: {}", it.text, it.reason));
+        let names = ["elections", "truncated", "installed", "repeated", "operations"];
+        (counters(&session, names), failed.chain(unasked(&session)).collect())
+    });
+    if !scale::is_replay() {
+        let runs = seeds.len() as u64;
+        assert!(elections > runs && truncated > 0 && installed > 0 && repeated > 0);
+        assert!(operations > runs * 500);
+    }
+}

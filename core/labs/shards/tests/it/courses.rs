@@ -1,0 +1,566 @@
+//! The tests that others hold a sharded store to, by their names, as texts of ours: MIT 6.5840's shardkv of 2025, the fourth
+//! lab of DSLabs, and the ends that TiKV's pd-simulator waits for.
+//!
+//! Their limits are kept; runs of 20 or 50 seconds are shorter. A join takes two configurations here. Where DSLabs searches
+//! states, seeds order the messages.
+
+use std::fmt::Write;
+use std::rc::Rc;
+
+use shardlab_base::Time;
+use shardlab_lab_shards::Process;
+use shardlab_lab_shards::configuration::Configuration;
+use shardlab_lab_shards::controller::Controller;
+use shardlab_runtime::session::Session;
+use shardlab_testkit::{run, scale};
+
+use crate::LABS;
+
+const RELIABLE: &str = "network latency 1ms..3ms\n";
+/// MIT's network loses a tenth of all messages and holds each back for up to 27 ms.
+const UNRELIABLE: &str = "network latency 1ms..27ms, loss 10%\n";
+/// That of DSLabs loses a fifth.
+const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
+/// What holds in every run of a store.
+const LAWS: &str = "expect linearizable\nexpect durable\nexpect one-owner\nexpect settled\n";
+const MIX: &str = "40% get 20% put 20% cas 20% append";
+
+/// Plays a text. Every expectation holds, but for laws that it does not put to the test.
+fn played(text: &str) -> Session {
+    let session = run(LABS, text);
+    for verdict in session.verdicts() {
+        let is_idle = verdict.is_untested() && ["one-owner", "settled"].contains(&&*verdict.text);
+        assert!(
+            verdict.holds == Some(true) || is_idle,
+            "{text}\n{}: {}",
+            verdict.text,
+            verdict.reason
+        );
+    }
+    session
+}
+
+/// A store of 12 shards and 60 keys that begins with one group, and has machines for so many. It ends a second behind its clients.
+fn store(network: &str, groups: u32, clients: u32, seconds: u32, story: &str) -> Session {
+    let (machines, rate) = (3 * groups, clients * if network == RELIABLE { 30 } else { 3 });
+    played(&format!(
+        "{network}shards {machines} machines, 1 group, 12 shards, timeout 200ms, deadline 20s\nload 60 keys \"user:{{n}}\"\n\
+        traffic c: {rate}/s, {MIX}, keys uniform of 60, {clients} clients\n{story}\nat {seconds}s quiet c\nend {}s\n\
+        {LAWS}expect failed = 0\n",
+        seconds + 1
+    ))
+}
+
+/// The machines of a group, where each has its own; behind those of all groups come the controllers.
+fn of(group: u32) -> String {
+    format!("n{} n{} n{}", 3 * group - 2, 3 * group - 1, 3 * group)
+}
+
+/// A metric at a moment.
+fn at(session: &mut Session, millis: u64, name: &str) -> i64 {
+    session.seek(Time(millis * 1_000));
+    while !session.compute(1_000_000) {}
+    let found = session.metrics().into_iter().find(|it| it.name == name);
+    found.unwrap_or_else(|| panic!("there is no {name}")).value / 1_000_000
+}
+
+/// All configurations of a run, each as the number of shards that its groups own, and itself.
+fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
+    session.seek(session.end());
+    while !session.compute(1_000_000) {}
+    let view = session.views::<Process>().next().expect("there is a store");
+    let shares = |it: &Configuration| {
+        it.groups
+            .iter()
+            .map(|group| it.owners.iter().filter(|it| **it == Some(group.id)).count())
+            .collect()
+    };
+    view.counts()
+        .expect("it is measured")
+        .configurations
+        .iter()
+        .map(|(_, it)| (shares(it), it.clone()))
+        .collect()
+}
+
+fn last(session: &mut Session) -> Vec<usize> {
+    configurations(session).pop().expect("there is one").0
+}
+
+/// Lines for groups, one each so many milliseconds.
+fn each(order: &str, groups: std::ops::RangeInclusive<u32>, (from, step): (u32, u32)) -> String {
+    (0..)
+        .zip(groups)
+        .map(|(turn, group)| format!("at {}ms {order} g{group}\n", from + turn * step))
+        .collect()
+}
+
+/// The keys of `user:0` and so on that are read once a group is off, each by a client of its own, and those that are not.
+fn read_without(group: u32, shards: u32, story: &str) -> (Session, [i64; 2]) {
+    let reads: String = (0..60).map(|key| format!("at 4s c{key}: get user:{key}\n")).collect();
+    let mut session = played(&format!(
+        "{RELIABLE}shards 6 machines, 1 group, {shards} shards, deadline 1s\nload 60 keys \"user:{{n}}\"\n{story}\n\
+        at 3500ms crash {}\n{reads}end 6s\nexpect linearizable\nexpect one-owner\n",
+        of(group)
+    ));
+    let [all, failed] = ["operations", "failed"].map(|name| at(&mut session, 6_000, name));
+    let last = configurations(&mut session).pop().expect("there is one").1;
+    let is_off = |key: &u32| {
+        let owner = last.owner(last.shard(&shardlab_storage::Key::new(&format!("user:{key}"))));
+        owner.is_some_and(|owner| owner.0 == group)
+    };
+    assert_eq!(
+        (all, failed),
+        (60, (0..60).filter(is_off).count() as i64),
+        "its keys fail, and no others"
+    );
+    (session, [all - failed, failed])
+}
+
+mod mit {
+    use super::*;
+
+    #[test]
+    fn init_query_5a() {
+        let all = configurations(&mut store(RELIABLE, 1, 1, 2, ""));
+        assert_eq!((all.len(), &all[0].0, all[0].1.number), (1, &vec![12], 1));
+    }
+
+    #[test]
+    fn static_one_shard_group_5a() {
+        // Whoever leads, the client is cut off from it once.
+        let cuts = (1..=3).map(|it| format!("at {it}s cut c1 | n{it}\nat {it}900ms heal\n"));
+        store(RELIABLE, 1, 1, 5, &(cuts.collect::<String>() + "expect operations > 50"));
+    }
+
+    #[test]
+    fn join_basic_5a() {
+        for group in [1, 2] {
+            let (mut session, [read, failed]) = read_without(group, 12, "at 1s join g2");
+            assert!(read > 0 && failed > 0 && last(&mut session) == [6, 6]);
+        }
+    }
+
+    #[test]
+    fn delete_basic_5a() {
+        let mut session = played(&format!(
+            "{RELIABLE}shards 6 machines, 1 group, 12 shards\nload 60 keys \"user:{{n}}\", values 1kB\nat 1s join g2\nend 3s\n\
+            expect settled\nexpect shard-moves = 6\n"
+        ));
+        let mut held = |millis| {
+            at(&mut session, millis, "shard-moves");
+            let view = session.views::<Process>().next().expect("there is a store");
+            let servers = view.site.nodes().filter_map(|node| match view.site.machine(node)? {
+                Process::Server(server) => Some(server),
+                Process::Client(_) => None,
+            });
+            let stores = servers.flat_map(|it| it.replicas()).map(|(_, it)| &it.state().store);
+            let data = stores.flat_map(|it| {
+                it.shards().map(|it| &it.1.data).chain(it.parcels().map(|it| &it.data))
+            });
+            data.map(|it| it.live_bytes()).sum::<u64>() / 3
+        };
+        let (before, after) = (held(900), held(3_000));
+        assert!(before >= 60_000 && after <= before + 10_000, "{before} became {after}");
+    }
+
+    #[test]
+    fn join_leave_basic_5a() {
+        let story = format!(
+            "at 1s join g2\nat 2s leave g1\nat 3s crash {0}\nat 4s restart {0}\nat 4s join g1",
+            of(1)
+        );
+        let mut session = store(RELIABLE, 2, 1, 6, &story);
+        assert_eq!(at(&mut session, 3_900, "unserved"), 0);
+        assert_eq!((last(&mut session), at(&mut session, 7_000, "shard-moves")), (vec![6, 6], 18));
+    }
+
+    /// Eight groups join, and leave again.
+    fn many(network: &str, clients: u32) {
+        let seconds = if network == RELIABLE { 6 } else { 24 };
+        let story = each("join", 2..=9, (1_000, 100)) + &each("leave", 2..=9, (seconds * 500, 100));
+        let mut session = store(network, 9, clients, seconds, &story);
+        let all = configurations(&mut session);
+        assert!(
+            all.iter().any(
+                |(shares, _)| shares.len() == 9 && shares.iter().all(|it| (1..=2).contains(it))
+            )
+        );
+        assert_eq!(last(&mut session), [12]);
+    }
+
+    #[test]
+    fn many_join_leave_reliable_5a_and_one_concurrent_clerk_reliable_5a() {
+        many(RELIABLE, 1);
+    }
+
+    #[test]
+    fn many_join_leave_unreliable_5a_and_one_concurrent_clerk_unreliable_5a() {
+        many(UNRELIABLE, 1);
+    }
+
+    #[test]
+    fn many_concurrent_clerk_reliable_5a() {
+        many(RELIABLE, 10);
+    }
+
+    #[test]
+    fn many_concurrent_clerk_unreliable_5a() {
+        many(UNRELIABLE, 10);
+    }
+
+    #[test]
+    fn shutdown_5a() {
+        let all = [of(1), of(2), of(3)].join(" ");
+        let story = each("join", 2..=3, (1_000, 0))
+            + &format!("at 3s crash {all}\nat 3500ms restart {all}");
+        let mut session = store(RELIABLE, 3, 1, 6, &story);
+        assert_eq!([3_400, 7_000].map(|millis| at(&mut session, millis, "unserved")), [12, 0]);
+    }
+
+    /// Reads in four seconds from 3 s on, of a key whose shard never moves in a story.
+    fn reads_at_rest(story: &str) -> i64 {
+        let text = format!(
+            "{RELIABLE}shards 18 machines, 5 groups, 12 shards\nload 60 keys \"user:{{n}}\"\n{story}end 7s\n"
+        );
+        let all = configurations(&mut played(&text));
+        let owners = |key: &str| {
+            let key = shardlab_storage::Key::new(key);
+            all.iter().map(|(_, it)| it.owner(it.shard(&key)).map(|it| it.0)).collect::<Vec<_>>()
+        };
+        // The first group has most shards, so it gives one to whoever joins.
+        let key = (0..60)
+            .map(|it| format!("user:{it}"))
+            .find(|key| owners(key).iter().all(|it| *it == Some(1)));
+        let key = key.expect("a shard of the first group stays");
+        let text = format!(
+            "{text}every 20ms from 3s until 7s c1: get {key}\nexpect p99 < 50ms\nexpect linearizable\n"
+        );
+        at(&mut played(&text), 7_000, "operations")
+    }
+
+    #[test]
+    fn progress_shutdown_5a() {
+        assert!(reads_at_rest(&format!("at 2s crash {} {}\n", of(2), of(3))) >= 100);
+    }
+
+    #[test]
+    fn progress_join_5a() {
+        let story = "every 1s from 2s until 6s join g6\nevery 1s from 2700ms until 6s leave g6\nexpect shard-moves >= 12\n";
+        assert!(reads_at_rest(story) >= 100);
+    }
+
+    #[test]
+    fn join_leave_5b() {
+        let story = format!(
+            "at 1s crash {0}\nat 1s join g2\nat 3s restart {0}\nat 5s crash {1}\nat 5s leave g1\nat 7s restart {1}",
+            of(1),
+            of(2)
+        );
+        let mut session = store(RELIABLE, 2, 1, 11, &story);
+        let moves =
+            [2_900, 4_900, 6_900, 9_000].map(|millis| at(&mut session, millis, "shard-moves"));
+        assert_eq!(moves, [0, 6, 6, 12]);
+    }
+
+    /// Groups join and leave, and right behind each order something befalls the controllers, which are n7 to n9.
+    fn controllers(network: &str, clients: u32, harm: impl Fn(u32) -> [String; 2]) {
+        let mut story = String::new();
+        for turn in 0..6 {
+            let (millis, [harm, mend]) = (1_000 + 3_000 * turn, harm(7 + turn % 3));
+            // An order that no disk has is gone when all of them fall.
+            let first = if harm.starts_with("crash") { 15 } else { 1 };
+            let order = ["join", "leave"][turn as usize % 2];
+            let (soon, later) = (millis + first + 4 * turn, millis + 1_000);
+            writeln!(story, "at {millis}ms {order} g2\nat {soon}ms {harm}\nat {later}ms {mend}")
+                .expect("it is a text");
+        }
+        let (clients, quiet) =
+            (clients.max(1), if clients == 0 { "at 900ms quiet c\n" } else { "" });
+        let mut session =
+            store(network, 2, clients, 21, &format!("{story}{quiet}expect shard-moves = 36"));
+        assert_eq!(last(&mut session), [12]);
+    }
+
+    fn cut(node: u32) -> [String; 2] {
+        [format!("cut n{node}"), "heal".to_owned()]
+    }
+
+    /// All of them stand still, so each may take itself for the leader afterwards, and has the order.
+    fn rivals(_: u32) -> [String; 2] {
+        ["pause", "resume"].map(|word| format!("{word} {}", of(3)))
+    }
+
+    #[test]
+    fn recover_ctrler_5b() {
+        controllers(RELIABLE, 1, |_| ["crash", "restart"].map(|word| format!("{word} {}", of(3))));
+    }
+
+    #[test]
+    fn concurrent_reliable_5c() {
+        controllers(RELIABLE, 1, rivals);
+    }
+
+    #[test]
+    fn acquire_lock_concurrent_unreliable_5c() {
+        controllers(UNRELIABLE, 1, rivals);
+    }
+
+    #[test]
+    fn partition_controller_join_5c() {
+        for node in 7..=9 {
+            let story = format!(
+                "at 1s crash {0}\nat 1s join g2\nat 2s cut n{node}\nat 3s restart {0}\nat 5s heal\nexpect configurations = 3",
+                of(2)
+            );
+            assert_eq!(at(&mut store(RELIABLE, 2, 1, 6, &story), 4_900, "shard-moves"), 6);
+        }
+    }
+
+    #[test]
+    fn partition_recovery_reliable_no_clerk_5c() {
+        controllers(RELIABLE, 0, cut);
+    }
+
+    #[test]
+    fn partition_recovery_unreliable_no_clerk_5c() {
+        controllers(UNRELIABLE, 0, cut);
+    }
+
+    #[test]
+    fn partition_recovery_reliable_clerks_5c() {
+        controllers(RELIABLE, 5, cut);
+    }
+
+    #[test]
+    fn partition_recovery_unreliable_clerks_5c() {
+        controllers(UNRELIABLE, 5, cut);
+    }
+}
+
+mod dslabs {
+    use super::*;
+
+    const ORDERS: &str = "at 1s join g2\nat 2s join g3\nat 3s move s0 to g3\nat 4s leave g1\n";
+
+    fn master(seed: u32, orders: &str) -> Vec<(Vec<usize>, Rc<Configuration>)> {
+        configurations(&mut played(&format!(
+            "seed {seed}\n{RELIABLE}shards 9 machines, 1 group, 10 shards\n{orders}end 5s\n"
+        )))
+    }
+
+    #[test]
+    fn master_test01_commands_return_ok() {
+        // The first one, two for each join, a move and a leave.
+        assert_eq!(master(1, ORDERS).len(), 7);
+    }
+
+    #[test]
+    fn master_test02_initial_query_returns_no_config() {
+        let controller = Controller::default();
+        assert!(controller.last().is_none() && controller.after(0).is_empty());
+    }
+
+    #[test]
+    fn master_test03_commands_return_error() {
+        let orders = "at 1s join g1\nat 2s move s0 to g1\nat 3s leave g1\n";
+        assert_eq!(master(1, orders).len(), 1);
+    }
+
+    #[test]
+    fn master_test04_initial_config_correct() {
+        let (shares, first) = master(1, "").remove(0);
+        assert_eq!((first.number, shares, first.groups[0].machines.len()), (1, vec![10], 3));
+    }
+
+    #[test]
+    fn master_test05_basic_join_leave() {
+        let all = master(1, ORDERS);
+        let shares: Vec<&[usize]> = all.iter().map(|it| &it.0[..]).collect();
+        assert_eq!(
+            shares,
+            [&[10][..], &[10, 0], &[5, 5], &[5, 5, 0], &[4, 3, 3], &[3, 3, 4], &[5, 5]]
+        );
+        let moved: Vec<usize> = all.windows(2).map(|it| it[0].1.moves(&it[1].1).len()).collect();
+        assert_eq!(moved, [0, 5, 0, 3, 1, 3]);
+    }
+
+    #[test]
+    fn master_test06_historical_queries() {
+        let mut session =
+            played(&format!("{RELIABLE}shards 9 machines, 1 group, 10 shards\n{ORDERS}end 5s\n"));
+        let all: Vec<_> = configurations(&mut session).into_iter().map(|it| it.1).collect();
+        let site = session.sites::<Process>().next().expect("there is a store");
+        let last = site.nodes().last().and_then(|node| site.machine(node));
+        let Some(Process::Server(server)) = last else { panic!("the last node is a controller") };
+        let (_, replica) = server.replicas().next().expect("it has a replica");
+        for number in 0..all.len() {
+            assert_eq!(replica.state().controller.after(number as u32), &all[number..]);
+        }
+    }
+
+    #[test]
+    fn master_test07_move_shards() {
+        let moves: String =
+            (0..5).map(|it| format!("at {}ms move s{it} to g2\n", 2_000 + 100 * it)).collect();
+        let all = master(1, &format!("at 1s join g2\n{moves}at 3s join g3\n"));
+        assert!(all[2..8].iter().map(|it| it.0[0]).eq((0..=5).rev()));
+        assert_eq!(all[9].0, [3, 4, 3]);
+    }
+
+    #[test]
+    fn master_test08_determinism() {
+        assert!((2..6).all(|seed| master(seed, ORDERS) == master(1, ORDERS)));
+    }
+
+    #[test]
+    fn test01_basic() {
+        store(RELIABLE, 1, 1, 2, "expect operations > 20");
+    }
+
+    fn join_leave(network: &str, more: &str) {
+        let story = each("join", 2..=3, (1_000, 0)) + &each("leave", 1..=2, (6_000, 0)) + more;
+        assert_eq!(last(&mut store(network, 3, 1, 12, &story)), [12]);
+    }
+
+    #[test]
+    fn test02_join_leave() {
+        join_leave(RELIABLE, "");
+    }
+
+    #[test]
+    fn test03_shards_move_on_join() {
+        let [read, _] = read_without(1, 100, "at 1s join g2").1;
+        assert!((20..40).contains(&read), "{read} of 60");
+    }
+
+    #[test]
+    fn test04_shards_move_on_move() {
+        let moves: String =
+            (0..10).map(|shard| format!("at 2500ms move s{shard} to g2\n")).collect();
+        assert_eq!(last(&mut read_without(1, 100, &format!("at 1s join g2\n{moves}")).0), [40, 60]);
+    }
+
+    #[test]
+    fn test05_progress_with_majorities() {
+        join_leave(
+            RELIABLE,
+            "at 0s cut n3\nat 0s cut n6\nat 0s cut n9\nat 0s cut n12\nat 11s heal",
+        );
+    }
+
+    #[test]
+    fn test06_repeated_partitioning() {
+        let mut story = each("join", 2..=3, (500, 0));
+        for (turn, group) in (0..3).flat_map(|turn| (0..3).map(move |group| (turn, group))) {
+            writeln!(story, "at {}s cut n{}", 2 + 4 * turn, 3 * group + turn + 1)
+                .expect("it is a text");
+        }
+        store(RELIABLE, 3, 5, 13, &(story + "every 4s from 4s until 13s heal\nexpect p999 < 2s"));
+    }
+
+    fn constant_movement(network: &str) {
+        let mut story = each("join", 2..=3, (500, 0));
+        for turn in 0..16 {
+            writeln!(
+                story,
+                "at {}ms move s{} to g{}",
+                4_000 + 500 * turn,
+                turn * 5 % 12,
+                1 + turn % 3
+            )
+            .expect("it is a text");
+        }
+        store(network, 3, 5, 16, &(story + "expect p999 < 4s\nexpect shard-moves > 12"));
+    }
+
+    #[test]
+    fn test07_constant_movement() {
+        constant_movement(RELIABLE);
+    }
+
+    #[test]
+    fn test08_join_leave_unreliable() {
+        join_leave(LOSSY, "");
+    }
+
+    #[test]
+    fn test09_constant_movement_unreliable() {
+        constant_movement(LOSSY);
+    }
+
+    /// Messages overtake each other and come twice.
+    const UNORDERED: &str = "network latency 1ms..40ms, duplicate 20%, reorder 50%\n";
+
+    #[test]
+    fn test10_to_test14_searches() {
+        for (groups, clients, replicas, seed) in scale::seeds(8, 0..=39)
+            .into_iter()
+            .map(|it| (1 + it % 2, 1 + it / 2 % 2, 1 + it / 4 % 2 * 2, it))
+        {
+            let story = if groups == 2 { "at 200ms join g2\nat 1s leave g1\n" } else { "" };
+            played(&format!(
+                "seed {seed}\n{UNORDERED}shards 6 machines, 1 group, 2 shards, {replicas} replicas, 1 controller\n\
+                traffic c: 8/s, 50% get 50% append, keys uniform of 2, {clients} clients\n{story}at 4s quiet c\nend 6s\n{LAWS}"
+            ));
+        }
+    }
+}
+
+mod pd_simulator {
+    use super::*;
+
+    fn regions(options: &str, story: &str, seconds: u32) -> Session {
+        played(&format!(
+            "{RELIABLE}shards 3 machines, 3 groups, {options}\nload 600 keys \"user:{{n4}}\", values 100B\n{story}\nend {seconds}s\n\
+            expect durable\nexpect one-owner\n"
+        ))
+    }
+
+    #[test]
+    fn balance_ends_with_as_many_regions_in_each_group() {
+        let story: String =
+            (0..12).map(|region| format!("at 500ms move s{region} to g1\n")).collect();
+        let mut session = regions("12 regions, split-size 12kB, balance count", &story, 25);
+        assert!(configurations(&mut session).iter().any(|it| it.0 == [12, 0, 0]));
+        assert_eq!(last(&mut session), [4, 4, 4]);
+    }
+
+    #[test]
+    fn split_ends_with_five_regions_in_each_group() {
+        let shares = last(&mut regions("1 region, split-size 5kB, balance count", "", 40));
+        assert!(shares.iter().all(|it| *it >= 5), "{shares:?}");
+    }
+
+    #[test]
+    fn merge_ends_with_a_quarter_of_the_regions() {
+        regions("16 regions, split-size 80kB, balance off", "expect region-count <= 4", 40);
+    }
+
+    #[test]
+    fn hot_regions_end_as_many_in_each_group() {
+        for (mix, apart) in [("100% get", 1), ("100% put", 2)] {
+            // Six of eighteen regions are hot, and lie in one group at first.
+            let story = format!(
+                "traffic c: 300/s, {mix}, keys hot 33% 95% of 600, values 100B, 10 clients"
+            );
+            let mut session =
+                regions("18 regions, split-size 10kB, split-load 1000/s, balance load", &story, 20);
+            let all = configurations(&mut session);
+            let hot = |it: &Configuration| {
+                [1, 2, 3].map(|group| {
+                    it.in_order()[..6]
+                        .iter()
+                        .filter(|shard| it.owner(**shard).is_some_and(|it| it.0 == group))
+                        .count()
+                })
+            };
+            let (first, last) = (hot(&all[0].1), hot(&all[all.len() - 1].1));
+            assert!(first.contains(&6), "{first:?}");
+            assert!(
+                last.iter().all(|one| last.iter().all(|other| one.abs_diff(*other) <= apart)),
+                "{last:?}"
+            );
+        }
+    }
+}

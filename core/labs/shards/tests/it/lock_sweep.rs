@@ -1,0 +1,154 @@
+//! Two-key transactions under random splits and faults are atomic and leave no locks.
+
+use shardlab_runtime::session::Session;
+use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
+
+use crate::LABS;
+use crate::region_sweep;
+
+/// What must have happened, or the laws would hold for nothing.
+const COUNTS: [&str; 6] =
+    ["committed-pairs", "locks-met", "locks-forward", "locks-back", "locks-cut", "locks-moved"];
+
+/// A day of regions with pairs: in turn with snapshots and wrong clocks, with versions, and without. A client falls on each.
+fn day(seed: u64, more: &str) -> String {
+    let text = match seed % 3 {
+        0 => region_sweep::day_with_versions(seed, more),
+        turn => {
+            let versions = if turn == 1 { ", versions 1s" } else { "" };
+            let forward = if seed % 7 < 3 { ", forward" } else { "" };
+            let text = region_sweep::day(seed, more)
+                .replace("45% get", "35% get 5% scan 5% delete")
+                + "expect fresh\n";
+            text.replace(", moves", &format!("{versions}{forward}, moves")).replace("500B", "3kB")
+        }
+    };
+    let (ttl, falls) = ([500, 40][seed as usize % 11 % 2], 2_000 + seed * 977 % 9_000);
+    let text = text.replace(", moves", &format!(", pairs 80%, lock-ttl {ttl}ms, moves"));
+    format!("{text}at {falls}ms crash c2\nexpect whole-pairs\nexpect unlocked\n")
+}
+
+/// What a day came to, and the laws that were broken.
+fn play(text: &str) -> ([u64; 6], Vec<String>) {
+    let session = run_headless(LABS, text);
+    let mut broken = violations(&session);
+    broken.extend((counters(&session, ["bad-copies"]) != [0]).then(|| "a copy differed".into()));
+    (counters(&session, COUNTS), broken)
+}
+
+#[test]
+fn whatever_the_seed_a_pair_is_whole_and_no_lock_is_left() {
+    let seeds = scale::seeds(8, 1..=30);
+    let totals = sweep(&seeds, |seed| play(&day(seed, "")));
+    assert!(scale::is_replay() || totals.iter().all(|total| *total > seeds.len() as u64 / 6));
+}
+
+#[test]
+fn pairs_are_whole_where_keys_go_by_their_hashes_and_where_replicas_move() {
+    let mut moved = 0;
+    for seed in scale::seeds(6, 1..=30).into_iter().filter(|seed| seed % 3 > 0) {
+        let store = ["8 shards, balance count", "3 regions, balance apart"][seed as usize % 2];
+        let text = day(seed, "");
+        let is_kept = |line: &&str| {
+            !line.starts_with("shards") && !line.contains("\"k0") && !line.contains("\"k1")
+        };
+        let lines: Vec<&str> = text.lines().filter(is_kept).collect();
+        let text =
+            format!("shards 5 machines, 2 groups, {store}, pairs 80%\n{}\n", lines.join("\n"));
+        let (counts, broken) = play(&text);
+        assert!(counts[0] > 10 && broken.is_empty(), "{text}\n{counts:?} {broken:?}");
+        moved += counts[5];
+    }
+    assert!(scale::is_replay() || moved > 0);
+}
+
+#[test]
+#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+fn a_cut_that_forgets_locks_is_found() {
+    let text = |seed| day(seed, "bug split-unlocks\n");
+    let shows = |seed: &u64| {
+        let broken = play(&text(*seed)).1;
+        ["whole-pairs", "linearizable"].iter().all(|law| broken.iter().any(|it| it.contains(law)))
+    };
+    let seed = (1..=60).find(shows).expect("60 days show it");
+    println!("failing scenario:\n{}---", text(seed));
+    // It is the mistake that fails, and not the day.
+    assert_eq!(play(&day(seed, "")).1, Vec::<String>::new());
+    let text = text(seed).replace("expect   linearizable\n", "");
+    bugs::assert_shrinks(LABS, &text, 14);
+}
+
+/// The verdicts of a text.
+fn judged(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
+    let mut session = Session::open(LABS, text);
+    session.run_through();
+    session.verdicts()
+}
+
+#[test]
+fn a_lock_is_resolved_while_its_primary_is_served_two_owners_back() {
+    let verdicts = judged(
+        "\
+network latency 2ms
+shards 3 machines, 4 groups, 1 region, poll 20ms, balance off, moves catch-up
+at 500ms split \"m\"
+at 600ms move \"x\" to g4
+at 1500ms pause-move s0
+at 2s c1: put a new and put x new
+when pair-committed crash c1
+at 2200ms move \"a\" to g2
+at 2300ms move \"a\" to g3
+at 4s c2: get x
+end 8s
+expect unlocked
+expect locks-forward = 1
+expect failed = 0",
+    );
+    assert!(
+        verdicts.len() == 3 && verdicts.iter().all(|it| it.holds == Some(true)),
+        "{verdicts:?}"
+    );
+}
+
+#[test]
+fn both_keys_of_a_pair_are_counted_and_pairs_that_are_rolled_back_prove_nothing() {
+    let store =
+        "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
+    assert_eq!(judged(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
+    let back = judged(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\nexpect failed = 2\n"));
+    assert!(back[0].is_untested() && back[1].holds == Some(true), "{back:?}");
+    let then = "lock-ttl 10ms\nwhen failed c2: put y 1\nexpect keys = 1";
+    assert_eq!(judged(&format!("{store}, {then}\n"))[0].holds, Some(true));
+}
+
+#[test]
+fn a_shard_that_has_seen_many_pairs_moves_over_a_slow_wire() {
+    for (way, versions) in [("stop-copy", ""), ("on-demand", ", versions 1s"), ("catch-up", "")] {
+        let verdicts = judged(&format!(
+            "\
+network latency 1ms, bandwidth 1MB/s
+shards 3 machines, 2 groups, 1 region, split-load 9000/s, split-size 1GB, balance off, moves {way}, pairs 100%{versions}
+load 100 keys
+at 1s traffic c: 250/s, 100% put, 8 clients
+at 25s move s0 to g2
+end 29s
+expect committed-pairs > 5000
+expect settled
+expect dark-time < 500ms
+expect whole-pairs"
+        ));
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{way}: {verdicts:?}");
+    }
+}
+
+#[test]
+fn what_is_no_pair_is_refused() {
+    let is_refused = |what: &str| {
+        let session = Session::open(LABS, &format!("shards 2 regions\nat 1s c1: {what}\nend 2s\n"));
+        session.diagnostics().iter().any(|it| !it.mild && it.message.contains("two different keys"))
+    };
+    assert!(!is_refused("put x 1 and delete y"));
+    for what in ["put x 1 and put x 2", "put x 1 and get y", "put x 1 and put y 1 and put z 1"] {
+        assert!(is_refused(what), "{what}");
+    }
+}

@@ -1,0 +1,19 @@
+//! Integration tests of `shardlab-lab-shards`.
+
+mod courses;
+mod crash_points;
+mod lock_sweep;
+mod metrics;
+mod migration_sweep;
+mod region_sweep;
+mod regressions;
+
+use shardlab_runtime::lab::Registry;
+use shardlab_testkit::bugs;
+
+static LABS: Registry = Registry::new(&[&shardlab_lab_shards::LAB]);
+
+#[test]
+fn every_planted_bug_has_a_pinned_failing_case() {
+    bugs::assert_all_pinned(LABS, env!("CARGO_MANIFEST_DIR"));
+}

@@ -1,0 +1,475 @@
+//! Quantitative guarantees and replica placement. All times are simulated.
+
+use shardlab_base::{Span, Time};
+use shardlab_lab_shards::configuration::Configuration;
+use shardlab_lab_shards::heat::{Count, Map};
+use shardlab_lab_shards::{Process, fact};
+use shardlab_runtime::session::{Compared, Comparison, EventFact, Session};
+use shardlab_testkit::{events, metric_millionths, run, violations};
+
+use crate::LABS;
+
+/// Plays a text to its end, where all that it expects holds.
+fn held(text: &str) -> Session {
+    let mut session = run(LABS, text);
+    assert_eq!(violations(&session), Vec::<String>::new(), "{text}");
+    session.seek(session.end());
+    while !session.compute(1_000_000) {}
+    session
+}
+
+fn configurations(session: &Session) -> Vec<Configuration> {
+    let counts = session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
+    counts.configurations.iter().map(|(_, it)| (**it).clone()).collect()
+}
+
+fn a_move(seed: u32, way: &str) -> String {
+    format!(
+        "seed {seed}\nnetwork latency 5ms\ndisk sync 2ms\nshards 6 machines, 2 groups, 2 shards, moves {way}\n\
+         load 400 keys, values 200B\nat 500ms traffic t: 400/s, 50% get 50% put, keys uniform of 100, 20 clients\n\
+         at 1s move s0 to g2\nend 2s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
+    )
+}
+
+#[test]
+fn by_catching_up_a_shard_is_dark_for_two_round_trips_and_a_sync_at_most() {
+    for seed in 1..=8 {
+        held(&(a_move(seed, "catch-up") + "expect dark-time <= 22ms\n"));
+    }
+}
+
+/// Clients learn of the second move when the first one is over, long before its old owner stops.
+#[test]
+fn a_shard_is_reached_where_it_is_served_while_its_move_is_still_under_way() {
+    let seconds = ["move s2 to g3", "move s0 to g3", "leave g2"];
+    for way in ["catch-up", "dual-write", "atomic-slot", "on-demand", "catch-up, forward"] {
+        for (second, asks) in seconds.into_iter().zip(["40% put", "30% put 10% scan", "40% put"]) {
+            // On demand a scan has to wait for all keys.
+            let asks = if way == "on-demand" { "40% put" } else { asks };
+            held(&format!(
+                "network latency 1ms..3ms, bandwidth 2MB/s\n\
+                 shards 9 machines, 3 groups, 6 shards, snapshot every 10MB, moves {way}\nload 600 keys, values 1kB\n\
+                 at 500ms traffic t: 40/s, 60% get {asks}, keys uniform of 100, 4 clients\n\
+                 at 900ms throttle-moves 60kB/s\nat 1s move s0 to g2\nat 1500ms {second}\nend 10s\n\
+                 expect linearizable\nexpect shard-moves >= 2\nexpect failed = 0\nexpect p999 < 400ms\n"
+            ));
+        }
+    }
+}
+
+#[test]
+fn a_shard_is_reached_halfway_to_an_owner_that_lags_and_after_its_old_owner_was_silent() {
+    let store = "network latency 1ms..3ms\nload 100 keys \"k{n2}\", values 1kB\n\
+                 shards 4 machines, 4 groups, 4 regions, 1 replica, balance off";
+    for way in ["catch-up", "catch-up, forward"] {
+        held(&format!(
+            "{store}, moves {way}\nat 900ms pause-move s2\nat 1s move s2 to g4\nat 1500ms move s0 to g2\nat 1510ms move s0 to g3\n\
+             at 2s traffic t: 10/s, 100% get, keys uniform of 10, 2 clients\nend 5s\nexpect shard-moves = 1\nexpect available = 100%\n"
+        ));
+    }
+    // Here the client has the old owner's breaker open when the shard is served again.
+    let store = store.replace('4', "3");
+    held(&format!(
+        "seed 3\n{store}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
+         at 1s move s0 to g2\nwhen shard-sent crash n1\nat 1700ms restart n1\nend 6s\nexpect shard-moves = 1\nexpect available > 90%\n"
+    ));
+}
+
+/// Each machine of the old owner is off for a while, so that clients ask for the configuration, and hear of the order.
+#[test]
+fn a_shard_that_is_ordered_to_a_group_that_is_off_is_reached_where_it_was() {
+    let day = |seed: u32, way: &str, then: &str| {
+        held(&format!(
+            "seed {seed}\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
+             shards 6 machines, 2 groups, 1 shard, moves {way}, timeout 100ms, deadline 2s\n\
+             traffic c: 60/s, 50% get 50% put, keys uniform of 100, 5 clients\nat 1s crash n4 n5 n6\nat 1500ms move s0 to g2\n\
+             at 2s crash n1\nat 2500ms restart n1\nat 3s crash n2\nat 3500ms restart n2\nat 4s crash n3\nat 4500ms restart n3\n\
+             end 14s\nexpect linearizable\nexpect available > 95%\n{then}\n"
+        ))
+    };
+    for (seed, way) in (1..).zip(["catch-up", "atomic-slot", "catch-up, forward"]) {
+        day(seed, way, "expect shard-moves = 0\nexpect failed = 0");
+        // The move ends after all, and the clients follow it: the old owner is not needed any more.
+        let back = "at 7s restart n4 n5 n6\nat 10s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
+        day(seed, way, back);
+    }
+}
+
+/// The breaker of the new owner is open, and no scan needs that group.
+#[test]
+fn a_scan_is_not_spared_for_a_group_that_serves_nothing_yet() {
+    held(
+        "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{n3}\"\n\
+         shards 6 machines, 2 groups, 1 shard, moves catch-up, timeout 100ms, deadline 2s, breaker 2\n\
+         traffic c: 60/s, 100% scan, keys uniform of 100, 5 clients\nat 1s crash n4 n5 n6\nat 1500ms move s0 to g2\n\
+         at 2s crash n1\nat 2500ms restart n1\nat 3s crash n2\nat 3500ms restart n2\nat 4s crash n3\nat 4500ms restart n3\n\
+         end 14s\nexpect shard-moves = 0\nexpect available > 72%\n",
+    );
+}
+
+#[test]
+fn an_owner_of_long_ago_does_not_keep_a_client_from_the_one_that_serves() {
+    let day = |way: &str, then: &str| {
+        held(&format!(
+            "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
+             shards 3 machines, 3 groups, 1 shard, 1 replica, moves {way}, timeout 100ms, deadline 2s\n\
+             traffic c: 20/s, 50% get 50% put, keys uniform of 100, 2 clients\nat 500ms move s0 to g2\n{then}\n\
+             end 8s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
+        ))
+    };
+    // The first owner passes calls on, and they do not arrive.
+    day("catch-up, forward", "at 2s cut n1 | n2\nat 3s crash n2\nat 3500ms restart n2");
+    // The first owner is gone, the third is off, and the second serves.
+    day(
+        "catch-up",
+        "at 2s crash n1 n3\nat 2500ms move s0 to g3\nat 3s crash n2\nat 3500ms restart n2",
+    );
+}
+
+#[test]
+fn a_copy_in_the_dark_keeps_to_its_limit_and_stands_still_when_told() {
+    let moved = |orders: &str, dark: &str| {
+        held(&format!(
+            "network latency 1ms, bandwidth 2MB/s\nshards 6 machines, 2 groups, 2 shards, snapshot every 10MB, moves stop-copy\n\
+             load 200 keys, values 2kB\nat 1s move s0 to g2\n{orders}end 5s\nexpect shard-moves = 1\nexpect dark-time {dark}\n"
+        ));
+    };
+    moved("", "< 500ms");
+    moved("at 500ms throttle-moves 100kB/s\n", "in 1500ms..3s");
+    moved(
+        "at 500ms throttle-moves 100kB/s\nat 1500ms pause-move s0\nat 4500ms throttle-moves off\nat 4500ms resume-move s0\n",
+        "> 3s",
+    );
+}
+
+/// In one piece, what they were told would keep the heartbeats of the new owner off the wire at each try.
+#[test]
+fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
+    for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
+        held(&format!(
+            "network latency 5ms, bandwidth 50kB/s\nshards 6 machines, 2 groups, 1 shard, moves {way}\nload 20 keys\n\
+             at 500ms traffic t: 100/s, 100% put, values 10B, 1000 clients\nat 30s quiet t\nat 31s move s0 to g2\nend 50s\n\
+             expect shard-moves = 1\nexpect shard-bytes > 15kB\nexpect settled\n"
+        ));
+    }
+}
+
+#[test]
+fn clients_that_move_in_pieces_do_nothing_twice_on_a_bad_day() {
+    let day = |seed| {
+        format!(
+            "seed {seed}\n\
+             network latency 1ms..3ms, loss 5%\n\
+             shards 5 machines, 2 groups, 1 shard, moves stop-copy, verify, snapshot every 4kB\n\
+             traffic c: 150/s, 40% get 60% append, keys uniform of 100, 200 clients\n\
+             nemesis crash cut duplicate reorder, aim leader, every 500ms..1500ms, lasting 200ms..1s, from 2s, until 9s\n\
+             at 1s throttle-moves 15kB/s\n\
+             at 2s move s0 to g2\n\
+             at 5s move s0 to g1\n\
+             at 8s move s0 to g2\n\
+             at 12s quiet c\n\
+             end 25s\n\
+             expect linearizable\n\
+             expect durable\n\
+             expect one-owner\n\
+             expect settled\n\
+             expect shard-moves = 3\n"
+        )
+    };
+    for seed in 1..=4 {
+        let session = held(&day(seed));
+        assert!(events(&session).iter().any(|it| it.text.contains("knows of its clients")));
+    }
+    assert!(
+        (1..=4).any(|seed| !violations(&run(LABS, &(day(seed) + "bug lose-dedup"))).is_empty())
+    );
+}
+
+#[test]
+fn a_dual_write_that_comes_late_holds_up_no_piece_of_clients() {
+    for seed in [1, 5] {
+        held(&format!(
+            "seed {seed}\nnetwork latency 1ms..10ms\nshards 3 machines, 2 groups, 1 shard, moves dual-write\n\
+             traffic a: 1000/s, 100% get, 1000 clients\nat 3s quiet a\ntraffic b: 1000/s, 100% get, 1000 clients\nat 3s quiet b\n\
+             at 3s traffic c: 30/s, 100% put, keys uniform of 20, values 10B, 50 clients\nat 4s move s0 to g2\nend 5s\n\
+             expect shard-moves = 1\nexpect dark-time < 100ms"
+        ));
+    }
+}
+
+#[test]
+fn a_piece_that_nobody_answers_does_not_use_up_the_limit() {
+    held(
+        "shards 3 machines, 3 groups, 6 shards, 1 replica\nload 18 keys, values 6kB\nat 500ms throttle-moves 1kB/s\n\
+         at 900ms crash n2\nat 1s move s0 to g2\nat 2s move s1 to g3\nend 90s\nexpect shard-moves = 1",
+    );
+}
+
+/// The last piece of s1 is not answered before s2 has come, so the leader of g2 seems to be away.
+#[test]
+fn a_piece_that_waits_for_the_limit_goes_to_the_leader_that_was_named() {
+    held(
+        "seed 96\nnetwork latency 1ms..30ms, loss 2%\nshards 9 machines, 3 groups, 3 shards\nload 9 keys, values 6kB\n\
+         at 500ms throttle-moves 15kB/s\nat 1s move s0 to g1\nat 1200ms move s1 to g1\nat 1400ms move s2 to g1\nat 1600ms move s0 to g2\n\
+         at 1800ms move s2 to g2\nat 2s move s0 to g2\nat 2200ms move s1 to g2\nat 2400ms move s1 to g1\nend 60s\nexpect settled",
+    );
+}
+
+#[test]
+fn a_leader_that_is_cut_off_is_an_outage() {
+    let load = "load 100 keys\ntraffic c: 50/s, 100% put, 20 clients\nend 6s";
+    let alone =
+        format!("shards 3 machines, 3 groups, 3 shards, 1 replica\n{load}\nat 2s cut n3 | others");
+    held(&format!("{alone}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-hit > 20%"));
+    held(&format!(
+        "{alone}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect hit-directly > 1%"
+    ));
+    for (cut, outage) in [("g1.leader | others", "in 100ms..1s"), ("n4 | others", "= 0ms")] {
+        held(&format!(
+            "shards 3 machines, 1 group\n{load}\nat 2s cut {cut}\nexpect write-outage {outage}\nexpect unserved = 0"
+        ));
+    }
+}
+
+#[test]
+fn keys_that_are_still_dark_count() {
+    let text = "shards 3 machines, 2 groups, 2 shards\nload 400 keys, values 1kB\ntraffic c: 50/s, 100% get\n\
+                at 500ms throttle-moves 10kB/s\nat 1s move s0 to g2\nend 5s\nexpect shard-moves = 0";
+    for (more, dark) in [("", "in 3s..4s"), ("at 2s cancel-move s0", "in 500ms..1500ms")] {
+        let session = held(&format!("{text}\n{more}\nexpect key-dark {dark}"));
+        assert_eq!(session.verdicts()[1].holds, Some(true));
+    }
+}
+
+/// One of three groups has two of four regions, whichever moves.
+#[test]
+fn under_an_even_load_regions_come_to_rest() {
+    let session = held(
+        "shards 3 machines, 3 groups, 4 regions, balance load\nload 400 keys \"u{n4}\"\n\
+         traffic c: 300/s, 100% get, keys uniform of 400, 20 clients\nend 60s\nexpect group-load > 1.3",
+    );
+    let counts = session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
+    assert!(counts.moves.iter().all(|it| it.decided < Time(15_000_000)), "{:?}", counts.moves);
+}
+
+#[test]
+fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
+    let mut all = 0;
+    for seed in 1..=6 {
+        let session = run(
+            LABS,
+            &format!(
+                "seed {seed}\nnetwork latency 1ms..3ms\ndisk sync 5ms\nshards 3 machines, 2 groups, 1 region, balance off, forward\n\
+             load 20 keys\nat 1s traffic c: 1000/s, 100% scan, 20 clients\nat 1500ms move s0 to g2\nat 2s quiet c\nend 3s\n"
+            ),
+        );
+        let events = events(&session);
+        let refused = events.iter().filter(|it| it.text.contains("that shard is not served here"));
+        let refused = refused
+            .filter(|it| matches!(it.what, shardlab_runtime::session::What::Sent(_)))
+            .count() as i64;
+        assert_eq!(metric_millionths(&session, "turned-away"), refused * 1_000_000);
+        all += refused;
+    }
+    assert!(all > 0);
+}
+
+#[test]
+fn no_call_is_refused_where_calls_are_forwarded() {
+    for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
+        held(&(a_move(1, way) + "expect turned-away > 0\n"));
+        // No client has waited in vain, either.
+        let more = "expect turned-away = 0\nexpect forwarded > 0\nexpect retries = 0\n";
+        held(&(a_move(1, &format!("{way}, forward")) + more));
+    }
+}
+
+/// Five groups share three machines, their wires and their disks. Fifty clients wait for each answer, and 4 MB are copied all the
+/// time that is counted.
+#[test]
+fn groups_that_do_not_move_lose_less_than_a_twentieth_of_their_throughput() {
+    let done = |more: &str| {
+        let session = held(&format!(
+            "network latency 1ms..3ms, bandwidth 100MB/s\nnode message 20us, entry 2us\n\
+             shards 3 machines, 5 groups, 5 shards, snapshot every 100MB, moves catch-up\nload 5000 keys, values 4kB\n\
+             at 500ms traffic c: closed, 50% get 50% put, keys uniform of 500, values 50B, 50 clients\n{more}end 2s\n"
+        ));
+        let counts =
+            session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
+        let at_rest = counts.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
+        at_rest.map(|(_, count)| count.answered).sum::<u32>()
+    };
+    let (calm, moving) = (done(""), done("at 600ms move s0 to g2\nexpect migration-rate > 2MB\n"));
+    println!("{calm} operations without the move, {moving} with it");
+    assert!(calm > 2_000 && moving * 100 >= calm * 95);
+}
+
+#[test]
+fn the_heat_map_has_all_the_time_that_machines_worked() {
+    for parts in ["4 shards", "4 regions"] {
+        let session = held(&format!(
+            "node message 30us\nshards 3 machines, 2 groups, {parts}\nload 60 keys\n\
+             at 1s traffic c: 200/s, 50% get 50% put, keys zipf 1.2, 8 clients\nat 1500ms move s0 to g2\nend 2s"
+        ));
+        let view = session.views::<Process>().next().expect("there is a store");
+        let map = Map::now(view, (8, 4), None).expect("there is a map");
+        let rows = map
+            .rows
+            .iter()
+            .map(|row| row.counts.iter().copied().fold(Count::default(), Count::and));
+        let rows: Vec<Count> = rows.collect();
+        let most = |of: fn(&Count) -> u64| (0..rows.len()).max_by_key(|at| of(&rows[*at]));
+        assert_eq!(most(|it| it.worked.0), most(|it| u64::from(it.reads + it.writes)), "{parts}");
+        let all = rows.iter().fold(map.overhead, |all, it| all + it.worked);
+        let is_worked_on =
+            |it: &EventFact| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.place);
+        let messages = events(&session).into_iter().filter(is_worked_on).count() as u64;
+        assert_eq!(all, Span(30 * messages), "{parts}");
+        assert!(Span::ZERO < map.overhead && map.overhead < all, "{parts}");
+    }
+}
+
+#[test]
+fn a_read_of_the_past_is_not_stale_and_one_that_is_refused_has_failed() {
+    let store = "network latency 1ms..3ms\nshards 3 machines, 2 groups, 2 regions, balance off, versions 3s\n\
+                 at 1s c1: put a 10\nat 2s c1: put a 40\nend 9s\n";
+    held(&format!(
+        "{store}at 3500ms c2: get a by snapshot 2s ago\nat 3600ms c2: scan a 5 by snapshot 2s ago\nat 4s c2: get a\n\
+         expect true-past\nexpect wrong = 0\nexpect linearizable\nexpect staleness-max > 1s\n"
+    ));
+    held(&format!(
+        "{store}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
+         expect failed = 2\nexpect available = 50%\n"
+    ));
+    let session =
+        held(&format!("{store}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"));
+    assert!(session.verdicts()[0].reason.contains("leaves out 1 read of the past"));
+    // Who means the present, and has a clock that is behind, does miss a write.
+    held(&format!("{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect wrong = 1\n"));
+}
+
+#[test]
+fn a_scan_of_a_snapshot_finds_one_moment_in_two_groups() {
+    let text = include_str!("../../../../../static/scenarios/shards/region-versions.lab");
+    let session = held(text);
+    let found = events(&session).into_iter().filter(|it| it.text.contains(" as of 1.5"));
+    let groups: Vec<String> = found.map(|it| it.text).collect();
+    assert!(
+        ["g1, s0 as of 1.5s: a = 10", "g2, s1 as of 1.5s: z = 90"]
+            .iter()
+            .all(|it| groups.iter().any(|text| text.starts_with(it))),
+        "{groups:?}"
+    );
+    assert!(groups.iter().any(|it| it.contains("too old")), "{groups:?}");
+}
+
+#[test]
+fn old_versions_count_for_the_size_of_a_region() {
+    let text = |more: &str| {
+        format!(
+            "shards 3 machines, 2 groups, 1 region, split-size 8kB, split-load 1000/s{more}\nload 20 keys, values 100B\n\
+             traffic c: 100/s, 100% put, values 100B, 4 clients\nend 3s\nexpect linearizable\n"
+        )
+    };
+    held(&(text("") + "expect region-cuts = 0"));
+    held(&(text(", versions 2s") + "expect region-cuts > 0"));
+}
+
+#[test]
+fn replicas_stay_in_three_racks_while_they_are_spread_repaired_and_drained() {
+    let session = held(
+        "network latency 1ms..3ms\nshards 9 machines, 1 group, 1 region, split-load 40/s, balance apart\n\
+         rack r1: n1 n2 n3\nrack r2: n4 n5 n6\nrack r3: n7 n8 n9\nload 200 keys\ntraffic c: 120/s, 10 clients\n\
+         at 10s drain n1\nat 14s crash n4\nend 26s\nexpect linearizable\nexpect group-count > 2\nexpect replica-moves > 1\n",
+    );
+    let all = configurations(&session);
+    for group in all.iter().flat_map(|it| it.groups.iter()) {
+        let mut racks: Vec<u32> = group.machines.iter().map(|it| it.0 / 3).collect();
+        racks.sort_unstable();
+        assert_eq!(racks, [0, 1, 2], "{group:?}");
+    }
+    let mut last = all[all.len() - 1].groups.iter().flat_map(|it| it.machines.iter());
+    assert!(last.all(|it| ![0, 3].contains(&it.0)));
+}
+
+#[test]
+fn a_machine_that_cannot_be_drained_says_why_until_another_one_comes() {
+    let text = "shards 3 machines, 2 groups, 2 shards, balance apart\nat 1s drain n1\n";
+    let store = |session: &Session| {
+        session.views::<Process>().find_map(fact::store).expect("there is a store")
+    };
+    let stuck = store(&held(&format!("{text}end 8s\nexpect not settled\n")));
+    assert!(
+        stuck.reasons.iter().any(|it| it.contains("no other machine can take it")),
+        "{stuck:?}"
+    );
+    let mended = store(&held(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
+    let takes_part = |name: &str| mended.groups.iter().any(|it| it.name == name && it.takes_part);
+    assert!(!mended.machines[0].replicas.iter().any(|it| takes_part(&it.group)), "{mended:?}");
+    let refused = Session::open(LABS, "shards 3 machines\nat 1s drain n1\n").diagnostics();
+    assert!(refused.iter().any(|it| it.message.contains("balance apart")), "{refused:?}");
+}
+
+#[test]
+fn a_machine_is_drained_when_its_replicas_are_gone_and_waits_for_no_other_group() {
+    held(
+        "shards 2 machines, 1 group, 1 region, 1 replica, balance apart\nat 2s drain n1\nat 2100ms crash n2\nend 9s\nexpect not settled",
+    );
+    held(
+        "shards 6 machines, 2 groups, 2 shards, balance apart\nat 2s crash n4 n5\nat 3s drain n1\nend 6s\nexpect replica-moves = 1",
+    );
+}
+
+#[test]
+fn replicas_that_had_to_come_together_part_again_and_none_comes_to_a_drained_machine() {
+    let store = "shards 6 machines, 1 group, 1 region, balance apart\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
+                 at 2s drain n1\nat 2s drain n2\n";
+    held(&format!(
+        "{store}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
+    ));
+    let all = configurations(&held(&format!("{store}at 5s join g2\nend 6s")));
+    let mut joined = all.iter().flat_map(|it| &it.groups[1..]).peekable();
+    assert!(joined.peek().is_some() && joined.all(|it| it.machines.iter().all(|node| node.0 > 1)));
+}
+
+#[test]
+fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
+    held(
+        "shards 3 machines, 1 region, balance off, versions 3s\nskew c2 60s\nat 1s c1: put x old\nat 2s c2: get x by snapshot\n\
+         at 3s c1: put x new\nat 4s c1: get x by snapshot\nend 5s\nexpect true-past\nexpect linearizable",
+    );
+    let refused =
+        Session::open(LABS, "shards 3 machines\nat 1s c1: get x by snapshot\n").diagnostics();
+    assert!(refused.iter().any(|it| it.message.contains("needs old versions")), "{refused:?}");
+}
+
+/// A trace keeps only the labels of envelopes. These two differ first in how a group begins, which no label tells.
+#[test]
+fn a_what_if_differs_at_the_first_envelope_with_another_content() {
+    let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
+    let session = held(text);
+    let mut comparison = Comparison::new(&session, &format!("{text}bug lose-dedup\n"));
+    let found = std::iter::repeat_with(|| comparison.step(&session, 10_000))
+        .find(|it| !matches!(it, Compared::SoFar(_)));
+    let Some(Compared::Differs(first)) = found else { panic!("{found:?}") };
+    assert_eq!(first.here, first.there);
+    assert!(first.here.as_ref().is_some_and(|it| it.text.contains("append: g1")), "{first:?}");
+}
+
+#[test]
+fn a_lost_piece_does_not_slow_the_rest_of_a_far_move() {
+    for seed in 1..=8 {
+        held(&format!(
+            "seed {seed}\nnetwork latency 20ms, loss 2%\nshards 6 machines, 2 groups, 2 shards\nload 2000 keys, values 500B\n\
+             at 3s move s0 to g2\nend 8s\nexpect settled\nexpect dark-time < 3s"
+        ));
+    }
+}
+
+#[test]
+fn a_move_ends_where_answers_take_longer_than_is_waited_at_first() {
+    held(
+        "network latency 70ms\nshards 6 machines, 2 groups, 2 shards\nload 2000 keys, values 1kB\n\
+         at 2s move s0 to g2\nend 30s\nexpect settled\nexpect shard-moves = 1",
+    );
+}

@@ -1,0 +1,308 @@
+//! A SQL transaction commits completely or not at all, despite gateway crashes and statement timeouts.
+//!
+//! The `right-answers` checker replays the gateway's own decisions, so these tests also assert balances directly.
+
+use std::fmt::Write as _;
+
+use shardlab_base::Rng;
+use shardlab_lab_sql::Process;
+use shardlab_lab_sql::client::TRANSACTION_LOST;
+use shardlab_lab_sql::fact::sql;
+use shardlab_lab_sql::message::Came;
+use shardlab_runtime::session::Session;
+use shardlab_sql::Dialect;
+use shardlab_testkit::scale;
+
+use crate::LABS;
+
+const ACCOUNTS: &str = "create table a (id int primary key, v int) shard by range (id) at (2, 3, 4); \
+    insert into a values (1, 100), (2, 100), (3, 100), (4, 100)";
+const DEBIT: &str = "update a set v = v - 30 where id = 1";
+const CREDIT: &str = "update a set v = v + 30 where id = 2";
+const UNCHANGED: &str = "100 100 100 100";
+const TRANSFERRED: &str = "70 130 100 100";
+const TIMEOUT: &str = "timeout";
+const ABORTED: &str =
+    "current transaction is aborted, commands ignored until end of transaction block";
+
+/// Holds the lock on account 1 from 1 s to 5 s. Statements queued behind a waiting one time out after 1 s.
+const LOCK: &str = r#"at 1s ann: run "begin; select v from a where id = 1 for update"
+    at 5s ann: run "commit""#;
+
+/// A finished run over four accounts, one per shard.
+struct Bank {
+    scenario: String,
+    session: Session,
+}
+
+impl Bank {
+    fn run(events: &str) -> Self {
+        let scenario = format!(
+            r#"sql 4 shards
+            at 100ms admin: run "{ACCOUNTS}"
+            {events}
+            at 20s auditor: run "select v from a order by id"
+            end 21s
+            expect right-answers"#
+        );
+        // An indented line would continue the previous one.
+        let scenario = scenario.lines().map(str::trim).collect::<Vec<_>>().join("\n");
+        let mut session = Session::open(LABS, &scenario);
+        let errors: Vec<_> = session.diagnostics().into_iter().filter(|it| !it.mild).collect();
+        assert_eq!(errors, [], "{scenario}");
+        while !session.compute(10_000) {}
+        session.seek(session.end());
+        Self { scenario, session }
+    }
+
+    /// The results of a client's statements, in order of completion.
+    fn results(&self, client: &str) -> Vec<String> {
+        let view = self.session.views::<Process>().next().and_then(sql).expect("a SQL cluster");
+        let own = view.ended.iter().filter(|it| &*it.outcome.person == client);
+        own.map(|it| match &it.outcome.came {
+            Came::Done(reply) if reply.columns.is_empty() => reply.done.clone(),
+            Came::Done(reply) => {
+                let values = reply.rows.iter().map(|row| row[0].shown(Dialect::Postgres));
+                values.collect::<Vec<_>>().join(" ")
+            }
+            Came::Refused(problem) => problem.message.clone(),
+            Came::Silent(_) => TIMEOUT.into(),
+            other => format!("{other:?}"),
+        })
+        .collect()
+    }
+
+    fn balances(&self) -> String {
+        self.results("auditor").concat()
+    }
+
+    /// Asserts the final balances, the results of Bob's statements and the checker's verdict.
+    #[track_caller]
+    fn assert(&self, balances: &str, bob: &[&str]) {
+        assert_eq!(self.balances(), balances, "{}", self.scenario);
+        assert_eq!(self.results("bob"), bob, "{}", self.scenario);
+        let verdict = &self.session.verdicts()[0];
+        assert_eq!(verdict.holds, Some(true), "{}\n{}", self.scenario, verdict.measured);
+    }
+}
+
+#[test]
+fn transaction_ids_are_not_reused_after_restarts() {
+    for restarts in 1..=3 {
+        let mut events = String::new();
+        for n in 2..2 + restarts {
+            let _ = writeln!(
+                events,
+                r#"at {n}00ms ann: run "rollback; begin; update a set v = 666 where id = 1"
+                at {n}50ms crash gateway
+                at {n}60ms restart gateway"#
+            );
+        }
+        events += r#"at 500ms bob: run "begin; update a set v = 101 where id = 1; commit""#;
+        Bank::run(&events).assert("101 100 100 100", &["BEGIN", "UPDATE 1", "COMMIT"]);
+    }
+}
+
+#[test]
+fn transaction_ids_are_not_reused_if_the_first_begin_never_reached_the_disk() {
+    Bank::run(
+        r#"disk sync 100ms
+        at 2s ann: run "begin"
+        at 2001ms ann: run "update a set v = 666 where id = 1"
+        at 2090ms crash gateway
+        at 3s restart gateway
+        at 4s bob: run "begin; update a set v = 101 where id = 1; commit""#,
+    )
+    .assert("101 100 100 100", &["BEGIN", "UPDATE 1", "COMMIT"]);
+}
+
+#[test]
+fn the_rest_of_a_transaction_fails_after_a_restart() {
+    for second_restart in ["", "at 4.2s crash gateway\nat 4.4s restart gateway"] {
+        Bank::run(&format!(
+            r#"at 2s bob: run "begin; {DEBIT}"
+            at 3s crash gateway
+            at 4s restart gateway
+            {second_restart}
+            at 5s bob: run "{CREDIT}; commit""#
+        ))
+        .assert(UNCHANGED, &["BEGIN", "UPDATE 1", TRANSACTION_LOST]);
+    }
+}
+
+#[test]
+fn a_lost_transaction_fails_until_its_block_ends_and_can_then_be_retried() {
+    let lost = TRANSACTION_LOST;
+    for (end, result) in
+        [("commit", lost), ("prepare transaction 'p'", lost), ("rollback", "ROLLBACK")]
+    {
+        let failed = ["BEGIN", "UPDATE 1", "SAVEPOINT", lost, lost, result];
+        Bank::run(&format!(
+            r#"at 2s bob: run "begin; {DEBIT}; savepoint s"
+            at 3s crash gateway
+            at 4s restart gateway
+            at 5s bob: run "rollback to s"
+            at 6s bob: run "{CREDIT}"
+            at 7s bob: run "{end}"
+            at 8s bob: run "begin; {DEBIT}; {CREDIT}; commit""#
+        ))
+        .assert(TRANSFERRED, &[&failed[..], &["BEGIN", "UPDATE 1", "UPDATE 1", "COMMIT"]].concat());
+    }
+}
+
+#[test]
+fn a_transaction_begun_while_the_gateway_is_down_fails() {
+    Bank::run(&format!(
+        r#"at 2s crash gateway
+        at 3s bob: run "begin; {DEBIT}"
+        at 4s restart gateway
+        at 5s bob: run "{CREDIT}; commit""#
+    ))
+    .assert(UNCHANGED, &[TRANSACTION_LOST]);
+}
+
+#[test]
+fn a_block_ended_while_the_gateway_is_down_leaves_the_session_usable() {
+    Bank::run(&format!(
+        r#"at 1s bob: run "begin; {DEBIT}"
+        at 2s crash gateway
+        at 3s bob: run "{CREDIT}; commit"
+        at 4s restart gateway
+        at 5s bob: run "select sum(v) from a""#
+    ))
+    .assert(UNCHANGED, &["BEGIN", "UPDATE 1", "400"]);
+}
+
+#[test]
+fn a_wiped_gateway_does_not_acknowledge_a_lost_commit() {
+    let bank = Bank::run(&format!(
+        r#"at 2s bob: run "begin; {DEBIT}"
+        at 3s wipe gateway
+        at 4s restart gateway
+        at 5s bob: run "commit""#
+    ));
+    assert_eq!(bank.results("bob"), ["BEGIN", "UPDATE 1", TRANSACTION_LOST]);
+}
+
+#[test]
+fn a_timeout_in_the_queue_aborts_the_transaction() {
+    Bank::run(&format!(
+        r#"{LOCK}
+        at 2s bob: run "begin; {DEBIT}"
+        at 3s bob: run "{CREDIT}"
+        at 6s bob: run "select 1"
+        at 7s bob: run "commit""#
+    ))
+    .assert(UNCHANGED, &["BEGIN", TIMEOUT, "UPDATE 1", ABORTED, "ROLLBACK"]);
+}
+
+#[test]
+fn a_commit_or_rollback_that_times_out_in_the_queue_rolls_back() {
+    for end in ["commit", "rollback"] {
+        Bank::run(&format!(
+            r#"{LOCK}
+            at 2s bob: run "begin; {DEBIT}"
+            at 3s bob: run "{end}"
+            at 6s bob: run "begin; select sum(v) from a; commit""#
+        ))
+        .assert(UNCHANGED, &["BEGIN", TIMEOUT, "UPDATE 1", "BEGIN", "400", "COMMIT"]);
+    }
+}
+
+#[test]
+fn a_begin_that_times_out_fails_its_own_block_only() {
+    Bank::run(&format!(
+        r#"{LOCK}
+        at 2s bob: run "begin; {DEBIT}; {CREDIT}; commit"
+        at 3s bob: run "begin"
+        at 3.5s bob: run "{DEBIT}"
+        at 6s bob: run "{CREDIT}; commit""#
+    ))
+    .assert(
+        TRANSFERRED,
+        &["BEGIN", TIMEOUT, TIMEOUT, "UPDATE 1", "UPDATE 1", "COMMIT", TRANSACTION_LOST],
+    );
+}
+
+#[test]
+fn a_savepoint_recovers_from_a_timeout() {
+    Bank::run(&format!(
+        r#"{LOCK}
+        at 2s bob: run "begin; {DEBIT}; savepoint s"
+        at 3s bob: run "{CREDIT}"
+        at 6s bob: run "rollback to s; {CREDIT}; commit""#
+    ))
+    .assert(
+        TRANSFERRED,
+        &["BEGIN", TIMEOUT, "UPDATE 1", "SAVEPOINT", "ROLLBACK", "UPDATE 1", "COMMIT"],
+    );
+}
+
+#[test]
+fn a_block_resumed_from_a_savepoint_is_lost_in_a_restart() {
+    let bank = Bank::run(&format!(
+        r#"at 1s bob: run "begin; {DEBIT}; savepoint s; select 1 / 0; commit"
+        at 2s bob: run "rollback to s"
+        at 3s crash gateway
+        at 4s restart gateway
+        at 5s bob: run "{CREDIT}; commit""#
+    ));
+    assert_eq!(bank.balances(), UNCHANGED);
+}
+
+#[test]
+fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
+    // The prepare round's retransmission timer fires at 5.25 s, while the decision is being written. Only n1 is reachable.
+    Bank::run(&format!(
+        r#"disk sync 200ms
+        network latency 1ms
+        at 3s bob: run "begin; {DEBIT}; {CREDIT}"
+        at 5s bob: run "commit"
+        at 5240ms cut n2 | gateway
+        at 5300ms crash gateway
+        at 6s heal
+        at 6s restart gateway"#
+    ))
+    .assert(UNCHANGED, &["BEGIN", "UPDATE 1", "UPDATE 1"]);
+}
+
+/// Three clients send transfers, split into requests at random, while the gateway crashes repeatedly.
+fn random_transfers(seed: u64) -> String {
+    let mut rng = Rng::derive(seed, 0);
+    let sync = rng.between(1, 40);
+    let mut events = format!("seed {seed}\nnetwork latency 1ms..9ms\ndisk sync {sync}ms\n");
+    for client in ["ann", "bob", "cyd"] {
+        let mut at = 1_000;
+        while at < 12_000 {
+            let amount = rng.between(1, 50);
+            let [debit, credit] = ['-', '+'].map(|sign| {
+                format!("update a set v = v {sign} {amount} where id = {}", 1 + rng.below(4))
+            });
+            let statements = ["rollback; begin", &debit, &credit, "commit"];
+            for request in statements.chunks(1 + rng.below(4) as usize) {
+                let _ = writeln!(events, r#"at {at}ms {client}: run "{}""#, request.join("; "));
+                let longest_pause = if rng.below(8) == 0 { 2_000 } else { 300 };
+                at += rng.between(1, longest_pause);
+            }
+        }
+    }
+    let mut at = 1_000;
+    while at < 10_000 {
+        at += rng.between(10, 4_000);
+        let _ = writeln!(events, "at {at}ms crash gateway");
+        at += rng.between(1, 300);
+        let _ = writeln!(events, "at {at}ms restart gateway");
+    }
+    events
+}
+
+#[test]
+fn random_transfers_preserve_the_total_across_gateway_crashes() {
+    for seed in scale::seeds(8, 1..=24) {
+        let bank = Bank::run(&random_transfers(seed));
+        let balances = bank.balances();
+        let total: i64 = balances.split(' ').map(|it| it.parse::<i64>().expect("a balance")).sum();
+        assert_eq!(total, 400, "{}", bank.scenario);
+        assert_ne!(balances, UNCHANGED, "no transfer committed:\n{}", bank.scenario);
+    }
+}

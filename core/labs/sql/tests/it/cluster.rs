@@ -1,0 +1,622 @@
+//! Sharded SQL on the simulated network: results, diagnostics and random faults.
+
+use std::cell::Cell;
+use std::fmt::Write as _;
+
+use shardlab_base::{Patience, Rng, patience};
+use shardlab_lab_sql::Process;
+use shardlab_lab_sql::client::TRANSACTION_LOST;
+use shardlab_lab_sql::fact::{SqlFact, sql};
+use shardlab_lab_sql::message::{Came, Outcome};
+use shardlab_lab_sql::order;
+use shardlab_lab_sql::rehearse::{rehearse, said};
+use shardlab_lab_sql::show::{Fate, StatementFact};
+use shardlab_runtime::session::Session;
+use shardlab_sql::{Cluster, Settings};
+use shardlab_testkit::{run_to_end, scale};
+use shardlab_testkit_sql::concurrent;
+
+use crate::LABS;
+
+pub(crate) fn fact(session: &Session) -> SqlFact {
+    session.views::<Process>().next().and_then(sql).expect("there is a gateway")
+}
+
+const TABLES: &str = "create table users (id int primary key, name text, country text);\
+    create table orders (id int, customer int, amount int) shard by hash (customer);\
+    create table items (id int, parent int, price double precision) shard by range (id) at (300, 600);\
+    create table countries (code text, label text) shard by reference;\
+    insert into users select i, 'u' || i, case when i % 3 = 0 then 'de' else 'fr' end from generate_series(1, 200) as i;\
+    insert into orders select i, i % 200 + 1, i * 7 % 100 from generate_series(1, 900) as i;\
+    insert into items select i, i * 3 % 900 + 1, i / 4.0 from generate_series(1, 900) as i;\
+    insert into countries values ('de', 'Germany'), ('fr', 'France')";
+
+const QUERIES: [&str; 18] = [
+    "select * from users where id = 7",
+    "select count(*), sum(amount), avg(amount), min(amount) from orders",
+    "select customer, sum(amount) from orders group by customer order by 2 desc, 1 limit 7",
+    "select c.label, count(*) from users u join countries c on c.code = u.country group by c.label order by 1",
+    "select u.name, o.amount from users u join orders o on o.customer = u.id where u.id in (3, 9) order by 1, 2",
+    "select o.id, i.price from orders o join items i on i.parent = o.id where i.price > 200 order by 1, 2",
+    "select u.id from users u left join orders o on o.customer = u.id and o.amount > 98 where o.id is null order by 1",
+    "select count(distinct amount) from orders",
+    "select name from users where exists (select 1 from orders where customer = users.id and amount = 99) order by 1",
+    "select id from items where price > (select avg(price) from items) order by id desc limit 5 offset 3",
+    "select country from users union select label from countries order by 1",
+    "select id, row_number() over (partition by country order by id) from users order by id limit 9",
+    "select count(*) from orders where amount = null",
+    "update orders set amount = amount + 1 where customer < 50",
+    "delete from items where id % 10 = 0",
+    "update users set id = id + 1000 where id > 190",
+    "select sum(amount) from orders",
+    "select count(*), max(id) from users u join items i on i.id = u.id + 0",
+];
+
+#[test]
+fn the_simulated_cluster_answers_as_the_native_one() {
+    for shards in [1, 2, 3, 8] {
+        let mut text = format!("sql {shards} shards\nat 1s ann: run \"{TABLES}\"\n");
+        for query in QUERIES {
+            let _ = writeln!(text, "ann: run \"{query}\"");
+        }
+        let session = run_to_end(LABS, &format!("{text}end 30s\nexpect right-answers\n"));
+        let mut native = Cluster::new(Settings { shards, ..Settings::default() });
+        native.run(TABLES).expect("there are tables");
+        let ended = fact(&session).ended;
+        let ended = &ended[ended.len() - QUERIES.len()..];
+        for (query, ended) in QUERIES.into_iter().zip(ended) {
+            assert_eq!(&*ended.outcome.text, query);
+            match (&ended.outcome.came, native.run(query)) {
+                (Came::Done(reply), Ok(wanted)) => {
+                    let wanted = wanted.last().expect("a reply");
+                    assert_eq!(reply, wanted, "{shards} shards: {query}");
+                    let cost = &ended.outcome.cost;
+                    let counted = cost.sum(|share| u64::from(share.messages));
+                    assert_eq!(counted, wanted.traffic.messages, "{shards} shards: {query}");
+                    assert_eq!(cost.sum(|share| share.bytes), wanted.traffic.bytes, "{query}");
+                }
+                (Came::Refused(problem), Err(wanted)) => assert_eq!(*problem, wanted, "{query}"),
+                (came, wanted) => panic!("{shards} shards: {query}: {came:?}, not {wanted:?}"),
+            }
+        }
+        assert!(
+            session.verdicts().iter().all(|verdict| verdict.holds == Some(true)),
+            "{shards} shards"
+        );
+    }
+}
+
+#[test]
+fn a_mistake_in_sql_is_marked_at_its_place() {
+    for (line, marked, said) in [
+        ("ann: run \"select 1 frm t\"", "t", "the end of the statement"),
+        ("ann: run \"slect 1\"", "slect", "did you mean SELECT?"),
+        ("ann: run \"select 1\" \"from where\"", "where", ""),
+        ("ann: run \"select (1\"", "1", ""),
+        ("ann: run \"\"", "\"\"", "no statement"),
+        ("ann: run 5", "5", ""),
+        ("ann: run", "run", "missing"),
+    ] {
+        let text = format!("sql 2 shards\n{line}\nend 1s\n");
+        let problems = Session::open(LABS, &text).diagnostics();
+        let problem = problems.first().unwrap_or_else(|| panic!("{line} is wrong"));
+        let place = &text[problem.start as usize..problem.end as usize];
+        assert_eq!(place, marked, "{line}: {}", problem.message);
+        assert!(problem.message.contains(said), "{line}: {}", problem.message);
+    }
+}
+
+#[test]
+fn a_screen_sees_what_each_shard_and_each_step_did() {
+    let text = "sql 4 shards\nnode n3 slow 10x\nat 1s ann: run \"create table t (id int primary key, n int);\
+        insert into t select i, i from generate_series(1, 4000) as i\"\n\
+        at 2s ann: run \"select n, null from t where n > 100 order by n limit 60\"\n\
+        at 3s ann: run \"select m from t\"\nat 4s ann: run \"select n from t where id = 5\"\nend 5s\n";
+    let session = run_to_end(LABS, text);
+    let ended = fact(&session).ended;
+    let shown: Vec<StatementFact> = ended.iter().skip(2).map(StatementFact::of).collect();
+    let [all, refused, one] = shown.as_slice() else { panic!("three statements: {shown:?}") };
+
+    assert_eq!((all.fate, all.rows), (Fate::Answered, 60));
+    assert_eq!(ended[2].cells(0), ["101", "NULL"]);
+    assert!(ended[2].csv().ends_with("159,\n160,\n"));
+    let parts = all.plan.iter().flat_map(|line| &line.parts);
+    assert!(parts.map(|it| (it.at, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
+    let offered = |before| order::completions(before, &fact(&session).tables).1;
+    assert_eq!(offered("select 1; SEL"), ["select"]);
+    assert_eq!(offered("select t.i")[0], "id");
+    assert!(offered("select 'i").is_empty() && offered("select ").is_empty());
+    assert_eq!(all.columns[0], ("n".into(), true));
+    let slowest: Vec<&str> =
+        all.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
+    assert_eq!(slowest, ["n3"]);
+    let gathered = all.plan.iter().find_map(|line| line.share).expect("rows were gathered");
+    assert_eq!((gathered.rows, gathered.rows), (240, all.moved.0), "sixty of each shard");
+    let read: u64 = all.shards.iter().filter_map(|it| it.share).map(|it| it.work).sum();
+    assert_eq!(read, 4_000);
+
+    assert_eq!(refused.fate, Fate::Refused);
+    assert!(refused.said.contains("line 1: select m from t"), "{}", refused.said);
+    assert_eq!(one.shards.iter().filter(|it| it.share.is_some()).count(), 1);
+    assert!(one.shards.iter().all(|it| !it.is_slowest), "who is alone is not the slowest");
+}
+
+#[test]
+fn sql_of_several_lines_is_written_so_that_it_reads_the_same() {
+    let sql = "select id -- the key\nfrom t\n\nwhere id = 'a''b'";
+    assert_eq!(order::checked(sql), Ok(1));
+    let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", order::written("you", sql));
+    let session = run_to_end(LABS, &text);
+    let ended = fact(&session).ended;
+    assert_eq!(&*ended[0].outcome.text, "select id -- the key\nfrom t\nwhere id = 'a''b'");
+    // Double quotes end a text of the language, so others stand in their place.
+    assert_eq!(order::checked("select \"Id\" from t"), Ok(1));
+    assert_eq!(order::written("you", "select \"Id\""), "you: run \"select `Id`\"");
+    assert!(order::checked(" ").is_err());
+}
+
+fn ended(session: &Session) -> Vec<String> {
+    let told = |outcome: &Outcome| shardlab_lab_sql::tell::came(outcome);
+    fact(session).ended.iter().map(|it| told(&it.outcome)).collect()
+}
+
+#[test]
+fn a_change_that_has_begun_is_done_in_the_end() {
+    let text = "sql 3 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 5ms\n\
+        at 1s ann: run \"create table t (id int, n int); insert into t select i, 0 from generate_series(1, 300) as i\"\n\
+        at 2s ann: run \"update t set n = 1\"\nat AT crash WHO\n\
+        at 2100ms bob: run \"select sum(n) from t\"\nat 3s restart WHO\nat 4s bob: run \"select sum(n) from t\"\n\
+        end 5s\nexpect right-answers\n";
+    let (mut open, mut whole, mut none) = (0, 0, 0);
+    for who in ["n2", "gateway"] {
+        for at in (0..30).map(|at| 2_000_000 + at * 997) {
+            let text = text.replace("AT", &format!("{at}us")).replace("WHO", who);
+            let session = run_to_end(LABS, &text);
+            let said = ended(&session);
+            open += usize::from(said.iter().any(|it| it.contains("still open")));
+            assert!(
+                session.verdicts().iter().all(|it| it.holds == Some(true)),
+                "{who} at {at}: {said:?}"
+            );
+            let last = fact(&session).ended.pop().expect("it is answered");
+            let Came::Done(reply) = &last.outcome.came else { panic!("{who} at {at}: {said:?}") };
+            match reply.rows[0][0] {
+                shardlab_sql::Value::Integer(300) => whole += 1,
+                shardlab_sql::Value::Integer(0) => none += 1,
+                ref other => panic!("{who} at {at}: half a change is there: {other:?}"),
+            }
+        }
+    }
+    assert!(open > 3 && whole > 10 && none > 3, "{open} open, {whole} whole, {none} not done");
+}
+
+/// A day: statements all the time, and faults.
+const DAY: &str = "\
+network  latency 1ms..3ms
+sql      SHAPE, timeout 150ms, row 1us
+at 100ms ann: run \"create table a (id int primary key, k int, n int) shard by hash (k); create table b (id int, k int)\"
+at 200ms ann: run \"insert into a select i, i % 20, 0 from generate_series(1, 200) as i; insert into b select i, i % 20 from generate_series(1, 100) as i\"
+every 70ms  from 500ms until 9s  ann: run \"update a set n = n + 1 where k < 12\"
+every 110ms from 500ms until 9s  bob: run \"insert into b select max(id) + 1, 3 from b\"
+every 130ms from 500ms until 9s  cyd: run \"update a set k = k + 1 where id % 50 = 0\"
+every 230ms from 500ms until 9s  cyd: run \"insert into a (k, n) values (5, 5), (6, 6)\"
+every 30ms  from 500ms until 11s dan: run \"select count(*), sum(n), sum(k) from a\"
+every 40ms  from 500ms until 11s eve: run \"select sum(n) from a where k = 5\"
+every 90ms  from 500ms until 11s eve: run \"select count(*) from a join b on a.k = b.k\"
+nemesis  MIX, every 200ms..900ms, lasting 50ms..800ms, from 1s, until 9s
+at 12s   eve: run \"select count(*) from a\"
+end      13s
+expect   right-answers
+expect   unanswered(eve) >= 0
+";
+
+#[test]
+fn answers_are_right_on_bad_days() {
+    let seeds = scale::seeds(4, 1..=24);
+    let days = seeds.len() as u64;
+    let mixes = [
+        "crash pause cut lose duplicate reorder slow tear",
+        "crash",
+        "cut one-way lose",
+        "duplicate reorder slow crash",
+    ];
+    let shapes = ["4 shards", "3 shards, 2 replicas, hedge 4ms", "3 shards, 2 replicas, partial"];
+    let (mut answered, mut silent) = (0_u64, 0_u64);
+    for seed in seeds {
+        let shape = shapes[(seed % shapes.len() as u64) as usize];
+        let mix = mixes[(seed % mixes.len() as u64) as usize];
+        let text = format!("seed {seed}\n{}", DAY.replace("MIX", mix).replace("SHAPE", shape));
+        let session = run_to_end(LABS, &text);
+        let wrong: Vec<_> =
+            session.verdicts().into_iter().filter(|it| it.holds != Some(true)).collect();
+        assert!(wrong.is_empty(), "{text}\n{wrong:?}");
+        let said = ended(&session);
+        let measured = |at: usize| {
+            let measured = session.verdicts()[at].measured.replace(',', "");
+            measured.split(' ').next().and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
+        };
+        answered += measured(0);
+        silent += measured(1);
+        assert!(said.last().is_some_and(|it| it.contains("row from")), "{seed}: {said:?}");
+    }
+    assert!(
+        scale::is_replay() || answered > 300 * days && silent > 10 * days,
+        "{answered} answered, {silent} not"
+    );
+    println!("{days} days: {answered} statements answered, {silent} of one person not");
+}
+
+/// What happens besides on a day with global indexes: they are used and rebuilt, and the gateway falls too.
+const RESHAPING: &str = "\
+at 300ms ann: run \"create index by_id on a (id) global; create index by_k on b (k) global\"
+every 60ms  from 500ms until 11s fay: run \"select * from a where id in (50, 100); select count(*) from b where k = 3\"
+every 150ms from 500ms until 11s fay: run \"select n from b join a using (id) where b.id = 50\"
+every 900ms from 1s    until 9s  gus: run \"alter table a shard by ring (n); alter table b add x int default 1\"
+every 900ms from 1.4s  until 9s  gus: run \"alter table a shard by hash (k); alter table b drop x\"
+";
+
+#[test]
+fn global_indexes_and_new_keys_are_right_on_bad_days() {
+    for seed in scale::seeds(2, 1..=2) {
+        let shape = ["4 shards", "3 shards, 2 replicas"][seed as usize % 2];
+        let day = DAY
+            .replace("MIX", "crash pause cut lose duplicate reorder slow")
+            .replace("SHAPE", shape);
+        let falls =
+            format!("at {}ms crash gateway\nat 1200ms restart gateway\n", 1_000 + seed * 7 % 60);
+        let text = format!("seed {seed}\n{day}{RESHAPING}{falls}");
+        let session = run_to_end(LABS, &text);
+        let verdicts = session.verdicts();
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{text}\n{verdicts:?}");
+        assert!(ended(&session).last().is_some_and(|it| it.contains("row from")), "{seed}");
+    }
+}
+
+/// What somebody's statements came to, one after the other.
+pub(crate) fn came(session: &Session, person: &str) -> Vec<String> {
+    let ended = fact(session).ended;
+    let own = ended.iter().filter(|it| &*it.outcome.person == person);
+    own.map(|it| match &it.outcome.came {
+        Came::Done(reply) if reply.columns.is_empty() => reply.done.clone(),
+        Came::Done(reply) => {
+            let row = |row: &shardlab_sql::value::Row| {
+                let cells = row.iter().map(|it| it.shown(shardlab_sql::Dialect::Postgres));
+                cells.collect::<Vec<_>>().join(" ")
+            };
+            reply.rows.iter().map(row).collect::<Vec<_>>().join(", ")
+        }
+        Came::Refused(problem) => problem.message.clone(),
+        other => format!("{other:?}"),
+    })
+    .collect()
+}
+
+const ACCOUNTS: &str = "at 1s ann: run \"create table accounts (id int primary key, balance int) shard by range (id) at (2, 3, 4); \
+    insert into accounts values (1, 100), (2, 100), (3, 100), (4, 100)\"\n";
+
+#[test]
+fn two_people_have_transactions_side_by_side() {
+    for (level, bob, last) in [
+        ("read committed", "UPDATE 1", "120"),
+        ("repeatable read", "could not serialize access due to concurrent update", "110"),
+    ] {
+        for setting in ["1 shards", "3 shards", "3 shards, 2 replicas"] {
+            let session = run_to_end(
+                LABS,
+                &format!(
+                    "sql {setting}\n{ACCOUNTS}\
+                at 2s ann: run \"begin isolation level {level}\"\nbob: run \"begin isolation level {level}\"\n\
+                ann: run \"select balance from accounts where id = 1\"\n\
+                bob: run \"select balance from accounts where id = 1\"\n\
+                ann: run \"update accounts set balance = balance + 10 where id = 1\"\n\
+                bob: run \"update accounts set balance = balance + 10 where id = 1\"\n\
+                ann: run \"commit\"\nbob: run \"commit\"\ncarl: run \"select balance from accounts where id = 1\"\n\
+                end 20s\nexpect right-answers\n"
+                ),
+            );
+            let end = if bob == "UPDATE 1" { "COMMIT" } else { "ROLLBACK" };
+            assert_eq!(came(&session, "bob"), ["BEGIN", "100", bob, end], "{setting}, {level}");
+            assert_eq!(came(&session, "carl"), [last], "{setting}, {level}");
+            let verdicts = session.verdicts();
+            assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{setting}: {verdicts:?}");
+        }
+    }
+}
+
+#[test]
+fn a_shard_that_is_silent_ends_a_transaction_or_holds_it_up() {
+    let transfer = |trouble: &str, from: &str| {
+        run_to_end(
+            LABS,
+            &format!(
+                "sql 4 shards, timeout 300ms\n{ACCOUNTS}\
+            at 2s ann: run \"begin\"\nat 3s ann: run \"update accounts set balance = balance - id\"\n{trouble}\n\
+            at 4s ann: run \"commit\"\nat {from} bob: run \"select sum(balance) from accounts\"\nend 20s\nexpect right-answers\n"
+            ),
+        )
+    };
+    let session = transfer("", "5s");
+    assert_eq!(came(&session, "bob"), ["390"]);
+    // It has forgotten what was not prepared.
+    let session = transfer("at 3.5s crash n1\nat 3.6s restart n1", "5s");
+    let ann = came(&session, "ann");
+    assert!(ann[4].contains("was restarted"), "{ann:?}");
+    assert_eq!(came(&session, "bob"), ["400"]);
+    // It does not say that it is ready, so nothing happens.
+    let session = transfer("at 3.5s cut n1 | gateway\nat 5s heal", "6s");
+    let ann = came(&session, "ann");
+    assert!(ann[4].starts_with("Silent"), "{ann:?}");
+    assert_eq!(came(&session, "bob"), ["400"]);
+}
+
+#[test]
+fn a_replica_that_has_forgotten_a_change_speaks_for_all() {
+    for who in ["n1", "n2"] {
+        for (then, trouble) in
+            [("commit", "2.6s"), ("update accounts set balance = 0 where id = 2", "2.6s")]
+        {
+            let session = run_to_end(
+                LABS,
+                &format!(
+                    "sql 1 shards, 2 replicas, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
+                at 2s ann: run \"begin\"\nat 2.5s ann: run \"update accounts set balance = 500 where id = 1\"\n\
+                at {trouble} crash {who}\nat 2.7s restart {who}\nat 3s ann: run \"{then}\"\nat 4s ann: run \"commit\"\n\
+                at 5s bob: run \"select sum(balance) from accounts\"\nat 6s bob: run \"select sum(balance) from accounts\"\n\
+                end 8s\nexpect right-answers\n"
+                ),
+            );
+            let ann = came(&session, "ann");
+            assert!(ann.iter().any(|it| it.contains("was restarted")), "{who}, {then}: {ann:?}");
+            assert_eq!(came(&session, "bob"), ["400", "400"], "{who}, {then}: {ann:?}");
+        }
+    }
+}
+
+#[test]
+fn who_waits_for_a_key_asks_again_when_something_has_ended() {
+    let wait = |until: &str| {
+        let session = run_to_end(
+            LABS,
+            &format!(
+                "sql 2 shards, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
+            at 2s ann: run \"begin\"\nat 2.1s ann: run \"insert into accounts values (5, 0)\"\n\
+            at 2.2s bob: run \"insert into accounts values (5, 1)\"\nat {until} ann: run \"commit\"\n\
+            end 9s\nexpect right-answers\nexpect questions(bob) < 20\n"
+            ),
+        );
+        let verdicts = session.verdicts();
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{until}: {verdicts:?}");
+        let bob = came(&session, "bob");
+        assert!(bob[0].contains("already"), "{until}: {bob:?}");
+        session.events(0, u32::MAX).len()
+    };
+    // Whoever waits longer asks no more often.
+    assert_eq!(wait("3s"), wait("8s"));
+}
+
+#[test]
+fn what_a_transaction_sees_outlives_a_restart() {
+    for who in ["n1", "gateway"] {
+        let session = run_to_end(
+            LABS,
+            &format!(
+                "sql 2 shards, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
+            at 2s ann: run \"begin isolation level repeatable read\"\nat 2.2s ann: run \"select sum(balance) from accounts\"\n\
+            at 2.5s bob: run \"update accounts set balance = balance + 1\"\n\
+            at 2.6s crash {who}\nat 2.7s restart {who}\nat 3s ann: run \"select sum(balance) from accounts\"\n\
+            at 4s carl: run \"select sum(balance) from accounts\"\nend 8s\nexpect right-answers\n"
+            ),
+        );
+        let ann = came(&session, "ann");
+        let last = if who == "n1" { "400" } else { TRANSACTION_LOST };
+        assert_eq!(ann.last().map(String::as_str), Some(last), "{who}: {ann:?}");
+        assert_eq!(came(&session, "carl"), ["404"], "{who}");
+        let verdicts = session.verdicts();
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{who}: {verdicts:?}");
+    }
+}
+
+/// A day of transfers between accounts on different shards. Who was refused begins anew.
+const TRANSFERS: &str = "\
+network  latency 1ms..3ms
+sql      SHAPE, timeout 150ms, row 1us
+at 100ms ann: run \"create table a (id int primary key, n int); insert into a select i, 100 from generate_series(1, 12) as i\"
+every 90ms  from 500ms until 9s ann: run \"rollback; begin; update a set n = n - 1 where id = 1; update a set n = n + 1 where id = 2; commit\"
+every 110ms from 500ms until 9s bob: run \"rollback; begin isolation level repeatable read; update a set n = n - 2 where id = 2; update a set n = n + 2 where id = 1; commit\"
+every 130ms from 500ms until 9s cyd: run \"rollback; begin isolation level serializable; select sum(n) from a; update a set n = n - 3 where id = 3; update a set n = n + 3 where id = 1; commit\"
+every 170ms from 500ms until 9s eve: run \"update a set n = n + 1 where id in (4, 9)\"
+every 50ms  from 500ms until 9s dan: run \"select sum(n) from a where id < 4\"
+nemesis  MIX, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s
+at 12s   ann: run \"rollback\"
+at 12s   bob: run \"rollback\"
+at 12s   cyd: run \"rollback\"
+at 13s   dan: run \"select sum(n) from a where id < 4\"
+end      14s
+expect   right-answers
+expect   answer(dan) = 300
+";
+
+#[test]
+fn transfers_are_whole_on_bad_days() {
+    let seeds = scale::seeds(8, 1..=12);
+    let mixes = ["crash", "cut lose duplicate reorder", "crash pause cut slow", "slow"];
+    let shapes = ["4 shards", "3 shards, 2 replicas"];
+    for seed in seeds {
+        let shape = shapes[(seed % 2) as usize];
+        let mix = mixes[(seed / 2 % 4) as usize];
+        let text = TRANSFERS.replace("MIX", mix).replace("SHAPE", shape);
+        let text = format!("seed {seed}\n{text}");
+        let session = run_to_end(LABS, &text);
+        let verdicts = session.verdicts();
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{text}\n{verdicts:?}");
+    }
+}
+
+/// A day on which some people have transactions with whatever statements, while `mix` happens.
+fn day_of_sessions(seed: u64, prepares: bool) -> String {
+    let mut rng = Rng::derive(seed, 21);
+    let mixes = ["slow", "crash", "cut lose duplicate reorder", "crash pause cut slow"];
+    let shapes = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
+    let (mix, shape) = (mixes[rng.below(4) as usize], shapes[rng.below(4) as usize]);
+    let is_linked = rng.chance(500_000);
+    let rules = concurrent::RULES[rng.below(4) as usize];
+    let tables = match is_linked {
+        true => format!("{} {}", concurrent::TABLE, concurrent::CHILDREN.replace("RULES", rules)),
+        false => concurrent::TABLE.to_owned(),
+    };
+    let tables =
+        if seed.is_multiple_of(3) { concurrent::with_global_indexes(&tables) } else { tables };
+    let tables = tables.replace('\n', " ");
+    let mut text = format!(
+        "seed {seed}\nnetwork latency 1ms..3ms\nsql {shape}, timeout 150ms\nat 100ms ann: run \"{tables}\"\n\
+        nemesis {mix}, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s\n"
+    );
+    for person in ["ann", "bob", "cyd"] {
+        let (mut at, mut is_open) = (500, false);
+        while at < 9_500 {
+            let levels = ["read committed", "repeatable read", "serializable"];
+            let line = match rng.below(12) {
+                4..7 if prepares && is_open => format!("prepare transaction 'p{}'", rng.below(2)),
+                4..8 if prepares && !is_open => format!(
+                    "{} prepared 'p{}'",
+                    ["commit", "rollback"][rng.below(2) as usize],
+                    rng.below(2)
+                ),
+                8 if prepares && !is_open => {
+                    "begin isolation level serializable read only deferrable".to_owned()
+                }
+                0..3 if !is_open => {
+                    format!("begin isolation level {}", levels[rng.below(3) as usize])
+                }
+                0 => "commit".to_owned(),
+                1 => "rollback".to_owned(),
+                2 if is_open => format!("savepoint s{}", rng.below(2)),
+                3 if is_open => format!("rollback to s{}", rng.below(2)),
+                _ if is_linked => concurrent::linked(&mut rng),
+                _ => concurrent::statement(&mut rng),
+            };
+            is_open = !matches!(&*line, "commit" | "rollback")
+                && !line.starts_with("prepare")
+                && (is_open || line.starts_with("begin"));
+            let _ = writeln!(text, "at {at}ms {person}: run \"{line}\"");
+            at += rng.between(10, 300);
+        }
+        let _ = writeln!(text, "at 12s {person}: run \"rollback\"");
+    }
+    if prepares {
+        text += "every 310ms from 1s until 12s eve: run \"commit prepared 'p0'\"\n\
+            every 430ms from 1s until 12s fay: run \"rollback prepared 'p1'\"\n";
+    }
+    text + "at 13s dan: run \"select * from test\"\nend 14s\nexpect right-answers\n"
+}
+
+#[test]
+fn sessions_are_right_on_bad_days() {
+    let seeds = scale::seeds(8, 1..=40);
+    let mut wrong = Vec::new();
+    // On day 441 statements found locks free that a transaction was still letting go.
+    for seed in seeds.into_iter().chain([441]) {
+        let text = day_of_sessions(seed, seed % 4 == 1);
+        let session = run_to_end(LABS, &text);
+        let verdicts = session.verdicts();
+        let last = came(&session, "dan");
+        let is_answered = last.len() == 1 && !last[0].contains("Silent");
+        if !is_answered || verdicts.iter().any(|it| it.holds != Some(true)) {
+            wrong.push(format!("{text}\n{last:?}\n{verdicts:?}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{} seeds fail, first: {}", wrong.len(), wrong[0]);
+}
+
+#[test]
+fn a_statement_without_a_transaction_is_seen_to_wait() {
+    let session = run_to_end(
+        LABS,
+        &format!(
+            "sql 4 shards\n{ACCOUNTS}at 2s ann: run \"begin; update accounts set id = id\"\n\
+        at 3s bob: run \"delete from accounts\"\nend 4s"
+        ),
+    );
+    assert_eq!(fact(&session).open, ["ann is in a transaction", "bob waits for ann"]);
+}
+
+#[test]
+fn nobody_inherits_the_options_of_a_session_that_ended_with_its_gateway() {
+    let session = run_to_end(
+        LABS,
+        &format!(
+            "sql 4 shards\n{ACCOUNTS}at 2s ann: run \"set scatter = off\"\n\
+        at 3s crash gateway\nat 4s restart gateway\nat 5s bob: run \"select count(*) from accounts\"\nend 6s"
+        ),
+    );
+    assert_eq!(came(&session, "bob"), ["4"]);
+}
+
+thread_local! {
+    static WATCHED: Cell<u32> = const { Cell::new(0) };
+}
+
+/// Each row takes a microsecond.
+static IMPATIENT: Patience = Patience::new(|rows| {
+    WATCHED.set(WATCHED.get() + rows);
+    WATCHED.get() / 1_000
+});
+
+#[test]
+fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
+    let session = run_to_end(
+        LABS,
+        "sql 3 shards, 2 replicas\n\
+        ann: run \"create table t (id int) shard by hash (id); insert into t select * from generate_series(1, 600)\"\n\
+        at 1s bob: run \"begin; delete from t where id > 100\"\n\
+        at 2s crash n2\n\
+        end 3s",
+    );
+    // The shard that falls forgets what bob has changed.
+    let mut before = session.clone();
+    before.seek(shardlab_base::Time(1_900_000));
+    let tried = |person, text| {
+        WATCHED.set(0);
+        let session = if person == "bob" { &before } else { &session };
+        let view = session.views::<Process>().next().expect("there is a gateway");
+        IMPATIENT.begin();
+        let came = rehearse(view, (person, text), &IMPATIENT);
+        assert_eq!(IMPATIENT.end(), WATCHED.get() > patience::ROWS, "{text}");
+        (came.as_ref().map(said), WATCHED.get())
+    };
+    let says = |person, text| tried(person, text).0;
+    // All rows are there once, those of a node that is off too, and each sees what their transaction does.
+    assert_eq!(says("ann", "select count(*) from t").as_deref(), Some("600"));
+    assert_eq!(says("bob", "select count(*) from t").as_deref(), Some("100"));
+    assert_eq!(says("ann", "delete from t where id = 200"), None, "it would wait for bob");
+    assert_eq!(
+        says("new", "insert into t values (0); select min(id) from t").as_deref(),
+        Some("0")
+    );
+    assert_eq!(says("new", "select min(id) from t").as_deref(), Some("1"), "the run has changed");
+    let (count, rows) = tried("ann", "select count(*) from t a, t b where a.id <> b.id");
+    assert_eq!(count.as_deref(), Some("359400"));
+    assert!((200_000..600_000).contains(&rows), "{rows} rows were told of");
+    // On shards, at the gateway, and round after round.
+    for endless in [
+        "select count(*) from t a, t b, t c where a.id <> b.id + c.id and c.id < 300",
+        "select count(*) from generate_series(1, 150000000)",
+        "with recursive r (n) as (select 1 union all select n + i from r, generate_series(1, 900) i where (n + i) % 900 = 0) select count(*) from r",
+    ] {
+        let (words, rows) = tried("ann", endless);
+        assert_eq!(words.as_deref(), Some("stopped: nobody waits for this any more"), "{endless}");
+        assert!(rows < patience::ROWS + 500_000, "{endless} went on for {rows} rows");
+    }
+}
+
+#[test]
+fn a_statement_at_the_very_end_is_told_that_no_answer_comes() {
+    let told = |end| {
+        Session::open(LABS, &format!("sql 2 shards\nann: run \"select 1\"\nend {end}\n"))
+            .diagnostics()
+    };
+    assert!(
+        matches!(&told("1s")[..], [it] if it.mild && it.message.contains("no answer will come"))
+    );
+    assert_eq!(told("2s"), []);
+}

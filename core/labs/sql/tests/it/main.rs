@@ -1,0 +1,17 @@
+//! Integration tests of `shardlab-lab-sql`.
+
+mod atomicity;
+mod cluster;
+mod execution_budget;
+mod plan_faults;
+mod prepared;
+
+use shardlab_runtime::lab::Registry;
+use shardlab_testkit::bugs;
+
+static LABS: Registry = Registry::new(&[&shardlab_lab_sql::LAB]);
+
+#[test]
+fn every_planted_bug_has_a_pinned_failing_case() {
+    bugs::assert_all_pinned(LABS, env!("CARGO_MANIFEST_DIR"));
+}

@@ -1,0 +1,40 @@
+//! Property tests of vertical partitioning.
+
+use proptest::prelude::*;
+use shardlab_placement::column::{Query, Reach, Table};
+use shardlab_test_scale as scale;
+
+fn table() -> impl Strategy<Value = Table> {
+    let bytes = prop_oneof![0..100_u64, 1_000..100_000_u64, Just(u64::MAX)];
+    (prop::collection::vec(bytes, 0..12), 0..1_000_000_u64, 0..70_000_u64, 0..100_u64)
+        .prop_map(|(columns, rows, page, header)| Table { columns, rows, page, header })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(scale::count(128, 1_000) as u32))]
+
+    #[test]
+    fn one_group_is_never_dearer_than_the_whole(
+        table in table(), chosen in prop::collection::btree_set(0..14_usize, 0..6), scan in any::<bool>(),
+    ) {
+        let chosen: Vec<usize> = chosen.into_iter().collect();
+        let reach = if scan { Reach::Scan } else { Reach::Row };
+        let query = Query { columns: chosen.clone(), reach, share: 1_000_000 };
+        let rest = (0..table.columns.len()).filter(|at| !chosen.contains(at)).collect();
+        let groups = vec![chosen, rest];
+        let (before, after) = (table.read(&table.whole(), &query), table.read(&groups, &query));
+        prop_assert!(after <= before || table.columns.is_empty(), "{after} after {before}");
+        prop_assert_eq!(table.mean(&groups, &[query]), after);
+    }
+
+    #[test]
+    fn a_query_of_every_group_reads_them_all(table in table(), at in 0..12_usize) {
+        let all: Vec<usize> = (0..table.columns.len()).collect();
+        let (left, right) = all.split_at(at.min(all.len()));
+        let groups = vec![left.to_vec(), right.to_vec()];
+        let query = Query { columns: all.clone(), reach: Reach::Scan, share: 1 };
+        let needed: Vec<usize> = table.needed(&groups, &query);
+        let each = needed.iter().map(|group| table.stored(&groups[*group..=*group]));
+        prop_assert_eq!(table.read(&groups, &query), each.fold(0, u64::saturating_add));
+    }
+}

@@ -1,0 +1,5 @@
+//! Integration tests of `shardlab-placement`.
+
+mod columns;
+mod properties;
+mod theory;

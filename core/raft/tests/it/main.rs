@@ -1,0 +1,3 @@
+//! Integration tests of `shardlab-raft`.
+
+mod swarm;

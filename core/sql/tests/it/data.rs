@@ -1,0 +1,59 @@
+//! CSV errors, random distributions and approximate aggregates.
+
+use shardlab_testkit_sql::{cluster, reply, rows};
+
+#[test]
+fn a_broken_record_is_named_by_its_line_and_nothing_is_loaded() {
+    let mut cluster = cluster(3, "create table t (id int not null, note text)");
+    for (record, why) in
+        [("x,a", "id: "), ("2", "2 values"), ("2,\"a", "a quote"), (",a", "id must")]
+    {
+        let copy =
+            format!("copy t from csv header $$id,note\r\n1,\"two\nlines\"\r\n{record}\n3,c$$");
+        let message = cluster.run(&copy).expect_err(record).message.clone();
+        assert!(message.starts_with(&format!("line 4 of the CSV: {why}")), "{message}");
+    }
+    assert_eq!(rows(&mut cluster, "select count(*) from t"), ["0"]);
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "results are compared with a tolerance")]
+fn draws_follow_their_distributions() {
+    for (draw, skew) in [
+        ("uniform(i, 1, 20)", 0.0),
+        ("zipf(i, 20, 0.5)", 0.5),
+        ("zipf(i, 20, 1)", 1.0),
+        ("zipf(i, 20, 2)", 2.0),
+    ] {
+        let query = format!(
+            "select count(*) from generate_series(1, 20000) as i group by {draw} order by {draw}"
+        );
+        let counts = rows(&mut cluster(1, ""), &query);
+        assert_eq!(counts.len(), 20, "{draw}");
+        let weights = (1..=20).map(|rank| f64::from(rank).powf(-skew));
+        let each = 20_000.0 / weights.clone().sum::<f64>();
+        let off = |(count, weight): (&String, f64)| {
+            (count.parse::<f64>().expect(count) - weight * each).powi(2) / (weight * each)
+        };
+        // Chi-squared with 19 degrees of freedom is above this once in a thousand times.
+        assert!(counts.iter().zip(weights).map(off).sum::<f64>() < 43.8, "{draw}: {counts:?}");
+    }
+}
+
+#[test]
+fn a_sketch_is_near_and_the_same_on_any_shards() {
+    for count in [0_u32, 1, 40, 3_000, 20_000] {
+        let table = format!(
+            "create table t as select i, 'v' || i / 2 as v from generate_series(0, 2 * {count} - 1) as i"
+        );
+        let query = "select approx_count_distinct(v) from t";
+        let (one, mut many) = (rows(&mut cluster(1, &table), query), cluster(7, &table));
+        assert_eq!(rows(&mut many, query), one);
+        assert!(reply(&mut many, query).traffic.bytes < 7 * 4_200);
+        // Three standard errors.
+        assert!(
+            one[0].parse::<u32>().is_ok_and(|it| it.abs_diff(count) <= count / 20),
+            "{one:?} for {count}"
+        );
+    }
+}

@@ -1,0 +1,190 @@
+//! Mutated statements never cause a panic or an internal error.
+
+use shardlab_base::Rng;
+use shardlab_sql::{Cluster, Dialect, Settings};
+use shardlab_test_scale as scale;
+use shardlab_testkit_sql::{cluster, random, typed};
+
+fn inputs() -> u64 {
+    scale::count(1_000, 4_000)
+}
+
+/// Pieces that garbage is made of, besides those of real queries.
+const PIECES: [&str; 40] = [
+    "(",
+    ")",
+    ",",
+    ";",
+    "'",
+    "\"",
+    "--",
+    "/*",
+    "*/",
+    "$$",
+    "$1",
+    "::",
+    "NOT",
+    "NULL",
+    "SELECT",
+    "FROM",
+    "WHERE",
+    "x'0",
+    "1e999",
+    "9223372036854775808",
+    "-",
+    "é",
+    "\u{0}",
+    "🦀",
+    "CASE",
+    "END",
+    "OVER",
+    "GROUP BY",
+    "ORDER BY",
+    "LIMIT",
+    "IN",
+    "IS",
+    "DISTINCT",
+    "UNION",
+    "VALUES",
+    "*",
+    "t1",
+    "0",
+    "%",
+    "||",
+];
+
+#[test]
+fn garbage_brings_nothing_down() {
+    let mut rng = Rng::derive(4, 4);
+    let mut questions = random::Questions::new(99);
+    let mut clusters = [Dialect::Sqlite, Dialect::Postgres].map(|dialect| {
+        Cluster::new(Settings { shards: 3, dialect, work: 100_000, ..Settings::default() })
+    });
+    for statement in questions.tables() {
+        for cluster in &mut clusters {
+            assert_eq!(cluster.run(&statement).err(), None, "{statement}");
+        }
+    }
+    let (mut done, mut refused) = (0, 0);
+    for _ in 0..inputs() {
+        let question = questions.question().sql;
+        let mut pieces: Vec<&str> = question.split_inclusive([' ', '(', ',']).collect();
+        let is_operand =
+            |piece: &&str| piece.starts_with(|sign: char| sign == 'x' || sign.is_ascii_digit());
+        for _ in 0..=rng.below(2) {
+            let (one, other) =
+                (rng.below(pieces.len() as u64) as usize, rng.below(pieces.len() as u64) as usize);
+            match rng.below(12) {
+                0 => pieces.swap(one, other),
+                1 if pieces.len() > 1 => drop(pieces.remove(one)),
+                2 => pieces.insert(one, pieces[other]),
+                3 => pieces.insert(one, PIECES[rng.below(PIECES.len() as u64) as usize]),
+                // What is still a query gets further than the parser.
+                _ if is_operand(&pieces[one]) && is_operand(&pieces[other]) => {
+                    pieces.swap(one, other);
+                }
+                _ => {}
+            }
+        }
+        let text = pieces.concat();
+        for cluster in &mut clusters {
+            match cluster.run(&text) {
+                Ok(_) => done += 1,
+                Err(problem) => {
+                    assert!(!problem.shown(&text).contains("planner has lost"), "{text}");
+                    refused += 1;
+                }
+            }
+        }
+    }
+    // If all were refused by the parser, nothing else was tried.
+    assert!(done > inputs() / 8 && refused > inputs() / 8, "{done} done, {refused} refused");
+}
+
+/// Statements that the generators do not make.
+const OTHERS: [&str; 9] = [
+    "create unique index i on t1 ( a , s ) where 6 / b > 1 global",
+    "alter table t2 shard by ( a , b ) colocate with t1",
+    "alter table t1 drop column b",
+    "alter table t1 add column c int default 1 check ( c > a )",
+    "begin isolation level serializable read only deferrable",
+    "begin ; delete from t1 where a = 1 ; prepare transaction 'x'",
+    "commit prepared 'x'",
+    "rollback prepared 'x'",
+    "select timestamp with time zone '9999-12-31 23:00 -0é' , timestamptz '0001-01-01 00:00 +15'",
+];
+
+#[test]
+fn broken_changes_and_schemas_bring_nothing_down() {
+    let (mut done, mut refused) = (0, 0);
+    for seed in 0..inputs() / 100 {
+        let mut made = typed::Statements::new(seed);
+        let mut cluster = cluster(5, "set semi_join = on; set eager_aggregate = on");
+        typed::TABLES.map(|it| made.table(it)).concat().iter().for_each(|it| drop(cluster.run(it)));
+        for at in 0..40 {
+            let text = match at % 4 {
+                0 => format!("rollback; alter table t1 shard by {}", made.one(&typed::SHARDINGS)),
+                1 => made.one(&OTHERS).to_owned(),
+                2 => made.change(),
+                _ => made.question().sql,
+            };
+            let mut pieces: Vec<&str> = text.split_inclusive([' ', '(', ',']).collect();
+            let at = made.one(&(0..pieces.len()).collect::<Vec<_>>());
+            let others = [pieces[at], "", made.one(&pieces), made.one(&PIECES)];
+            pieces[at] = made.one(&others);
+            let text = pieces.concat();
+            match cluster.run(&text) {
+                Ok(_) => done += 1,
+                Err(problem) => {
+                    assert!(!problem.shown(&text).contains("planner has lost"), "{text}");
+                    refused += 1;
+                }
+            }
+        }
+    }
+    assert!(done > inputs() / 20 && refused > inputs() / 20, "{done} done, {refused} refused");
+}
+
+#[test]
+fn shuffled_definitions_bring_nothing_down() {
+    let texts = [
+        "alter table t add column c int default 1 check ( c > b )",
+        "alter table t drop column a",
+        "alter table t shard by hash ( b ) using vitess_hash",
+        "alter table t shard by reference",
+        "create unique index i on t ( b , a ) global async",
+        "create index j on t ( a ) global",
+        "drop index j",
+        "refresh index i",
+        "copy t ( a , b ) from csv '1,2'",
+        "update t set b = zipf ( a , 9223372036854775807 , 0 ) % 9 where a = 1",
+        "explain ( analyze , format json ) select stddev ( a ) , approx_count_distinct ( b ) from t where b = 2",
+        "select var_pop ( a ) over ( ) , uniform ( b , -9223372036854775808 , 1 ) from t where a = null",
+        "set join_strategy = lookup",
+    ];
+    let words: Vec<&str> = texts.iter().flat_map(|it| it.split(' ')).collect();
+    let (mut rng, mut done) = (Rng::derive(16, 1), 0);
+    let mut below = |count: usize| rng.below(count as u64) as usize;
+    for _ in 0..inputs() / 20 {
+        let mut cluster = cluster(
+            3,
+            "create table t (id serial primary key, a int, b int); insert into t values (1, 1, 0)",
+        );
+        for _ in 0..20 {
+            let mut text: Vec<&str> = texts[below(texts.len())].split(' ').collect();
+            let at = below(2 * text.len());
+            if let Some(word) = text.get_mut(at) {
+                *word = if word.len() == 1 {
+                    ["a", "b", "c", "id"][below(4)]
+                } else {
+                    words[below(words.len())]
+                };
+            }
+            match cluster.run(&text.join(" ")) {
+                Ok(_) => done += 1,
+                Err(problem) => assert!(!problem.message.contains("has no table"), "{text:?}"),
+            }
+        }
+    }
+    assert!(done > inputs() / 4, "{done}");
+}

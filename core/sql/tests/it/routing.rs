@@ -1,0 +1,149 @@
+//! Statement routing: global indexes, lookups, forced joins, strict mode and resharding.
+
+use shardlab_sql::gateway::SCATTERS;
+use shardlab_sql::parse::parse;
+use shardlab_sql::spread::JoinStrategy;
+use shardlab_sql::{Cluster, Dialect, Progress, Settings};
+use shardlab_testkit_sql::{cluster, reply, rows};
+
+const SHOP: &str = "create table users (id int primary key, email text, age int);
+    create table orders (id int primary key, buyer int);
+    insert into users select i, 'u' || i, i % 50 from generate_series(1, 400) as i;
+    insert into orders select i, i * 7 % 400 + 1 from generate_series(1, 800) as i";
+
+fn requests(cluster: &mut Cluster, text: &str) -> u64 {
+    reply(cluster, text).traffic.messages / 2
+}
+
+fn start(cluster: &mut Cluster, session: u32, text: &str) -> Progress {
+    cluster.start(session, &parse(text, Dialect::Postgres).expect(text)[0].0)
+}
+
+#[test]
+fn a_global_index_spares_the_scatter_and_costs_a_write() {
+    let mut shop = cluster(16, SHOP);
+    let find = "select id from users where email = 'u7'";
+    assert_eq!(requests(&mut shop, find), 16);
+    reply(&mut shop, "create unique index by_email on users (email) global");
+    assert_eq!((requests(&mut shop, find), rows(&mut shop, find)), (2, vec!["7".into()]));
+    let nobody = "select count(*) from users where email = 'x'";
+    assert_eq!((requests(&mut shop, nobody), rows(&mut shop, nobody)), (1, vec!["0".into()]));
+    // Two keys are checked, then the row and its entry are written.
+    assert_eq!(requests(&mut shop, "insert into users values (401, 'x', 1)"), 4);
+    assert!(shop.run("insert into users values (402, 'x', 1)").is_err());
+    assert!(shop.run("create unique index by_age on users (age) global").is_err());
+    assert!(shop.run("create table by_email (a int)").is_err());
+}
+
+#[test]
+fn an_async_index_has_what_was_committed_before_its_refresh() {
+    let mut shop = cluster(4, SHOP);
+    reply(&mut shop, "create unique index by_email on users (email) global async;
+        insert into users values (401, 'x', 1); insert into users values (402, 'x', 1);
+        begin; update users set email = 'y' where id = 1; savepoint s; delete from users where id = 2; rollback to s; commit;
+        begin; delete from users where id = 3; rollback;
+        update users set email = 'z' where id = 1");
+    let find = "select id from users where email in ('x', 'y', 'z', 'u1', 'u2', 'u3') order by 1";
+    assert_eq!(rows(&mut shop, find), ["2", "3"]);
+    reply(&mut shop, "refresh index by_email");
+    assert_eq!(rows(&mut shop, find), ["1", "2", "3", "401", "402"]);
+    reply(&mut shop, "insert into users values (403, 'u1', 1), (404, 'y', 1)");
+    assert!(shop.run("insert into users values (405, 'z', 1)").is_err());
+    assert!(shop.run("alter table users shard by reference").is_err());
+}
+
+#[test]
+fn an_update_that_waited_follows_its_row_to_another_shard() {
+    let mut shop = cluster(16, SHOP);
+    reply(
+        &mut shop,
+        "create index by_email on users (email) global; begin; update users set id = 1000 where id = 7",
+    );
+    assert_eq!(
+        start(&mut shop, 1, "update users set age = 99 where email = 'u7'"),
+        Progress::Waits
+    );
+    reply(&mut shop, "commit");
+    assert!(shop.go_on().is_some());
+    assert_eq!(rows(&mut shop, "select id from users where age = 99"), ["1000"]);
+}
+
+#[test]
+fn forced_joins_take_different_ways_to_one_answer() {
+    let (mut shop, mut costs) = (cluster(8, SHOP), Vec::new());
+    let join = "select email from orders o join users u on u.id = o.buyer where o.id = 3";
+    for (word, _) in JoinStrategy::ALL {
+        assert_eq!(rows(&mut shop, &format!("set join_strategy to '{word}'; {join}")), ["u22"]);
+        let traffic = reply(&mut shop, join).traffic;
+        costs.push((traffic.messages / 2, traffic.rows));
+    }
+    assert_eq!(costs, [(2, 3), (9, 401), (9, 10), (9, 3), (17, 803), (2, 3)]);
+}
+
+#[test]
+fn strict_mode_refuses_the_scatters_of_one_session() {
+    let mut shop = cluster(8, SHOP);
+    reply(
+        &mut shop,
+        "set scatter = off; select * from users u join orders o using (id) where o.id = 3; explain table users",
+    );
+    for text in
+        ["table users", "delete from users where age = 1", "select (select max(age) from users)"]
+    {
+        assert_eq!(shop.run(text).expect_err(text).message, SCATTERS);
+        assert!(matches!(start(&mut shop, 1, text), Progress::Done(Ok(it)) if it.traffic.scatters));
+    }
+    reply(
+        &mut shop,
+        "create index by_age on users (age) global; delete from users where age = 2; reset scatter; table users",
+    );
+}
+
+#[test]
+fn conditions_reach_the_shards_that_they_are_about() {
+    let mut shop = cluster(8, SHOP);
+    assert_eq!(
+        requests(
+            &mut shop,
+            "select * from orders o, users u where u.id = o.buyer and o.buyer = 22 and o.id = 3"
+        ),
+        2
+    );
+    for text in [
+        "select count(*) from orders o, users u where u.id = buyer and age = 1 or u.id = buyer and o.id = 2",
+        "select count(*) from users u where age > (select count(*) from orders where buyer = u.id)",
+    ] {
+        // All pairs would be 320,000.
+        let mut frugal = Cluster::new(Settings { work: 10_000, ..Settings::default() });
+        reply(&mut frugal, &format!("{SHOP}; {text}"));
+    }
+    reply(&mut shop, "alter table users shard by range (age) at (10, 20)");
+    assert_eq!(shop.gateway().sizes("users"), Some(&[80, 80, 240, 0, 0, 0, 0, 0][..]));
+    assert_eq!(requests(&mut shop, "select * from users where age >= 10 and age < 20"), 1);
+}
+
+#[test]
+fn analyze_names_the_shards_that_the_plan_named() {
+    let mut shop =
+        cluster(4, &format!("{SHOP}; alter table users shard by range (age) at (10, 20, 30)"));
+    let query = "select id from users where age between 15 and 21 and email <> '\"\\\n'";
+    let text = rows(&mut shop, &format!("explain analyze {query}"));
+    assert!(
+        text[0].ends_with("from n2, n3 (2 of 4); actual: 56 rows, 40 from n2, 16 from n3"),
+        "{text:?}"
+    );
+    let json = rows(&mut shop, &format!("explain (analyze, format json) {query}")).concat();
+    let json: serde_json::Value = serde_json::from_str(&json).expect(&json);
+    assert_eq!(json["rows"], 56);
+    assert_eq!(
+        json["plan"][0]["actual"][1],
+        serde_json::json!({"shard": "n3", "rows": 16, "bytes": 224})
+    );
+}
+
+#[test]
+fn rows_stay_apart_when_their_serial_key_is_dropped() {
+    let text = "create table t (id serial primary key, a int) shard by hash (a); insert into t (a) values (7);
+        update t set id = 2; alter table t drop id; insert into t values (7)";
+    assert_eq!(rows(&mut cluster(3, text), "table t"), ["7", "7"]);
+}

@@ -1,0 +1,147 @@
+//! Pruning and co-location with composite keys, subpartitions, partial indexes and rewrites.
+
+use shardlab_sql::Cluster;
+use shardlab_sql::adopt::adopt;
+use shardlab_testkit_sql::{cluster, reply, rows};
+
+/// Six shards with a table of all pairs of digits.
+fn grid(by: &str) -> Cluster {
+    cluster(
+        6,
+        &format!(
+            "create table t (a int, b int, n int, primary key (a, b)) shard by {by};
+        insert into t select i / 10, i % 10, i from generate_series(0, 99) as i"
+        ),
+    )
+}
+
+const RANGES: &str = "range (a, b) at ((2), (4, 3), (4, 7), (5), (8))";
+const LEVELS: &str = "list (a) in ((0, 1), (2)) subpartition by hash (b) subpartitions 2";
+
+#[test]
+fn conditions_spare_the_shards_that_they_can() {
+    for (by, filter, count, shards) in [
+        ("hash (a, b)", "b = 2 and a = 1", 1, 1),
+        ("hash (a, b)", "(a, b) = (1, 2)", 1, 1),
+        ("hash (a, b)", "a = 1", 10, 6),
+        ("hash (a, b)", "a = 1 and b = null::int", 0, 0),
+        (RANGES, "a = 3", 10, 1),
+        (RANGES, "a = 4", 10, 3),
+        (RANGES, "a = 4 and b < 7", 7, 2),
+        (RANGES, "a = 4 and b >= 7", 3, 1),
+        (RANGES, "a < 2", 20, 1),
+        (RANGES, "a in (4, 9) and b = 5", 2, 2),
+        (RANGES, "a = 4 and b = 0 or a = 4 and b = 9", 2, 2),
+        (RANGES, "b = 5", 10, 6),
+        (LEVELS, "a = 2", 10, 2),
+        (LEVELS, "b = 2", 10, 3),
+        (LEVELS, "a in (0, 1) and b = 2", 2, 1),
+    ] {
+        let mut cluster = grid(by);
+        // A plan that is remembered must not keep its shards.
+        reply(&mut cluster, "select n from t where a = 9");
+        let found = reply(&mut cluster, &format!("select n from t where {filter}"));
+        assert_eq!(
+            (found.rows.len(), found.traffic.messages / 2),
+            (count, shards),
+            "{by}: {filter}"
+        );
+    }
+}
+
+#[test]
+fn colocated_tables_are_joined_in_place_on_the_whole_key() {
+    for by in ["hash (a, b)", "ring (a, b)", RANGES, LEVELS] {
+        let mut cluster = grid(by);
+        reply(
+            &mut cluster,
+            "create table u (y bigint, x int) shard by (x, y) colocate with t; insert into u select b, a from t",
+        );
+        assert_eq!(cluster.gateway().sizes("t"), cluster.gateway().sizes("u"));
+        let mut moved =
+            |rest| reply(&mut cluster, &format!("select count(*) from t {rest}")).traffic.rows;
+        assert_eq!(moved("join u on a = x and y = b"), 6, "{by}");
+        assert_eq!(moved("where exists (select 1 from u where a = x and y = b)"), 6, "{by}");
+        assert!(
+            moved("join u on a = y and b = x") >= 200 && moved("join u on a = x") >= 200,
+            "{by}"
+        );
+    }
+}
+
+#[test]
+fn keys_that_make_no_sense_are_refused() {
+    for (by, said) in [
+        ("(x) colocate with t", "does not match HASH (a, b) of t"),
+        ("(x, s) colocate with t", "does not match"),
+        ("list (x, s) in ((1))", "one column"),
+        ("range (x, s) at ((1, 'a', 2))", "more values"),
+        ("range (x, s) at ((1, 'a'), (1))", "must be above"),
+        ("hash (x) subpartition by hash (s) subpartitions 0", "1 to 4096"),
+        ("reference subpartition by hash (s) subpartitions 2", "both levels"),
+        ("hash (x, s); alter table u drop s", "is the shard key"),
+    ] {
+        let problem = grid("hash (a, b)")
+            .run(&format!("create table u (x int, s text) shard by {by}"))
+            .expect_err(by);
+        assert!(problem.message.contains(said), "{by}: {}", problem.message);
+    }
+}
+
+#[test]
+fn a_partial_index_is_read_only_if_it_has_all_rows_of_a_query() {
+    let mut cluster = grid("hash (a)");
+    reply(
+        &mut cluster,
+        "create index few on t (n) where b = 3; create index half on t (n) where n / 2.0 = 2",
+    );
+    for (filter, count, read) in
+        [("b = 3", 10, 10), ("b = 4", 10, 100), ("b = 3 and n = 13", 1, 1), ("n / 2 = 2", 2, 100)]
+    {
+        cluster.work = 0;
+        let found = rows(&mut cluster, &format!("select n from t where {filter}"));
+        assert_eq!((found.len(), cluster.work), (count, read), "{filter}");
+    }
+    reply(&mut cluster, "create index one on t (n) where n = 5; select a from t where n = 5");
+    assert_eq!(rows(&mut cluster, "select a from t where n = 16"), ["1"]);
+}
+
+#[test]
+fn a_dump_keeps_its_partial_indexes_and_zones() {
+    let adopted = adopt(
+        "CREATE TABLE public.u (mail text, gone timestamp with time zone);
+        CREATE UNIQUE INDEX live ON public.u USING btree (mail) WHERE (gone IS NULL);",
+    );
+    assert!(adopted.left.is_empty(), "{:?}", adopted.left);
+    let mut cluster = cluster(3, &adopted.text);
+    let insert = "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning gone";
+    assert_eq!(rows(&mut cluster, insert), ["2024-01-01 00:00:00+00", ""]);
+    assert!(cluster.run(insert).is_err());
+}
+
+#[test]
+fn rewrites_move_fewer_rows() {
+    let mut tables = grid("hash (n)");
+    reply(
+        &mut tables,
+        "create table o (id int, n int); insert into o select i, i % 20 from generate_series(1, 3000) as i",
+    );
+    for (option, sql) in [
+        (
+            "eager_aggregate",
+            "select a, count(*), avg(id) from t join o using (n) group by a order by a",
+        ),
+        ("semi_join", "select count(*) from t where exists (select 1 from o where o.n = t.n)"),
+        ("semi_join", "select count(*) from t where not exists (select 1 from o where o.n = t.n)"),
+    ] {
+        let [off, on] =
+            ["off", "on"].map(|it| reply(&mut tables, &format!("set {option} = {it}; {sql}")));
+        assert_eq!(off.rows, on.rows, "{sql}");
+        assert!(
+            on.traffic.rows * 3 < off.traffic.rows,
+            "{sql}: {:?}, {:?}",
+            on.traffic,
+            off.traffic
+        );
+    }
+}

@@ -1,0 +1,153 @@
+//! Controls how much work randomized tests do.
+//!
+//! | `SHARDLAB_TEST_SCALE` | Meaning |
+//! | --- | --- |
+//! | unset or `quick` | A few seeds per sweep, for the edit-test loop. |
+//! | `full` | The counts of the full tier. |
+//! | a whole number | That multiple of `full`, for soak runs. |
+//!
+//! `SHARDLAB_TEST_SEED=7` restricts sweeps to one seed, to replay a failure.
+//!
+//! This crate has no dependencies, so foundation crates can use it without building the runtime.
+
+use std::num::NonZero;
+use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{env, panic, thread};
+
+/// Distance between the seeds of a quick sweep.
+///
+/// Generators choose configurations by both `seed % n` and `seed / n`, and consecutive seeds would
+/// vary only the former. This prime is 1 modulo 2 to 6, so small remainders still cycle.
+const QUICK_STRIDE: usize = 61;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scale {
+    Quick,
+    Full { multiple: u64 },
+}
+
+impl Scale {
+    fn from_env() -> Self {
+        let value = env::var("SHARDLAB_TEST_SCALE").unwrap_or_default();
+        Self::parse(&value).unwrap_or_else(|| {
+            panic!(
+                "SHARDLAB_TEST_SCALE: expected `quick`, `full` or an integer > 0, found `{value}`"
+            )
+        })
+    }
+
+    fn parse(value: &str) -> Option<Self> {
+        match value {
+            "" | "quick" => Some(Self::Quick),
+            "full" => Some(Self::Full { multiple: 1 }),
+            _ => Some(Self::Full { multiple: value.parse::<NonZero<u64>>().ok()?.get() }),
+        }
+    }
+
+    fn seeds(self, quick: usize, full: RangeInclusive<u64>) -> Vec<u64> {
+        let (first, len) = (*full.start(), full.end() - full.start() + 1);
+        match self {
+            Self::Quick => {
+                let stride = if len.is_multiple_of(QUICK_STRIDE as u64) { 1 } else { QUICK_STRIDE };
+                full.cycle().step_by(stride).take(quick.min(len as usize)).collect()
+            }
+            Self::Full { multiple } => (first..first + len * multiple).collect(),
+        }
+    }
+}
+
+fn replayed_seed() -> Option<u64> {
+    let value = env::var("SHARDLAB_TEST_SEED").ok()?;
+    Some(value.parse().expect("SHARDLAB_TEST_SEED must be an unsigned integer"))
+}
+
+/// Whether a single seed is being replayed. Coverage assertions do not apply to a single seed.
+pub fn is_replay() -> bool {
+    replayed_seed().is_some()
+}
+
+/// Whether the scale is `full` or larger.
+pub fn is_full() -> bool {
+    Scale::from_env() != Scale::Quick
+}
+
+/// Whether the scale is larger than `full`.
+pub fn is_soak() -> bool {
+    matches!(Scale::from_env(), Scale::Full { multiple: 2.. })
+}
+
+/// An iteration count at the current scale.
+pub fn count(quick: u64, full: u64) -> u64 {
+    match Scale::from_env() {
+        Scale::Quick => quick,
+        Scale::Full { multiple } => full * multiple,
+    }
+}
+
+/// The step for sampling an exhaustive enumeration. Soak runs divide it, down to 1.
+pub fn step(quick: usize, full: usize) -> usize {
+    match Scale::from_env() {
+        Scale::Quick => quick,
+        Scale::Full { multiple } => full.div_ceil(multiple as usize),
+    }
+}
+
+/// The seeds of a sweep: `quick` seeds spread over `full`, all of `full`, or a longer range.
+pub fn seeds(quick: usize, full: RangeInclusive<u64>) -> Vec<u64> {
+    replayed_seed().map_or_else(|| Scale::from_env().seeds(quick, full), |seed| vec![seed])
+}
+
+/// Maps `items` on all cores, preserving their order.
+///
+/// Unlike a shared thread pool, scoped threads inherit the calling test's output capture.
+pub fn par_map<T: Sync, R: Send>(items: &[T], map: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let next = AtomicUsize::new(0);
+    let claim = || {
+        let index = next.fetch_add(1, Ordering::Relaxed);
+        Some((index, map(items.get(index)?)))
+    };
+    let work = || std::iter::from_fn(claim).collect::<Vec<_>>();
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    let mut results: Vec<_> = thread::scope(|scope| {
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+        let joined = workers.into_iter().map(thread::ScopedJoinHandle::join);
+        joined.flat_map(|part| part.unwrap_or_else(|error| panic::resume_unwind(error))).collect()
+    });
+    results.sort_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn invalid_scales_are_rejected() {
+        assert_eq!(Scale::parse("full"), Scale::parse("1"));
+        assert_eq!(["0", "-1", "0.5", "ful"].map(Scale::parse), [None; 4]);
+    }
+
+    #[test]
+    fn quick_seeds_are_distinct_members_of_the_full_range() {
+        for last in 1..200 {
+            let seeds = BTreeSet::from_iter(Scale::Quick.seeds(8, 1..=last));
+            assert_eq!(seeds.len() as u64, last.min(8));
+            assert!(seeds.iter().all(|seed| (1..=last).contains(seed)));
+        }
+    }
+
+    #[test]
+    fn a_multiple_extends_the_full_range() {
+        assert_eq!(Scale::Full { multiple: 1 }.seeds(1, 5..=6), [5, 6]);
+        assert_eq!(Scale::Full { multiple: 2 }.seeds(1, 5..=6), [5, 6, 7, 8]);
+    }
+
+    #[test]
+    fn par_map_preserves_order() {
+        let items = Vec::from_iter(0..1_000);
+        assert_eq!(par_map(&items, |item| *item), items);
+    }
+}

@@ -1,0 +1,93 @@
+//! Random statements over a few rows, so that concurrent sessions conflict often.
+
+use shardlab_base::Rng;
+
+/// Creates and fills the table `test`.
+pub const TABLE: &str = "create table test (id int primary key, value int, code int unique);
+    insert into test values (1, 10, 1), (2, 20, 2), (3, 30, 3);";
+
+/// Creates `child`, which references `test`. Replace `RULES` with one of [`RULES`].
+pub const CHILDREN: &str = "create table child (id int primary key, up int references test RULES);
+    insert into child values (1, 1), (2, 1), (3, 2), (4, null);";
+
+/// Referential actions.
+pub const RULES: [&str; 4] = [
+    "",
+    "on delete cascade on update cascade",
+    "on delete set null on update cascade",
+    "on delete cascade on update set null",
+];
+
+/// Selects each row of `child` as one string.
+pub const ALL_CHILDREN: &str = "select id || '=' || coalesce(up, 0) from child";
+
+/// Selects each row of `test` as one string.
+pub const ALL: &str = "select id || '=' || value || '/' || coalesce(code, 0) from test";
+
+fn condition(rng: &mut Rng) -> String {
+    match rng.below(8) {
+        0 => String::from("true"),
+        1 => format!("value = {}", 10 * rng.between(1, 4)),
+        2 => format!("value % {} = 0", rng.between(3, 4)),
+        3 => format!("code = {}", rng.between(1, 5)),
+        4 => format!("id in ({}, {})", rng.between(1, 2), rng.between(3, 4)),
+        _ => format!("id = {}", rng.between(1, 4)),
+    }
+}
+
+/// A random statement on `test`.
+pub fn statement(rng: &mut Rng) -> String {
+    let back = "returning id || '=' || value || '/' || coalesce(code, 0)";
+    let filter = condition(rng);
+    let (id, value) = (rng.between(1, 6), 10 * rng.between(1, 4));
+    let code = rng.between(1, 7);
+    match rng.below(16) {
+        0..=3 => format!("{ALL} where {filter}"),
+        4 | 5 => {
+            let strength = ["update", "no key update", "share", "key share"][rng.below(4) as usize];
+            let busy = ["", "", " nowait", " skip locked"][rng.below(4) as usize];
+            format!("{ALL} where {filter} for {strength}{busy}")
+        }
+        6 | 7 => format!("update test set value = value + 5 where {filter} {back}"),
+        8 | 9 => format!("update test set value = {value} where {filter} {back}"),
+        10 => format!("update test set code = {code} where id = {id} {back}"),
+        11 => format!("delete from test where {filter} {back}"),
+        12 | 13 => format!("insert into test values ({id}, {value}, {code}) {back}"),
+        14 => {
+            format!("insert into test values ({id}, {value}, {code}) on conflict do nothing {back}")
+        }
+        _ => format!(
+            "insert into test values ({id}, {value}, {id}) on conflict (id) do update set value = test.value + 1 {back}"
+        ),
+    }
+}
+
+/// A random statement that exercises the foreign key from `child` to `test`.
+pub fn linked(rng: &mut Rng) -> String {
+    let (id, up) = (rng.between(1, 6), rng.between(1, 5));
+    let back = "returning id || '=' || coalesce(up, 0)";
+    match rng.below(14) {
+        0 | 1 => format!("{ALL} where id = {up}"),
+        2 => ALL_CHILDREN.into(),
+        3 => format!("{ALL_CHILDREN} where up = {up}"),
+        4 | 5 => format!("insert into child values ({id}, {up}) {back}"),
+        6 | 7 => format!("update child set up = {up} where id = {id} {back}"),
+        8 => format!("delete from child where up = {up} {back}"),
+        9 => format!("delete from test where id = {up} returning id || '=' || value"),
+        10 => format!("update test set id = {id} where id = {up} returning id || '=' || value"),
+        11 => format!(
+            "update test set value = value + 1 where id = {up} returning id || '=' || value"
+        ),
+        12 => format!("insert into test values ({id}, 10, {id}) returning id || '=' || value"),
+        _ => {
+            let strength = ["update", "no key update", "share", "key share"][rng.below(4) as usize];
+            format!("{ALL} where id = {up} for {strength}")
+        }
+    }
+}
+
+/// Adds global indexes to the schema, which must not change any result.
+pub fn with_global_indexes(tables: &str) -> String {
+    let indexes = "code int); create unique index by_code on test (code) global; create index by_value on test (value) global;";
+    tables.replace("code int unique);", indexes)
+}

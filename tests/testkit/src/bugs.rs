@@ -1,0 +1,92 @@
+//! Checks that the invariant checkers catch every planted bug.
+//!
+//! A lab pins one scenario per bug in `tests/bugs/<keyword>.lab`. The scenario must violate an
+//! expectation as written, and satisfy all of them once its `bug` line is removed.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use shardlab_runtime::lab::Registry;
+use shardlab_runtime::session::Session;
+use shardlab_runtime::session::shrink::Shrink;
+
+use crate::files::{self, ScenarioFile};
+use crate::{assert_holds, open, run_headless, scale};
+
+/// Number of seeds searched for a replacement when a pinned seed stops failing.
+const SEARCH_SEEDS: u64 = 200;
+
+/// Marks a case whose configuration is only accepted while the bug is enabled.
+const REJECTED_MARKER: &str = "# Rejected without the bug.";
+
+/// The pinned cases of the crate in `manifest_dir`.
+pub fn pinned_cases(manifest_dir: &str) -> Vec<ScenarioFile> {
+    let directory = Path::new(manifest_dir).join("tests/bugs");
+    if directory.exists() { files::scenarios(&directory) } else { Vec::new() }
+}
+
+/// Asserts that the registry's bugs and the pinned cases correspond one to one, and runs each case.
+pub fn assert_all_pinned(labs: Registry, manifest_dir: &str) {
+    let cases = pinned_cases(manifest_dir);
+    let planted: BTreeSet<&str> = labs.bugs().map(|(keyword, _)| keyword).collect();
+    let pinned: BTreeSet<&str> = cases.iter().map(|case| case.name.as_str()).collect();
+    assert_eq!(planted, pinned, "each planted bug needs a file tests/bugs/<keyword>.lab");
+    scale::par_map(&cases, |case| {
+        assert_fails_with_bug(labs, case);
+        assert_holds_without_bug(labs, case);
+    });
+}
+
+fn assert_fails_with_bug(labs: Registry, ScenarioFile { name, text }: &ScenarioFile) {
+    if first_violation(labs, text).is_some() {
+        return;
+    }
+    let session = open(labs, text);
+    let fails = |seed: &u64| first_violation(labs, &session.text_with_seed(*seed)).is_some();
+    match (1..=SEARCH_SEEDS).find(fails) {
+        Some(seed) => panic!("tests/bugs/{name}.lab no longer fails; pin `seed {seed}` instead"),
+        None => panic!("tests/bugs/{name}.lab fails with none of {SEARCH_SEEDS} seeds"),
+    }
+}
+
+fn assert_holds_without_bug(labs: Registry, ScenarioFile { name, text }: &ScenarioFile) {
+    let enables_bug = |line: &str| line.split_whitespace().eq(["bug", name]);
+    let fixed: String = text.split_inclusive('\n').filter(|line| !enables_bug(line)).collect();
+    assert_ne!(fixed, *text, "tests/bugs/{name}.lab does not enable its bug");
+    if text.contains(REJECTED_MARKER) {
+        assert_ne!(Session::open(labs, &fixed).diagnostics(), [], "{name}");
+    } else {
+        assert_holds(&run_headless(labs, &fixed));
+    }
+}
+
+/// The first expectation that the scenario exercises and violates.
+fn first_violation(labs: Registry, scenario: &str) -> Option<String> {
+    let mut verdicts = run_headless(labs, scenario).verdicts().into_iter();
+    verdicts
+        .find(|it| it.holds == Some(false) && !it.is_untested() && !it.is_undecided())
+        .map(|it| it.text)
+}
+
+/// Asserts that a failing scenario shrinks to at most `max_statements` and still fails.
+pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
+    let violation = |text: &str| {
+        first_violation(labs, text).unwrap_or_else(|| panic!("nothing fails in\n{text}"))
+    };
+    let mut shrink = Shrink::new(labs, scenario, &violation(scenario));
+    let before = shrink.left();
+    while !shrink.step() {}
+    let (after, text) = (shrink.left(), shrink.text());
+    assert!(after <= max_statements && after < before, "{before} to {after} statements:\n{text}");
+    violation(&text);
+}
+
+/// Like [`assert_shrinks`], but only in soak runs: shrinking a long fault schedule takes minutes.
+///
+/// Always prints the scenario, which can replace a pinned case.
+pub fn assert_shrinks_when_soaking(labs: Registry, scenario: &str) {
+    println!("failing scenario:\n{scenario}---");
+    if scale::is_soak() {
+        assert_shrinks(labs, scenario, 28);
+    }
+}

@@ -1,0 +1,51 @@
+//! Behaviour that involves more than one lab.
+
+use shardlab::LABS;
+use shardlab::labs::quorum::fact::{copies, hints, notable, trees};
+use shardlab::scenario::parse;
+use shardlab::session::Session;
+use shardlab_testkit::{assert_holds, open, run_headless};
+
+#[test]
+fn commands_of_another_lab_are_rejected() {
+    for (command, message) in [
+        ("c1: cas x 1 2", "Only a replicated store"),
+        ("at 1s transfer leader to n2", "Only the nodes of a \"raft\" cluster"),
+    ] {
+        let mut session = Session::open(LABS, &format!("ring 3 nodes\n{command}"));
+        session.run_through();
+        let first = &session.diagnostics()[0];
+        assert!(first.line == 2 && first.message.starts_with(message), "{first:?}");
+    }
+}
+
+#[test]
+fn a_transaction_step_on_a_ring_is_marked() {
+    let text = "ring 3 nodes\nt1: commit";
+    let (_, diagnostics) = parse(LABS, text);
+    let [diagnostic] = &diagnostics[..] else { panic!("{diagnostics:?}") };
+    assert_eq!(text[diagnostic.start as usize..diagnostic.end as usize].trim_end(), "t1: commit");
+    assert!(diagnostic.message.contains("Only the nodes of a \"database\""), "{diagnostic:?}");
+}
+
+#[test]
+fn quorum_views_of_a_ring_are_empty() {
+    let ring = open(LABS, "ring 3 nodes\n");
+    assert_eq!((trees(ring.site(0)), copies(ring.site(0), "x")), (None, None));
+    assert_eq!((notable(ring.site(0)), hints(ring.site(0)).len()), (None, 0));
+}
+
+/// Before a snapshot has arrived, several more are due. The group needs the new replica when the next one falls.
+#[test]
+fn a_wiped_replica_catches_up_while_writes_go_on() {
+    for store in ["raft 3 nodes", "shards 3 machines, 1 group, 1 shard"] {
+        assert_holds(&run_headless(
+            LABS,
+            &format!(
+                "network latency 20ms\n{store}, snapshot every 20kB\nload 1000 keys, values 1kB\n\
+             traffic c: 100/s, 100% put, values 1kB, keys uniform of 1000, 30 clients\n\
+             at 2s wipe n3\nat 3s restart n3\nat 12s crash n1\nend 20s\nexpect linearizable\nexpect available > 95%"
+            ),
+        ));
+    }
+}
