@@ -9,8 +9,8 @@ use anyhow::{Context, Result, ensure};
 use xtask::shell::{self, cargo, command, root, run, target_dir};
 use xtask::tools::{self, Tool};
 
-use super::WASM_TARGET;
 use super::post_build::{attribute, replace_once};
+use super::{WASM_TARGET, WEB_PACKAGES};
 
 const DEFAULT_PORT: u16 = 8080;
 
@@ -69,7 +69,7 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
 pub(crate) fn package() -> Result<PathBuf> {
     install_wasm_tools()?;
     Tool::WasmOpt.install()?;
-    let mut build = cargo("build --package shardlab-js --profile wasm-release --target");
+    let mut build = cargo(&format!("build {WEB_PACKAGES} --lib --profile wasm-release --target"));
     run(remap_paths(build.arg(WASM_TARGET)))?;
 
     let dist = root().join("dist-package");
@@ -97,7 +97,7 @@ pub(crate) fn package() -> Result<PathBuf> {
 /// Builds the module that checks test vectors and histories in a browser.
 pub(super) fn oracle() -> Result<PathBuf> {
     install_wasm_tools()?;
-    run(cargo("build --package oracle --lib --target").arg(WASM_TARGET))?;
+    run(cargo(&format!("build {WEB_PACKAGES} -p oracle --lib --target")).arg(WASM_TARGET))?;
     let dist = target_dir().join("xtask/oracle");
     run(&mut wasm_bindgen("debug/oracle.wasm", &dist)?)?;
     Ok(dist)

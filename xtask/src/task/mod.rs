@@ -16,6 +16,8 @@ use xtask::tools::{self, NpmPackage, Tool};
 const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// This target has no `std`, so any dependency on it fails to compile.
 const NO_STD_TARGET: &str = "wasm32v1-none";
+/// Always selected together, so that Cargo resolves the page's features and reuses its build.
+const WEB_PACKAGES: &str = "-p shardlab-web -p shardlab-js -p shardlab-view";
 
 /// Builds `harness`, the binary in `tests/` for tasks that need the engine.
 fn harness(subcommand: &str) -> Result<Command> {

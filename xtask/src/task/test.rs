@@ -11,7 +11,7 @@ use xtask::browser::{Browser, Engine};
 use xtask::shell::{self, cargo, target_dir};
 use xtask::tools;
 
-use super::{NO_STD_TARGET, WASM_TARGET, build, harness, value_name};
+use super::{NO_STD_TARGET, WASM_TARGET, WEB_PACKAGES, build, harness, value_name};
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -222,9 +222,6 @@ impl Runner<'_> {
         Ok(())
     }
 }
-
-/// Always selected together, so that Cargo resolves the page's features and reuses its build.
-const WEB_PACKAGES: &str = "-p shardlab-web -p shardlab-js -p shardlab-view";
 
 #[derive(Default)]
 struct Report {
