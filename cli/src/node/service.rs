@@ -2,7 +2,8 @@
 
 use std::rc::Rc;
 
-use shardlab::base::carry::Carry;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use shardlab::base::{NodeId, Span};
 use shardlab::client::{Noted, Op, Reply};
 use shardlab::labs::raft::kv::Rules;
@@ -33,7 +34,12 @@ pub(super) trait Service {
     /// What its machines let be seen.
     type Note;
     /// Its machines.
-    type Process: Machine<Reply = Reply, Note = Noted<Self::Note>, Message: Carry, Timer: Copy + Ord>;
+    type Process: Machine<
+            Reply = Reply,
+            Note = Noted<Self::Note>,
+            Message: Serialize + DeserializeOwned,
+            Timer: Copy + Ord,
+        >;
 
     /// True if it has transactions, be it of one operation.
     const TRANSACTS: bool = true;

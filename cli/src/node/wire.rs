@@ -1,17 +1,65 @@
-//! Messages between node processes as a text in JSON, there and back.
+//! The wire format between node processes: postcard bytes, as a base64 string in JSON.
+//!
+//! Both ends run the same binary, so the format has no version.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use postcard::de_flavors::{Flavor, Slice};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
-use shardlab::base::carry::{Carry, packed, unpacked};
 
-pub(super) fn encode(message: &impl Carry) -> Json {
-    STANDARD.encode(packed(message)).into()
+pub(super) fn encode(message: &impl Serialize) -> Json {
+    let bytes = postcard::to_allocvec(message).expect("only trace labels fail to serialize");
+    STANDARD.encode(bytes).into()
 }
 
-/// Nothing if it is not a message.
-pub(super) fn decode<M: Carry>(json: &Json) -> Option<M> {
-    unpacked(&STANDARD.decode(json.as_str()?).ok()?)
+/// Returns `None` for malformed, truncated or too deeply nested input, and for trailing bytes.
+pub(super) fn decode<M: DeserializeOwned>(json: &Json) -> Option<M> {
+    let bytes = STANDARD.decode(json.as_str()?).ok()?;
+    let input = StackLimited { bytes: Slice::new(&bytes), stack_base: stack_address() };
+    let mut deserializer = postcard::Deserializer::from_flavor(input);
+    let message = M::deserialize(&mut deserializer).ok()?;
+    deserializer.finalize().ok()?.is_empty().then_some(message)
+}
+
+/// Far more than any real message needs, and far less than a thread has.
+const MAX_STACK_BYTES: usize = 256 * 1024;
+
+/// Input that fails before the decoder overflows the stack. Controller commands are recursive, and postcard has no depth limit.
+struct StackLimited<'de> {
+    bytes: Slice<'de>,
+    stack_base: usize,
+}
+
+fn stack_address() -> usize {
+    let local = 0_u8;
+    (&raw const local).addr()
+}
+
+impl<'de> Flavor<'de> for StackLimited<'de> {
+    type Remainder = &'de [u8];
+    type Source = &'de [u8];
+
+    /// Every level of nesting reads a tag or a length through this method.
+    fn pop(&mut self) -> postcard::Result<u8> {
+        if stack_address().abs_diff(self.stack_base) > MAX_STACK_BYTES {
+            return Err(postcard::Error::DeserializeBadEncoding);
+        }
+        self.bytes.pop()
+    }
+
+    fn size_hint(&self) -> Option<usize> {
+        self.bytes.size_hint()
+    }
+
+    fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
+        self.bytes.try_take_n(count)
+    }
+
+    fn finalize(self) -> postcard::Result<&'de [u8]> {
+        self.bytes.finalize()
+    }
 }
 
 #[cfg(test)]
@@ -27,10 +75,22 @@ mod tests {
     use shardlab::session::script::Script;
     use shardlab::session::timeline::Timeline;
 
-    fn returns<M: Carry + Hash + std::fmt::Debug>(message: &M) {
+    fn returns<M: Serialize + DeserializeOwned + Hash + std::fmt::Debug>(message: &M) {
         let json = encode(message);
         let back: M = decode(&json).unwrap_or_else(|| panic!("{message:?} is not read"));
         assert_eq!((Fold::of(&back), encode(&back)), (Fold::of(message), json), "{message:?}");
+    }
+
+    /// Truncated and padded encodings are rejected; a huge length or number at any offset does not panic the decoder.
+    fn survives_damage<M: Serialize + DeserializeOwned>(message: &M) {
+        let bytes = postcard::to_allocvec(message).expect("a message serializes");
+        let huge = postcard::to_allocvec(&u64::MAX).expect("a number serializes");
+        let read = |parts: &[&[u8]]| decode::<M>(&STANDARD.encode(parts.concat()).into());
+        assert!(read(&[&bytes, &[0]]).is_none());
+        for at in 0..bytes.len() {
+            assert!(read(&[&bytes[..at]]).is_none());
+            read(&[&bytes[..at], &huge, &bytes[at + 1..]]);
+        }
     }
 
     /// Carries every message of a run, and gives their kinds.
@@ -51,10 +111,14 @@ mod tests {
             for (_, message) in world.flights().filter(|(flight, _)| flight.sent >= seen) {
                 if let Some(message) = message.get::<raft::Process>() {
                     returns(message);
-                    kinds.insert(message.kind());
+                    if kinds.insert(message.kind()) {
+                        survives_damage(message);
+                    }
                 } else if let Some(message) = message.get::<shards::Process>() {
                     returns(message);
-                    kinds.insert(message.kind());
+                    if kinds.insert(message.kind()) {
+                        survives_damage(message);
+                    }
                 }
             }
             seen = world.seq();
@@ -81,6 +145,18 @@ mod tests {
             let kinds = kinds(store, orders);
             assert!(wanted.iter().all(|it| kinds.contains(it)), "{store}: {kinds:?}");
         }
+    }
+
+    #[test]
+    fn deep_nesting_is_rejected() {
+        #[derive(serde::Deserialize)]
+        struct Nested {
+            _inner: Option<Box<Self>>,
+        }
+
+        let nested = |depth| STANDARD.encode([vec![1; depth], vec![0]].concat()).into();
+        assert!(decode::<Nested>(&nested(32)).is_some());
+        assert!(decode::<Nested>(&nested(1_000_000)).is_none());
     }
 
     #[test]

@@ -1,13 +1,11 @@
 //! The name of a node inside one world.
 
-use super::carry::carried;
 use core::fmt;
+use serde::{Deserialize, Serialize};
 
 /// A node of a world, counted from zero in the order in which nodes were added.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
-
-carried!(struct NodeId { 0 });
 
 impl NodeId {
     /// What events carry that belong to no node: a cut, a caption, a change of the network.

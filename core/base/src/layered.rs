@@ -3,18 +3,17 @@
 //! Changes are written into a journal that lies over the sorted entries, and go down to those when it is full. So a checkpoint
 //! costs a thousand shards little, of which each is used once or twice before the next one.
 
-use super::carry::{Bytes, Carry};
 use super::hash::mix;
 use super::journal::Journal;
-use super::vec_map::VecMap;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The map.
 #[derive(Clone, Debug)]
 pub struct Layered<V> {
     recent: Journal<(u64, V), RECENT_MAX>,
-    older: Option<Rc<VecMap<u64, V>>>,
+    older: Option<Rc<BTreeMap<u64, V>>>,
     /// A Bloom filter of the keys: most that are not there are not looked for.
     filter: [u64; 4],
     len: u32,
@@ -35,8 +34,8 @@ impl<V> Default for Layered<V> {
     }
 }
 
-impl<V: Clone> From<VecMap<u64, V>> for Layered<V> {
-    fn from(all: VecMap<u64, V>) -> Self {
+impl<V: Clone> From<BTreeMap<u64, V>> for Layered<V> {
+    fn from(all: BTreeMap<u64, V>) -> Self {
         let mut map = Self::default();
         for (key, value) in all {
             map.insert(key, value);
@@ -67,7 +66,7 @@ impl<V: Clone> Layered<V> {
         }
         match self.recent.iter().rfind(|(known, _)| known == key) {
             Some((_, value)) => Some(value),
-            None => self.older.as_ref()?.seek(key),
+            None => self.older.as_ref()?.get(key),
         }
     }
 
@@ -83,7 +82,7 @@ impl<V: Clone> Layered<V> {
     }
 
     /// Empties the journal into the sorted entries.
-    fn merge(&mut self) -> &mut VecMap<u64, V> {
+    fn merge(&mut self) -> &mut BTreeMap<u64, V> {
         let older = Rc::make_mut(self.older.get_or_insert_default());
         for (key, value) in core::mem::take(&mut self.recent).iter() {
             older.insert(*key, value.clone());
@@ -91,20 +90,22 @@ impl<V: Clone> Layered<V> {
         older
     }
 
-    /// All entries in one row.
+    /// All entries in one map.
     #[must_use]
-    pub fn flat(&self) -> VecMap<u64, V> {
+    pub fn flat(&self) -> BTreeMap<u64, V> {
         core::mem::take(self.clone().merge())
     }
 }
 
-impl<V: Clone + Carry> Carry for Layered<V> {
-    fn pack(&self, out: &mut Vec<u8>) {
-        self.flat().pack(out);
+impl<V: Clone + Serialize> Serialize for Layered<V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.flat().serialize(serializer)
     }
+}
 
-    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
-        VecMap::unpack(bytes).map(Self::from)
+impl<'de, V: Clone + Deserialize<'de>> Deserialize<'de> for Layered<V> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        BTreeMap::deserialize(deserializer).map(Self::from)
     }
 }
 
@@ -112,11 +113,12 @@ impl<V: Clone + Carry> Carry for Layered<V> {
 mod tests {
     use super::*;
     use crate::Rng;
+    use alloc::vec::Vec;
 
     #[test]
     fn it_is_a_map_and_its_copies_stay_as_they_were() {
         let mut rng = Rng::derive(1, 3);
-        let (mut map, mut plain, mut copies) = (Layered::default(), VecMap::new(), Vec::new());
+        let (mut map, mut plain, mut copies) = (Layered::default(), BTreeMap::new(), Vec::new());
         for value in 0..1_000 {
             let key = rng.below(value / 4 + 1);
             map.insert(key, value);

@@ -6,7 +6,6 @@
 
 extern crate alloc;
 
-pub mod carry;
 pub mod fixed;
 pub mod form;
 pub mod hash;
@@ -16,8 +15,6 @@ pub mod layered;
 pub mod machine;
 pub mod nodes;
 pub mod number;
-pub mod order;
-pub mod paged;
 pub mod patience;
 pub mod rng;
 pub mod shelf;
@@ -26,7 +23,6 @@ pub mod spread;
 pub mod text;
 pub mod time;
 pub mod told;
-pub mod vec_map;
 pub mod wide;
 
 pub use form::Form;

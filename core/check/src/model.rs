@@ -2,8 +2,8 @@
 
 use super::history::{History, Input, Operation, Output};
 use super::symbol::{Symbol, Symbols};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
-use shardlab_base::paged::PagedMap;
 
 /// What an object does when one operation comes after the other.
 pub trait Model {
@@ -168,7 +168,7 @@ impl Model for VersionedEntry {
 }
 
 /// What each key holds; one that is not there holds what every key does at the start.
-pub type Held<S> = PagedMap<Symbol, S>;
+pub type Held<S> = BTreeMap<Symbol, S>;
 
 /// What keys hold after an operation; nothing if it cannot have had its result there.
 pub fn after<M: Model>(

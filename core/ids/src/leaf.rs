@@ -3,9 +3,9 @@
 //! Keys that rise fill the last leaf and leave full ones behind. Keys of chance touch leaves all over
 //! the tree, split them in the middle and leave them seven tenths full.
 
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// What became of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub enum Insert {
 #[derive(Clone, Debug)]
 pub struct Leaves {
     page: usize,
-    leaves: PagedMap<u128, Leaf>,
+    leaves: BTreeMap<u128, Leaf>,
     inserts: u64,
     len: u64,
     splits: u64,
@@ -51,15 +51,15 @@ impl Leaves {
     #[must_use]
     pub fn new(page: usize) -> Self {
         let page = page.clamp(2, PAGE_MAX);
-        let leaves = PagedMap::from_iter([(0, Leaf::default())]);
+        let leaves = BTreeMap::from_iter([(0, Leaf::default())]);
         Self { page, leaves, inserts: 0, len: 0, splits: 0, in_last: 0, touches: 0, whole: 0 }
     }
 
     /// Inserts a key.
     pub fn insert(&mut self, key: u128) -> Insert {
-        let last = self.leaves.last().map_or(0, |(low, _)| *low);
+        let last = self.leaves.last_key_value().map_or(0, |(low, _)| *low);
         // The first leaf begins at zero, so there is always one.
-        let Some((&low, leaf)) = self.leaves.upto_mut(&key) else {
+        let Some((&low, leaf)) = self.leaves.range_mut(..=key).next_back() else {
             return Insert::Known;
         };
         if self.inserts.is_multiple_of(STRETCH) {

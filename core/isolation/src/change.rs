@@ -11,7 +11,6 @@ use super::{
     Answer, Busy, Failure, Filter, Key, Level, Statement, Step, TransactionId, Value, VersionId,
 };
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 impl Engine {
     pub(super) fn proceed(&mut self, id: TransactionId, mut running: Running) -> Step {
@@ -28,7 +27,7 @@ impl Engine {
                 Some((which.0, self.seen(id, row)?.value?))
             });
             let mut rows: Vec<(Key, Value)> = rows.collect();
-            order::sort(&mut rows);
+            rows.sort();
             self.looked(id, &mut running);
             return Step::Done(Answer::Rows(rows.into()));
         }
@@ -59,7 +58,7 @@ impl Engine {
                 return self.fail(id, why);
             }
         }
-        order::sort(&mut running.found);
+        running.found.sort();
         self.looked(id, &mut running);
         Step::Done(match running.statement {
             Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found.into()),

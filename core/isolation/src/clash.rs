@@ -4,8 +4,8 @@ use super::engine::Engine;
 use super::statement::read_by;
 use super::transaction::State;
 use super::{Filter, Key, Statement, TransactionId, Value};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// The conflict for which a transaction was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,23 +32,23 @@ struct Line {
 /// The statements of the transactions that are not forgotten, and the clashes that nobody has asked for yet.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Journal {
-    lines: PagedMap<TransactionId, Vec<Line>>,
+    lines: BTreeMap<TransactionId, Vec<Line>>,
     clashes: Vec<(TransactionId, Clash)>,
 }
 
 impl Journal {
     pub(super) fn begin(&mut self, by: TransactionId, statement: Statement) {
-        self.lines.of(by).push(Line { statement, wrote: Vec::new() });
+        self.lines.entry(by).or_default().push(Line { statement, wrote: Vec::new() });
     }
 
     pub(super) fn wrote(&mut self, by: TransactionId, key: Key, values: [Option<Value>; 2]) {
-        if let Some(line) = self.lines.of(by).last_mut() {
+        if let Some(line) = self.lines.entry(by).or_default().last_mut() {
             line.wrote.push((key, values));
         }
     }
 
     pub(super) fn forget(&mut self, first: TransactionId) {
-        self.lines.forget_before(&first);
+        self.lines.extract_if(..first, |_, _| true).for_each(drop);
         self.clashes.retain(|(id, _)| *id >= first);
     }
 

@@ -5,7 +5,6 @@ use super::engine::Engine;
 use super::row::Version;
 use super::transaction::State;
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// So many transactions are never too many.
 const FEW: usize = 16;
@@ -75,7 +74,7 @@ impl Engine {
             State::Active | State::Aborted => false,
         };
         let mut forgotten = 0;
-        order::sort(&mut self.stale);
+        self.stale.sort();
         self.stale.dedup();
         let rows = &mut self.rows;
         self.stale.retain(|which| {

@@ -14,8 +14,8 @@ use super::row::Row;
 use super::table::Table;
 use super::transaction::State;
 use super::{Filter, Key, Level, TransactionId, Value};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use smallvec::SmallVec;
 
 /// A few transactions in their order, each once.
@@ -42,7 +42,7 @@ struct Known {
 pub(super) struct Conflicts {
     read_set: ReadSet,
     /// The dependencies of the transactions that have any, which few do.
-    known: VecMap<TransactionId, Known>,
+    known: BTreeMap<TransactionId, Known>,
     /// The transactions that must not commit.
     doomed: Vec<TransactionId>,
     /// The mistake: only two that have read each other's rows are noticed.
@@ -161,8 +161,8 @@ impl Conflicts {
         if reader == writer || !followed(reader) || !followed(writer) {
             return true;
         }
-        self.known.of(reader).writers.insert(writer);
-        self.known.of(writer).readers.insert(reader);
+        self.known.entry(reader).or_default().writers.insert(writer);
+        self.known.entry(writer).or_default().readers.insert(reader);
         let (reads_at, writes_at) = (committed(reader, all), committed(writer, all));
         // The writer is in the middle: somebody who committed first has replaced what it read.
         let after = |at: u64| {

@@ -7,7 +7,7 @@ use super::lock::On;
 use super::row::{Row, RowId, Version};
 use super::transaction::State;
 use super::{Answer, Failure, Key, Step, Touch, TransactionId};
-use shardlab_base::paged::PagedSet;
+use alloc::collections::BTreeSet;
 
 impl Engine {
     /// Ends a transaction and keeps what it did; those that waited for it go on. A transaction in which something
@@ -83,7 +83,7 @@ impl Engine {
     /// Puts what a transaction kept to itself behind all that others have committed meanwhile.
     pub(super) fn publish(&mut self, id: TransactionId) {
         // In the order of the rows, each once.
-        let touched: PagedSet<RowId> =
+        let touched: BTreeSet<RowId> =
             self.transactions[id.index()].touched.iter().copied().collect();
         for which in touched {
             let Some(place) = self.rows.place(&which) else { continue };

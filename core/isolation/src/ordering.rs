@@ -20,7 +20,6 @@ use super::{
     Answer, Busy, Failure, Filter, Key, Level, Statement, Step, TransactionId, Value, VersionId,
 };
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 impl Engine {
     /// Does a statement as a whole, from its beginning.
@@ -77,7 +76,7 @@ impl Engine {
                 self.transactions[id.index()].is_moved = true;
             }
         }
-        order::sort(&mut running.found);
+        running.found.sort();
         Step::Done(match statement {
             Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found.into()),
             _ => Answer::Changed(running.changed),

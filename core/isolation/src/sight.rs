@@ -9,10 +9,8 @@ use super::rows::Newest;
 use super::statement::{Statement, read_by};
 use super::transaction::State;
 use super::{Filter, Key, TransactionId, Value};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use shardlab_base::order;
-use shardlab_base::paged::PagedMap;
 
 /// By the mistake with two clocks one hears of so many commits of the other one late.
 const LATE: u64 = 2;
@@ -53,11 +51,11 @@ impl Engine {
     /// The rows that a transaction has written, as it left them; one that it deleted has no value.
     #[must_use]
     pub fn written(&self, id: TransactionId) -> Vec<(Key, Option<Value>)> {
-        let mut written: PagedMap<Key, Version> = PagedMap::new();
+        let mut written: BTreeMap<Key, Version> = BTreeMap::new();
         for which in &self.transactions[id.index()].touched {
             let versions = self.rows.get(which).map_or(&[][..], |row| &row.versions);
             if let Some(own) = versions.iter().rfind(|version| version.by == id) {
-                let last = written.at(which.0, || *own);
+                let last = written.entry(which.0).or_insert(*own);
                 if last.place < own.place {
                     *last = *own;
                 }
@@ -135,7 +133,7 @@ impl Engine {
         }
         // Who adds a row again that it still sees has two of that key.
         if self.has_twins {
-            order::sort(&mut found.rows);
+            found.rows.sort();
         }
         (found.rows, found.writers)
     }
@@ -230,7 +228,7 @@ impl Engine {
             filter.fits(which.0, version.value?).then_some((*which, version.place))
         };
         let mut rows: Vec<(RowId, u64)> = self.about(filter).filter_map(fits).collect();
-        order::sort_by_key(&mut rows, |(_, place)| *place);
+        rows.sort_by_key(|(_, place)| *place);
         rows.into()
     }
 

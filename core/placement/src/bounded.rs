@@ -15,16 +15,16 @@
 use super::keys::KeySet;
 use super::ring::Ring;
 use super::{Owners, Place, Placement, Spot};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
-use shardlab_base::{NodeId, order};
+use shardlab_base::NodeId;
 
 /// A ring with loads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounded {
     ring: Ring,
     over: u32,
-    loads: VecMap<NodeId, u32>,
+    loads: BTreeMap<NodeId, u32>,
     placed: u32,
     steps: u64,
 }
@@ -33,7 +33,7 @@ impl Bounded {
     /// An empty ring whose nodes may hold so many hundredths more than the mean.
     #[must_use]
     pub fn new(vnodes: u32, over: u32) -> Self {
-        Self { ring: Ring::new(vnodes), over, loads: VecMap::new(), placed: 0, steps: 0 }
+        Self { ring: Ring::new(vnodes), over, loads: BTreeMap::new(), placed: 0, steps: 0 }
     }
 
     /// The ring beneath.
@@ -51,7 +51,7 @@ impl Bounded {
 
     /// How many keys each node holds.
     #[must_use]
-    pub fn loads(&self) -> &VecMap<NodeId, u32> {
+    pub fn loads(&self) -> &BTreeMap<NodeId, u32> {
         &self.loads
     }
 
@@ -101,7 +101,7 @@ impl Bounded {
             Row::First(count) => count,
         };
         let node = self.with_room(position, count, bound)?;
-        *self.loads.of(node) += count;
+        *self.loads.entry(node).or_default() += count;
         self.placed += count;
         rows.note(position, node);
         Some(node)
@@ -119,7 +119,7 @@ impl Bounded {
     pub fn settling(&self, held: &[NodeId]) -> Settling {
         let empty = self.loads.iter().filter(|(_, load)| **load == 0);
         let mut fresh: Vec<NodeId> = empty.map(|(node, _)| *node).collect();
-        order::sort(&mut fresh);
+        fresh.sort();
         let bound = self.bound(held.len() as u32);
         Settling { bound, fresh, counted: false, next: 0, newest: held.len(), homes: Vec::new() }
     }
@@ -185,7 +185,7 @@ impl Bounded {
 
     /// Counts what each node that is there holds.
     fn count(&mut self, held: &[NodeId]) {
-        let mut loads: VecMap<NodeId, u32> = VecMap::new();
+        let mut loads: BTreeMap<NodeId, u32> = BTreeMap::new();
         for node in self.loads.keys() {
             loads.insert(*node, 0);
         }
@@ -230,7 +230,7 @@ impl Bounded {
             if let Some(load) = self.loads.get_mut(node) {
                 *load -= rows;
             }
-            *self.loads.of(to) += rows;
+            *self.loads.entry(to).or_default() += rows;
             *node = to;
         }
     }
@@ -311,7 +311,7 @@ impl Placement for Bounded {
     fn join(&mut self, place: &Place<'_>) {
         // The bound is the same for all.
         self.ring.join(&Place { weight: 100, ..place.clone() });
-        self.loads.of(place.node);
+        self.loads.entry(place.node).or_default();
     }
 
     fn leave(&mut self, node: NodeId) {
@@ -356,9 +356,9 @@ mod tests {
             assert_eq!(held.len(), positions.len());
             let check = |ring: &Bounded, held: &[NodeId]| {
                 let bound = ring.bound(20_000);
-                let mut counts = VecMap::new();
+                let mut counts = BTreeMap::new();
                 for node in held {
-                    *counts.at(*node, || 0) += 1;
+                    *counts.entry(*node).or_insert(0) += 1;
                 }
                 assert!(counts.values().all(|count| *count <= bound), "{bound}: {counts:?}");
                 assert!(counts.iter().all(|(node, count)| ring.loads().get(node) == Some(count)));

@@ -12,12 +12,11 @@ use super::keys::KeySet;
 use super::list::first_part;
 use super::ring::Circle;
 use super::{Owners, Place, Placement, Ring, Spot};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
-use shardlab_base::order::{sort, sort_by};
-use shardlab_base::paged::PagedMap;
 
 /// A tenant's entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +30,7 @@ struct Entry {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
     /// By the hash of the tenant, which is quicker to compare than its name.
-    entries: PagedMap<u64, Entry>,
+    entries: BTreeMap<u64, Entry>,
     nodes: Vec<(NodeId, u32)>,
 }
 
@@ -43,13 +42,13 @@ impl Directory {
 
     /// Sees the keys that there are, and enters every tenant.
     pub fn learn<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) {
-        let mut sizes: PagedMap<u64, (u32, &[u8])> = PagedMap::new();
+        let mut sizes: BTreeMap<u64, (u32, &[u8])> = BTreeMap::new();
         for key in keys {
             let tenant = first_part(key);
-            sizes.at(Family::Xxh3.of(tenant), || (0, tenant)).0 += 1;
+            sizes.entry(Family::Xxh3.of(tenant)).or_insert((0, tenant)).0 += 1;
         }
-        let mut order: Vec<(u32, &[u8])> = sizes.into_iter().map(|(_, size)| size).collect();
-        sort_by(&mut order, |one, two| (two.0, one.1) < (one.0, two.1));
+        let mut order: Vec<(u32, &[u8])> = sizes.into_values().collect();
+        order.sort_by(|one, two| (two.0, one.1).cmp(&(one.0, two.1)));
         let mut loads = self.loads();
         for (keys, tenant) in order {
             let Some(heir) = roomiest(&mut loads) else { return };
@@ -62,7 +61,7 @@ impl Directory {
     /// Lays a tenant on a node.
     pub fn give(&mut self, tenant: &[u8], node: NodeId) {
         let new = || Entry { tenant: tenant.into(), node, keys: 0 };
-        self.entries.at(Family::Xxh3.of(tenant), new).node = node;
+        self.entries.entry(Family::Xxh3.of(tenant)).or_insert_with(new).node = node;
     }
 
     /// The node of a tenant without an entry.
@@ -78,9 +77,9 @@ impl Directory {
 
     /// How full every node is.
     fn loads(&self) -> Vec<Filled> {
-        let mut keys: PagedMap<NodeId, u64> = PagedMap::new();
+        let mut keys: BTreeMap<NodeId, u64> = BTreeMap::new();
         for entry in self.entries.values() {
-            *keys.of(entry.node) += u64::from(entry.keys);
+            *keys.entry(entry.node).or_default() += u64::from(entry.keys);
         }
         let filled = |(node, weight): &(NodeId, u32)| Filled {
             node: *node,
@@ -136,14 +135,14 @@ impl Placement for Directory {
     fn join(&mut self, place: &Place<'_>) {
         self.nodes.retain(|(node, _)| *node != place.node);
         self.nodes.push((place.node, place.weight.max(1)));
-        sort(&mut self.nodes);
+        self.nodes.sort();
         let mut weights: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
         let mut all: u64 = self.entries.values().map(|entry| u64::from(entry.keys)).sum();
         // The largest tenants of the fullest nodes come, as long as they fit.
         let mut order: Vec<(u32, u64)> =
             self.entries.iter().map(|(tenant, entry)| (entry.keys, *tenant)).collect();
-        sort_by(&mut order, |one, two| one > two);
-        let mut loads: PagedMap<NodeId, u64> =
+        order.sort_by(|one, two| two.cmp(one));
+        let mut loads: BTreeMap<NodeId, u64> =
             self.loads().into_iter().map(|filled| (filled.node, filled.keys)).collect();
         let mut own = loads.get(&place.node).copied().unwrap_or(0);
         // A tenant above the mean fills a node by itself. The other nodes share the rest.

@@ -10,12 +10,12 @@
 use super::list::part;
 use super::table::Table;
 use super::{Owners, Place, Placement, Spot};
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
 use shardlab_base::hash::tagged;
-use shardlab_base::paged::PagedSet;
 
 /// How a level cuts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,7 +140,7 @@ impl Layered {
         };
         let pieces = self.table.pieces();
         let nodes = (0..pieces.len()).filter(can).map(|at| pieces[at]);
-        nodes.collect::<PagedSet<NodeId>>().len()
+        nodes.collect::<BTreeSet<NodeId>>().len()
     }
 
     /// Lays a partition on a node.

@@ -13,8 +13,8 @@
 use super::{Owners, Place, Placement, Spot};
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
-use shardlab_base::{NodeId, order};
 
 /// A slot that nobody has filled yet.
 const FREE: u32 = u32::MAX;
@@ -192,7 +192,7 @@ impl Maglev {
     }
 
     fn begin(&mut self) {
-        order::sort_by(&mut self.nodes, |one, two| one.1 < two.1);
+        self.nodes.sort_by(|one, two| one.1.cmp(&two.1));
         let orders: Vec<(u32, u32)> = self
             .nodes
             .iter()

@@ -9,8 +9,8 @@ use super::{
     Placement, Range, Rendezvous, Ring, Skeleton, Slots, Spot, Strategy,
 };
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
-use shardlab_base::{NodeId, order};
 
 /// Nodes and where keys go among them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -247,7 +247,7 @@ impl Placed {
                 let drawn = |node: NodeId| (mix(spot.position ^ mix(u64::from(node.0))), node);
                 let mut rest: Vec<(u64, NodeId)> =
                     nodes.filter(|node| !walk.contains(node)).map(drawn).collect();
-                order::sort(&mut rest);
+                rest.sort();
                 walk.extend(rest.into_iter().map(|(_, node)| node));
                 return walk;
             }

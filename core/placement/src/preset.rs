@@ -8,8 +8,8 @@ use super::{Owners, Place, Placement, Spot};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_base::hash::md5;
-use shardlab_base::{NodeId, order};
 
 /// The points of libketama: for each server with its memory, 40 digests a server in the mean, four
 /// points a digest. The share is worked out in single precision, as the library does.
@@ -27,7 +27,7 @@ pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
             }
         }
     }
-    order::sort(&mut points);
+    points.sort();
     points
 }
 

@@ -13,7 +13,7 @@ use super::keys::KeySet;
 use super::{Owners, Place, Placement, Spot};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, order};
+use shardlab_base::NodeId;
 
 /// Where a range begins, and the node that it lies on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Range {
     pub fn new(splits: &[Rc<str>], each: u32) -> Self {
         let mut starts: Vec<Rc<[u8]>> = alloc::vec![Rc::from(&b""[..])];
         starts.extend(splits.iter().map(|split| Rc::from(split.as_bytes())));
-        order::sort(&mut starts);
+        starts.sort();
         starts.dedup();
         let pieces = starts.into_iter().map(|start| Piece { start, node: NodeId::WORLD });
         Self { pieces: pieces.collect(), each: each.max(1) as usize, ..Self::default() }
@@ -150,7 +150,7 @@ impl Range {
         let apart = (keys.len() / LEARNED).max(1);
         // The first bytes mostly tell the order, and lie nearer than the key.
         let mut seen: Vec<(u64, &[u8])> = keys.step_by(apart).map(|key| (head(key), key)).collect();
-        order::sort(&mut seen);
+        seen.sort();
         let seen: Vec<&[u8]> = seen.into_iter().map(|(_, key)| key).collect();
         let step = seen.len().div_ceil(SAMPLE_MAX).max(1);
         self.sample = Rc::new(seen.iter().step_by(step).map(|key| Rc::from(*key)).collect());
@@ -271,7 +271,7 @@ impl Placement for Range {
         let fresh = !self.nodes.iter().any(|(node, _)| *node == place.node);
         self.nodes.retain(|(node, _)| *node != place.node);
         self.nodes.push((place.node, place.weight.max(1)));
-        order::sort(&mut self.nodes);
+        self.nodes.sort();
         let homeless = self.pieces.iter().any(|piece| piece.node == NodeId::WORLD);
         if homeless || (fresh && self.sample.is_empty()) {
             // Before there are keys, ranges are dealt out in order.

@@ -15,9 +15,8 @@
 
 pub mod costs;
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::order::sort_by_key;
-use shardlab_base::vec_map::VecMap;
 
 /// A group that may own shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +40,7 @@ struct Quota<G> {
 }
 
 /// How many shards each group should have, by group.
-fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> VecMap<G, usize> {
+fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMap<G, usize> {
     let whole: u64 = members.iter().map(|it| u64::from(it.capacity)).sum();
     let count = owners.len() as u64;
     let mut all: Vec<Quota<G>> = members
@@ -54,9 +53,9 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> VecMap<
         })
         .collect();
     // Who has more than its share keeps one more for free; then who misses most of its share.
-    sort_by_key(&mut all, |it| (it.has <= it.low, u64::MAX - it.rest, it.group));
+    all.sort_by_key(|it| (it.has <= it.low, u64::MAX - it.rest, it.group));
     let mut left = count - all.iter().map(|it| it.low).sum::<u64>().min(count);
-    let mut quotas = VecMap::new();
+    let mut quotas = BTreeMap::new();
     for it in &all {
         let up = it.rest > 0 && left > 0;
         left -= u64::from(up);

@@ -16,12 +16,12 @@
 //! joins is merged in, and the index is moved along with it: nothing is sorted again.
 
 use super::{Owners, Place, Placement, Spot};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_base::hash::{Family, md5, random_token};
-use shardlab_base::vec_map::VecMap;
-use shardlab_base::{NodeId, order};
 
 /// How keys and points come to lie on the circle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,9 +141,9 @@ impl Ring {
     /// A ring of points that somebody else has laid.
     #[must_use]
     pub fn of(circle: Circle, mut points: Vec<(u64, NodeId)>) -> Self {
-        order::sort(&mut points);
+        points.sort_unstable();
         let mut nodes: Vec<NodeId> = points.iter().map(|(_, node)| *node).collect();
-        order::sort(&mut nodes);
+        nodes.sort_unstable();
         nodes.dedup();
         let (vnodes, index) = (1, Vec::new());
         let mut ring = Self { circle, vnodes, row: points, index, shift: 0, bits: 1, nodes };
@@ -236,7 +236,7 @@ impl Ring {
             let numbers = 0..points_of(self.vnodes, place.weight);
             self.row.extend(numbers.map(|number| (circle.point(place.name, number), place.node)));
         }
-        order::sort(&mut self.row);
+        self.row.sort_unstable();
         self.nodes.extend(places.iter().map(|place| place.node));
         self.build();
     }
@@ -317,11 +317,11 @@ pub fn points_of(vnodes: u32, weight: u32) -> u32 {
 /// What share of the circle each of these nodes has, in millionths, in one walk.
 #[must_use]
 pub fn shares(points: &[(u64, NodeId)], nodes: &[NodeId]) -> Vec<u32> {
-    let mut places: VecMap<NodeId, u128> = VecMap::new();
+    let mut places: BTreeMap<NodeId, u128> = BTreeMap::new();
     let mut before = points.last().map_or(0, |(last, _)| *last);
     for (point, owner) in points {
         let arc = if points.len() == 1 { 1 << 64 } else { u128::from(point.wrapping_sub(before)) };
-        *places.of(*owner) += arc;
+        *places.entry(*owner).or_default() += arc;
         before = *point;
     }
     let share = |node| places.get(node).map_or(0, |places| ((places * 1_000_000) >> 64) as u32);
@@ -358,7 +358,7 @@ impl Placement for Ring {
         let circle = self.circle;
         let mut points: Vec<(u64, NodeId)> =
             numbers.map(|number| (circle.point(place.name, number), place.node)).collect();
-        order::sort(&mut points);
+        points.sort_unstable();
         self.nodes.push(place.node);
         self.merge(&points);
     }
@@ -456,7 +456,7 @@ mod tests {
                 points.push((ring.circle.point(&name(number), point), NodeId(number)));
             }
         }
-        order::sort(&mut points);
+        points.sort_unstable();
         assert_eq!(ring.points(), points);
         for key in 0..20_000 {
             let at = mix(key);

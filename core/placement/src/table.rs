@@ -3,7 +3,6 @@
 use super::Owners;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::order::{self, sort_by};
 
 /// Which node each piece lies on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -96,7 +95,7 @@ impl Table {
         let mut room: Vec<u64> = self.nodes.iter().map(|(_, weight)| part(*weight)).collect();
         let mut order: Vec<usize> = (0..room.len()).collect();
         let rest = |at: usize| len * u64::from(self.nodes[at].1) % all;
-        sort_by(&mut order, |one, two| (rest(*two), *one) < (rest(*one), *two));
+        order.sort_by(|one, two| (rest(*two), *one).cmp(&(rest(*one), *two)));
         let over = len - room.iter().sum::<u64>();
         for at in order.into_iter().take(over as usize) {
             room[at] += 1;
@@ -104,7 +103,7 @@ impl Table {
         // Where each node stands in the row: a table of many pieces asks for every one of them.
         let mut rows: Vec<(NodeId, usize)> =
             self.nodes.iter().enumerate().map(|(at, (node, _))| (*node, at)).collect();
-        order::sort(&mut rows);
+        rows.sort();
         let mut homeless = Vec::new();
         let mut last: Option<(NodeId, usize)> = None;
         for (piece, owner) in self.pieces.iter().enumerate() {

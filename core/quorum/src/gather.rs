@@ -1,9 +1,9 @@
 //! A coordinator's wait for answers: whether there are enough, what they say together, who is behind.
 
 use super::version::Siblings;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::vec_map::VecMap;
 
 /// How an operation stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -22,7 +22,7 @@ pub enum Standing {
 pub struct Gather<V> {
     needed: usize,
     /// Who was asked, and what each has said.
-    asked: VecMap<NodeId, Word<V>>,
+    asked: BTreeMap<NodeId, Word<V>>,
 }
 
 /// What a node has said.

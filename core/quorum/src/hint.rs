@@ -5,7 +5,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Span, Time, order};
+use shardlab_base::{NodeId, Span, Time};
 
 /// Something kept for another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl<T> Hints<T> {
     #[must_use]
     pub fn restored(limit: usize, lasts: Span, kept: impl IntoIterator<Item = Hint<T>>) -> Self {
         let mut kept: Vec<Hint<T>> = kept.into_iter().collect();
-        order::sort_by(&mut kept, |one, other| one.number < other.number);
+        kept.sort_by_key(|it| it.number);
         let next = kept.last().map_or(0, |hint| hint.number.saturating_add(1));
         Self { kept: kept.into(), next, ..Self::new(limit, lasts) }
     }

@@ -19,7 +19,6 @@
 //! that has forgotten its numbers must be another actor from then on.
 
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// Who writes: a client from one start to the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -187,7 +186,7 @@ impl<V: Clone> Siblings<V> {
         V: Ord,
     {
         let mut values: Vec<V> = self.values.iter().map(|(_, value)| value.clone()).collect();
-        order::sort(&mut values);
+        values.sort();
         values
     }
 }

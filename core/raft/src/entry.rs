@@ -3,10 +3,10 @@
 use super::entry_id::{EntryId, Term};
 use super::membership::Membership;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::{Bytes, Carry, carried};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use shardlab_base::hash::Fold;
 use shardlab_base::hash::tagged;
 
@@ -25,13 +25,20 @@ pub trait Payload: Clone + Debug + PartialEq + Eq + Hash + Default {
     fn state_digest(state: &Self::State) -> u64;
 }
 
-/// One whose commands and states can go from process to process.
-pub trait Portable: Payload<Command: Carry, State: Carry> {}
+/// A payload whose commands and states can be serialized.
+pub trait Portable:
+    Payload<Command: Serialize + DeserializeOwned, State: Serialize + DeserializeOwned>
+{
+}
 
-impl<P: Payload<Command: Carry, State: Carry>> Portable for P {}
+impl<P: Payload<Command: Serialize + DeserializeOwned, State: Serialize + DeserializeOwned>>
+    Portable for P
+{
+}
 
 /// What an entry says.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(bound = "P: Portable")]
 pub enum What<P: Payload> {
     /// Nothing: a new leader's first entry, which lets it commit what it found.
     Nothing,
@@ -40,8 +47,6 @@ pub enum What<P: Payload> {
     /// From here on these are the members.
     Members(Rc<Membership>),
 }
-
-carried!(enum What<P> where P: Portable { 0 Nothing, 1 Command(a), 2 Members(a) });
 
 tagged!(What<P> where P: Payload {
     0 Nothing,
@@ -61,16 +66,16 @@ pub struct Entry<P: Payload> {
 }
 
 /// The size does not travel: sizes are added up, and a damaged message could name any.
-impl<P: Portable> Carry for Entry<P> {
-    fn pack(&self, out: &mut Vec<u8>) {
-        self.term.pack(out);
-        self.what.pack(out);
-        self.digest.pack(out);
+impl<P: Portable> Serialize for Entry<P> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.term, &self.what, self.digest).serialize(serializer)
     }
+}
 
-    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
-        let entry = Self::new(Term::unpack(bytes)?, What::unpack(bytes)?);
-        Some(Self { digest: u64::unpack(bytes)?, ..entry })
+impl<'de, P: Portable> Deserialize<'de> for Entry<P> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (term, what, digest) = Deserialize::deserialize(deserializer)?;
+        Ok(Self { digest, ..Self::new(term, what) })
     }
 }
 
@@ -110,7 +115,8 @@ impl<P: Payload> Hash for Entry<P> {
 }
 
 /// What stands for a log up to a place.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "P: Portable")]
 pub struct Snapshot<P: Payload> {
     /// The last entry that it stands for.
     pub mark: EntryId,
@@ -121,8 +127,6 @@ pub struct Snapshot<P: Payload> {
     bytes: u64,
     digest: u64,
 }
-
-carried!(struct Snapshot<P> where P: Portable { mark, members, state, bytes, digest });
 
 impl<P: Payload> Snapshot<P> {
     /// The snapshot of a state at a mark.

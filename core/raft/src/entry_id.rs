@@ -1,19 +1,19 @@
 //! Where an entry stands: its place in the log and the term of the leader that made it.
 
 use core::fmt;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 
 /// A leader's leading, counted from one; zero is before any.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Term(pub u32);
 
-carried!(struct Term { 0 });
-
 /// A place in the log, counted from one; zero is before the first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Index(pub u64);
-
-carried!(struct Index { 0 });
 
 impl Index {
     /// The place behind this one.
@@ -30,15 +30,15 @@ impl Index {
 }
 
 /// An entry's place and term. Of two logs, the one that ends in the greater mark is the newer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct EntryId {
     /// Its term, which counts first.
     pub term: Term,
     /// Its place.
     pub index: Index,
 }
-
-carried!(struct EntryId { term, index });
 
 impl EntryId {
     /// The mark of that place and term.

@@ -335,7 +335,7 @@ impl<P: Payload> Node<P> {
     fn held_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();
         let mut numbers: Vec<u64> = members.everybody().map(matched).collect();
-        shardlab_base::order::sort_by(&mut numbers, |one, two| one > two);
+        numbers.sort_by(|one, two| two.cmp(one));
         let needed = quorum::majority(members.voters.len());
         Index(numbers.get(needed.saturating_sub(1)).copied().unwrap_or(0))
     }

@@ -2,16 +2,16 @@
 //! membership in which the old and the new voters must both agree.
 
 use alloc::vec::Vec;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
+use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
-use shardlab_base::{NodeId, order};
 
 /// Which replica a node is. A node that lost its disk comes back under another id, so that the promises
 /// of the old one are neither broken by it nor kept for it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct ReplicaId(pub u32);
-
-carried!(struct ReplicaId { 0 });
 
 impl ReplicaId {
     /// The replica that a node is as long as its disk never lost anything.
@@ -19,7 +19,7 @@ impl ReplicaId {
 }
 
 /// A member that has come back as another replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Returned {
     /// The node.
     pub node: NodeId,
@@ -29,10 +29,8 @@ pub struct Returned {
     pub voter: bool,
 }
 
-carried!(struct Returned { node, replica, voter });
-
 /// Who is to belong once the newcomers among the voters have caught up.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Wanted {
     /// Those who are to be voters.
     pub voters: Vec<NodeId>,
@@ -40,10 +38,8 @@ pub struct Wanted {
     pub learners: Vec<NodeId>,
 }
 
-carried!(struct Wanted { voters, learners });
-
 /// The members of a cluster. Lists are in order and without doubles.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Membership {
     /// Those whose majority decides.
     pub voters: Vec<NodeId>,
@@ -61,10 +57,6 @@ pub struct Membership {
     /// in the log, so that the next leader goes on with it.
     pub wanted: Option<Wanted>,
 }
-
-carried!(struct Membership {
-    voters, outgoing, learners, learners_next, auto_leave, returned, wanted
-});
 
 /// One wish about one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -198,7 +190,7 @@ impl Membership {
                     add(&mut self.learners, node);
                     self.returned.retain(|old| old.node != node);
                     self.returned.push(Returned { node, replica, voter });
-                    order::sort(&mut self.returned);
+                    self.returned.sort();
                 }
             }
         }
@@ -245,7 +237,7 @@ impl Membership {
         let mut next = self.clone();
         next.returned.retain(|old| old.node != node);
         next.returned.push(Returned { node, replica, voter: false });
-        order::sort(&mut next.returned);
+        next.returned.sort();
         Some(next)
     }
 
@@ -326,7 +318,7 @@ impl Membership {
             }
         }
         let mut wanted: Vec<NodeId> = voters.to_vec();
-        order::sort(&mut wanted);
+        wanted.sort();
         for node in wanted {
             if !self.voters.contains(&node) {
                 changes.push(Change::Voter(node));

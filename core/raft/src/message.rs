@@ -7,12 +7,13 @@ use super::node::Role;
 use super::subject::Subject;
 use crate::entry::Portable;
 use alloc::rc::Rc;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{Form, NodeId, Time};
 
 /// A message between nodes.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
+#[serde(bound = "P: Portable")]
 pub struct Message<P: Payload> {
     /// The sender's term; of a pre-vote, the term that it would stand in.
     pub term: Term,
@@ -27,10 +28,9 @@ pub struct Message<P: Payload> {
     pub body: Body<P>,
 }
 
-carried!(struct Message<P> where P: Portable { term, replica, to, body });
-
 /// What a message says.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(bound = "P: Portable")]
 #[repr(u32)]
 pub enum Body<P: Payload> {
     /// Vote for me; or, before that: would you?
@@ -127,22 +127,6 @@ pub enum Body<P: Payload> {
         index: Option<Index>,
     },
 }
-
-carried!(enum Body<P> where P: Portable {
-    0 RequestVote { pre, last, forced },
-    1 Vote { pre, granted },
-    2 Append { prev, entries, commit, acked },
-    3 Appended { upto },
-    4 Rejected { prev, hint, acked },
-    5 Forgotten,
-    6 Heartbeat { commit, round, stamp },
-    7 HeartbeatReply { round },
-    8 InstallSnapshot { mark, offset, bytes, whole },
-    9 SnapshotTaken { index, offset, piece },
-    10 TimeoutNow,
-    11 ReadIndex { id },
-    12 ReadIndexReply { id, index },
-});
 
 tagged!(Body<P> where P: Payload {
     0 RequestVote { pre, last, forced },

@@ -6,7 +6,7 @@
 //! Hot paths index slices: compiled for size, indexing a `Vec` is a call.
 
 use alloc::vec::Vec;
-use shardlab_base::{Span, Time, order};
+use shardlab_base::{Span, Time};
 
 /// Things that are due at a time; among equal times, in the order in which they were put.
 #[derive(Clone, Debug)]
@@ -101,7 +101,7 @@ impl<T> Queue<T> {
     pub fn sorted(&self) -> Vec<(Time, &T)> {
         let mut keys = self.near.clone();
         keys.extend_from_slice(&self.heap);
-        order::sort(&mut keys);
+        keys.sort_unstable();
         keys.iter()
             .filter_map(|key| {
                 let thing = self.slab[*key as u32 as usize].as_ref()?;
@@ -122,7 +122,7 @@ impl<T> Queue<T> {
     pub fn pluck(&mut self, mut wanted: impl FnMut(Time, &T) -> bool) -> Option<(Time, T)> {
         self.heap.append(&mut self.near);
         // A sorted list is a heap.
-        order::sort(&mut self.heap);
+        self.heap.sort_unstable();
         let at = self.heap.iter().position(|key| {
             self.slab[*key as u32 as usize]
                 .as_ref()

@@ -8,19 +8,19 @@ use super::problem::{Outcome, Problem};
 use super::shard::{Rule, Sharding};
 use super::step::{Code, Keys};
 use super::value::{Row, Type, Value};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 
 /// What is known by name.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     /// Tables.
-    pub tables: VecMap<String, Rc<Table>>,
+    pub tables: BTreeMap<String, Rc<Table>>,
     /// Views.
-    pub views: VecMap<String, Rc<View>>,
+    pub views: BTreeMap<String, Rc<View>>,
     /// Queries that have names within the change that is being understood.
     pub with: Vec<Named>,
 }

@@ -25,7 +25,6 @@ pub struct Orders(pub Cluster);
 impl Orders {
     /// Makes the rows.
     #[must_use]
-    #[inline(never)]
     pub fn new(shards: usize) -> Self {
         let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
         let key = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
@@ -43,7 +42,6 @@ impl Orders {
     }
 
     /// Asks one of the questions; whether rows came.
-    #[inline(never)]
     pub fn ask(&mut self, query: usize) -> bool {
         self.0.run(QUERIES[query].1).is_ok_and(|it| it.iter().any(|it| !it.rows.is_empty()))
     }

@@ -24,7 +24,7 @@ impl Span {
 
 /// Why a statement was refused or has failed.
 ///
-/// Nearly every function of the engine may return one, so it is a single pointer: that keeps results small, and the page light.
+/// Nearly every function of the engine may return one, so it is a single pointer: that keeps results small.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem(Box<Details>);
 

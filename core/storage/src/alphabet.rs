@@ -3,7 +3,6 @@
 use super::item::Key;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// A page is cut in two at twice so many keys.
 const PAGE: usize = 128;
@@ -14,7 +13,7 @@ pub(super) struct Alphabet(Vec<Rc<Vec<Key>>>);
 
 impl Alphabet {
     pub(super) fn new(mut keys: Vec<Key>) -> Self {
-        order::sort_by(&mut keys, |one, other| one.text() < other.text());
+        keys.sort_by(|one, other| one.text().cmp(other.text()));
         Self(keys.chunks(PAGE).map(|page| Rc::new(page.to_vec())).collect())
     }
 

@@ -4,12 +4,12 @@ use super::map::Keyed;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::{Bytes, Carry, carried};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use shardlab_base::hash::position;
+use shardlab_base::hash::tagged;
 
 /// A key and where it lies among 2^64 places. Copies share one text; the place is with each of them, as
 /// searches compare places and seldom look at texts. Keys stand in most events, so the text is behind one word.
@@ -74,10 +74,10 @@ impl fmt::Debug for Key {
 
 /// Which of two values of a key is the newer one: the greater. Made of the writer's clock, so a
 /// wrong clock can win.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Version(pub u64);
-
-carried!(struct Version { 0 });
 
 impl Version {
     /// The version that a node writes at a time on its clock, newer than the one it knows.
@@ -93,18 +93,20 @@ impl Version {
     }
 }
 
-impl Carry for Key {
-    fn pack(&self, out: &mut Vec<u8>) {
-        Rc::<str>::from(self.text()).pack(out);
+impl Serialize for Key {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.text())
     }
+}
 
-    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
-        Some(Self::new(&Rc::<str>::unpack(bytes)?))
+impl<'de> Deserialize<'de> for Key {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Rc::<str>::deserialize(deserializer).map(|text| Self::new(&text))
     }
 }
 
 /// What a key holds.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
     /// What somebody wrote, as they wrote it.
     Text(Rc<str>),
@@ -119,7 +121,7 @@ pub enum Value {
     Gone,
 }
 
-carried!(hashed Value {
+tagged!(Value {
     0 Text(a),
     1 Filler { stamp, bytes },
     2 Gone,
@@ -148,7 +150,7 @@ impl Value {
 }
 
 /// One version of one key.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Item {
     /// The key.
     pub key: Key,
@@ -157,8 +159,6 @@ pub struct Item {
     /// The value.
     pub value: Value,
 }
-
-carried!(struct Item { key, version, value });
 
 /// What an item takes beside its key and its value.
 const OVERHEAD: u64 = 16;

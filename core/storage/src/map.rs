@@ -7,8 +7,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::ops::Bound;
-use shardlab_base::carry::{Bytes, Carry, pack_all};
-use shardlab_base::order;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// Something that is told apart by its key, and lies where that does.
 pub trait Keyed: Clone {
@@ -39,17 +38,20 @@ pub struct CowMap<T> {
 const BITS: core::ops::RangeInclusive<u32> = 1..=15;
 const FILL: u64 = 4;
 
-impl<T: Keyed + Carry> Carry for CowMap<T> {
-    fn pack(&self, out: &mut Vec<u8>) {
-        pack_all(self.len, self.iter(), out);
+impl<T: Keyed + Serialize> Serialize for CowMap<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // Binary formats need the length up front, which the iterator does not know.
+        self.iter().collect::<Vec<_>>().serialize(serializer)
     }
+}
 
-    fn unpack(bytes: &mut Bytes<'_>) -> Option<Self> {
+impl<'de, T: Keyed + Deserialize<'de>> Deserialize<'de> for CowMap<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut map = Self::default();
-        for thing in Vec::unpack(bytes)? {
-            map.put(thing);
+        for entry in Vec::deserialize(deserializer)? {
+            map.put(entry);
         }
-        Some(map)
+        Ok(map)
     }
 }
 
@@ -155,7 +157,7 @@ impl<T: Keyed> CowMap<T> {
         while self.len + things.len() as u64 > FILL << self.bits && self.bits < *BITS.end() {
             self.grow();
         }
-        order::sort_stable_by(&mut things, |a, b| a.key() < b.key());
+        things.sort_by(|a, b| a.key().cmp(b.key()));
         let bits = self.bits;
         let place = |thing: &T| place(thing.key().position(), bits);
         let mut all: Vec<T> = Vec::new();

@@ -90,7 +90,7 @@ pub fn Hero(
     };
     let link = move || {
         player.text.track();
-        player.read(|session| format!("#{}", session.plain_link()))
+        player.read(|session| format!("#{}", session.link()))
     };
     let share_moved = move || {
         let (keys, moved, ..) = facts.get();

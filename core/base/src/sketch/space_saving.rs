@@ -4,7 +4,6 @@
 //! never too low, is too high by at most what it took over, and every key with more than 1/k of the
 //! stream has a counter (Metwally, Agrawal, El Abbadi, 2005).
 
-use crate::order;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -143,7 +142,7 @@ impl SpaceSaving {
     #[must_use]
     pub fn top(&self, most: usize) -> Vec<&Heavy> {
         let mut all: Vec<&Heavy> = self.counters.iter().collect();
-        order::sort_by(&mut all, |a, b| (b.count, &a.key) < (a.count, &b.key));
+        all.sort_by(|a, b| (b.count, &a.key).cmp(&(a.count, &b.key)));
         all.truncate(most);
         all
     }

@@ -9,13 +9,12 @@ use super::{Anomaly, Dependence, Fate, Isolation, Link, Transaction, Transaction
 use crate::history::OPEN;
 use crate::symbol::{ABSENT, Symbol};
 use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
-use shardlab_base::order;
-use shardlab_base::paged::PagedMap;
 
 /// One version of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,7 +88,7 @@ impl Chain {
 
 struct Judge<'h> {
     history: &'h Transactions,
-    versions: PagedMap<Symbol, Rc<Chain>>,
+    versions: BTreeMap<Symbol, Rc<Chain>>,
     graph: Graph,
     anomalies: Vec<Anomaly>,
     /// How many looks of each transaction were judged.
@@ -125,16 +124,16 @@ pub fn judge_exact<F: Fn(Symbol, Symbol) -> bool>(
     Isolation { anomalies, committed, exhausted }
 }
 
-fn by_key(history: &Transactions, versions: &[Version]) -> PagedMap<Symbol, Rc<Chain>> {
-    let mut keys: PagedMap<Symbol, Vec<Version>> = PagedMap::new();
+fn by_key(history: &Transactions, versions: &[Version]) -> BTreeMap<Symbol, Rc<Chain>> {
+    let mut keys: BTreeMap<Symbol, Vec<Version>> = BTreeMap::new();
     for version in versions {
-        keys.of(version.key).push(*version);
+        keys.entry(version.key).or_default().push(*version);
     }
     // For which key a transaction was met last, from the newest version on.
     let mut met: Vec<Option<Symbol>> = alloc::vec![None; history.all.len()];
     let chain = |(key, mut all): (Symbol, Vec<Version>)| {
         if !all.is_sorted_by_key(|version| version.number) {
-            order::sort_by_key(&mut all, |version| version.number);
+            all.sort_by_key(|version| version.number);
         }
         let mut chain = Chain::default();
         for version in all.into_iter().rev() {
@@ -209,7 +208,7 @@ impl Judge<'_> {
         };
         let mut seen = Cow::from(&look.seen);
         if !seen.is_sorted() {
-            order::sort(seen.to_mut());
+            seen.to_mut().sort();
         }
         for key in keys.iter().copied() {
             let Some(chain) = self.versions.get(&key).cloned() else { continue };

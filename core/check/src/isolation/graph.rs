@@ -3,9 +3,8 @@
 use super::history::{Fate, Transaction};
 use crate::history::OPEN;
 use crate::symbol::{ABSENT, Symbol};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::order;
-use shardlab_base::paged::PagedMap;
 
 /// How one transaction depends on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,7 +125,7 @@ impl Graph {
 
     /// Adds the order in which each client, and all of them, began and ended the transactions that count.
     pub(super) fn order(&mut self, all: &[Transaction], counts: impl Fn(usize) -> bool) {
-        let mut last: PagedMap<Symbol, u32> = PagedMap::new();
+        let mut last: BTreeMap<Symbol, u32> = BTreeMap::new();
         let mut moments: Vec<(u32, bool, u32)> = Vec::new();
         for (at, transaction) in (0..).zip(all) {
             if !counts(at as usize) {
@@ -140,7 +139,7 @@ impl Graph {
                 }
             }
         }
-        order::sort(&mut moments);
+        moments.sort();
         // A row of moments: whoever has ended leads to the next one, and that to whoever begins behind it.
         let (mut ended, mut moment): (Vec<u32>, Option<u32>) = (Vec::new(), None);
         for (_, ends, at) in moments {
@@ -200,7 +199,7 @@ impl Graph {
                 knots.push(nodes.to_vec());
             }
         });
-        order::sort_by_key(&mut knots, Vec::len);
+        knots.sort_by_key(Vec::len);
         knots
     }
 

@@ -5,11 +5,10 @@ use super::Anomaly;
 use super::graph::{Evidence, Graph, Kind};
 use super::history::{Access, Fate, Transaction, Transactions};
 use crate::symbol::{ABSENT, Symbol};
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::order;
-use shardlab_base::paged::{PagedMap, PagedSet};
 
 /// What reads tell of a history.
 #[derive(Clone, Debug, Default)]
@@ -64,7 +63,7 @@ pub(super) fn read(history: &Transactions) -> Found {
         }
     }
     for of_key in &mut writes {
-        order::sort_by_key(of_key, |(value, _)| *value);
+        of_key.sort_by_key(|(value, _)| *value);
     }
     let mut reader = Reader {
         history,
@@ -136,11 +135,11 @@ impl<'h> Reader<'h> {
         let all: Vec<_> = self.transactions().collect();
         for (at, transaction) in all {
             // What it knows of each key: all of it, or only what it has written behind what was there.
-            let mut known: PagedMap<Symbol, (bool, Vec<Symbol>)> = PagedMap::new();
+            let mut known: BTreeMap<Symbol, (bool, Vec<Symbol>)> = BTreeMap::new();
             for (place, access) in transaction.accesses.iter().enumerate() {
                 self.foresees(at, access, &transaction.accesses[place + 1..]);
                 match access {
-                    Access::Append(key, value) => known.of(*key).1.push(*value),
+                    Access::Append(key, value) => known.entry(*key).or_default().1.push(*value),
                     Access::Write(key, value) => {
                         known.insert(*key, (true, Vec::from([*value])));
                     }
@@ -197,8 +196,8 @@ impl<'h> Reader<'h> {
 
     /// Finds versions of a register that follow each other in a cycle. `before` has, for a key and a writer, the writer of the
     /// version that it replaced.
-    fn cyclic(&mut self, before: &PagedMap<(Symbol, u32), u32>) {
-        let mut reached: PagedMap<(Symbol, u32), u32> = PagedMap::new();
+    fn cyclic(&mut self, before: &BTreeMap<(Symbol, u32), u32>) {
+        let mut reached: BTreeMap<(Symbol, u32), u32> = BTreeMap::new();
         for &(key, start) in before.keys() {
             let mut at = start;
             while let Some(next) =
@@ -262,7 +261,7 @@ impl<'h> Reader<'h> {
 
     /// Several that read the same version of a key and wrote the key: all but one have lost sight of the others.
     fn lost(&mut self, mut updates: Vec<((Symbol, u32), u32)>) {
-        order::sort(&mut updates);
+        updates.sort();
         updates.dedup();
         let same = updates.windows(2).find(|pair| pair[0].0 == pair[1].0);
         if let Some(&[((key, _), one), (_, other)]) = same {
@@ -274,14 +273,16 @@ impl<'h> Reader<'h> {
     }
 
     fn lists(&mut self) {
-        let mut reads: PagedMap<Symbol, Vec<ListRead<'h>>> = PagedMap::new();
-        let mut appends: PagedMap<Symbol, Vec<(u32, Symbol)>> = PagedMap::new();
+        let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
+        let mut appends: BTreeMap<Symbol, Vec<(u32, Symbol)>> = BTreeMap::new();
         for (at, transaction) in self.transactions() {
             for (step, access) in transaction.accesses.iter().enumerate() {
                 match access {
-                    Access::List(key, values) => reads.of(*key).push((at, step, values)),
+                    Access::List(key, values) => {
+                        reads.entry(*key).or_default().push((at, step, values));
+                    }
                     Access::Append(key, value) => {
-                        appends.of(*key).push((at, *value));
+                        appends.entry(*key).or_default().push((at, *value));
                     }
                     Access::Write(..) | Access::Value(..) => {}
                 }
@@ -292,7 +293,7 @@ impl<'h> Reader<'h> {
             let longest = reads.iter().copied().max_by_key(|(.., values)| values.len());
             let (witness, step, order) = longest.unwrap_or_default();
             let ordered = |value| Evidence { key, value, step, source: Some(witness) };
-            let seen: PagedSet<Symbol> = order.iter().copied().collect();
+            let seen: BTreeSet<Symbol> = order.iter().copied().collect();
             if seen.len() < order.len() {
                 self.say("duplicate-elements", |this| {
                     format!("{} holds a value twice", this.word(key))
@@ -377,26 +378,26 @@ impl<'h> Reader<'h> {
 
     fn registers(&mut self) {
         // Who has read a version of others, and who of them has then written the key.
-        let mut readers: PagedMap<(Symbol, Symbol), Vec<(u32, usize)>> = PagedMap::new();
-        let mut heirs: PagedMap<(Symbol, Symbol), Vec<u32>> = PagedMap::new();
-        let mut writers: PagedMap<Symbol, Vec<u32>> = PagedMap::new();
+        let mut readers: BTreeMap<(Symbol, Symbol), Vec<(u32, usize)>> = BTreeMap::new();
+        let mut heirs: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
+        let mut writers: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
         for (at, transaction) in self.transactions() {
-            let mut first: PagedMap<Symbol, Option<Symbol>> = PagedMap::new();
+            let mut first: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
             for (step, access) in transaction.accesses.iter().enumerate() {
                 match access {
                     Access::Value(key, value) if !first.contains_key(key) => {
                         first.insert(*key, Some(*value));
-                        readers.of((*key, *value)).push((at, step));
+                        readers.entry((*key, *value)).or_default().push((at, step));
                     }
                     // It reads the key again, and has not written it.
                     Access::Value(key, value) if first.get(key) != Some(&None) => {
-                        readers.of((*key, *value)).push((at, step));
+                        readers.entry((*key, *value)).or_default().push((at, step));
                     }
                     Access::Write(key, _) => {
-                        if let Some(value) = first.at(*key, || None).take() {
-                            heirs.of((*key, value)).push(at);
+                        if let Some(value) = first.entry(*key).or_insert(None).take() {
+                            heirs.entry((*key, value)).or_default().push(at);
                         }
-                        let writers = writers.of(*key);
+                        let writers = writers.entry(*key).or_default();
                         if writers.last() != Some(&at) {
                             writers.push(at);
                         }
@@ -406,7 +407,7 @@ impl<'h> Reader<'h> {
             }
         }
         let mut updates = Vec::new();
-        let mut before = PagedMap::new();
+        let mut before = BTreeMap::new();
         for ((key, value), readers) in readers {
             let writer = self.writer(key, value).filter(|_| value != ABSENT).map(|write| write.by);
             let mut next = heirs.remove(&(key, value)).unwrap_or_default();

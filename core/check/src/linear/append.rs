@@ -9,7 +9,6 @@ use super::key_history::{Act, KeyHistory, Open};
 use super::space::{HIDDEN, State};
 use crate::symbol::{Symbol, Symbols};
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// Working out which append leads to which wanted value costs at most so much.
 const WORK_MAX: usize = 20_000_000;
@@ -34,7 +33,7 @@ impl Appends {
                 all.push((more, whose));
             }
         }
-        order::sort_by(&mut all, |one, two| (text(one.0), one.1) < (text(two.0), two.1));
+        all.sort_by(|one, two| (text(one.0), one.1).cmp(&(text(two.0), two.1)));
         let mut found = Self::default();
         for (at, (word, whose)) in (0..).zip(all) {
             // The absent word appends nothing, as the empty text does.
@@ -44,7 +43,7 @@ impl Appends {
             }
             found.appenders.push(whose);
         }
-        order::sort(&mut found.lengths);
+        found.lengths.sort();
         found.lengths.dedup();
         found
     }
@@ -103,7 +102,7 @@ impl KeyHistory {
                 }
             }
         }
-        order::sort(&mut found);
+        found.sort();
         found
     }
 

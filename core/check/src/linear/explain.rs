@@ -7,7 +7,6 @@ use super::shrink::Shrink;
 use crate::history::{History, OPEN, Output};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// A violation of one key, or of several that batches join. Operations are told by their places in the
 /// history.
@@ -72,7 +71,7 @@ impl Explanation {
             .iter()
             .filter(|at| operation(**at).back != OPEN && operation(**at).output != Output::Never);
         let mut returns: Vec<(u32, u32)> = returned.map(|at| (operation(*at).back, *at)).collect();
-        order::sort(&mut returns);
+        returns.sort();
         let violation = Violation {
             keys: keys.to_vec(),
             culprit: returns.last().map_or(0, |(_, at)| *at),

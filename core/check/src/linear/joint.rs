@@ -23,7 +23,6 @@ use crate::history::{History, OPEN};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
-use shardlab_base::order;
 
 /// What a class does: to which keys, by their places, and of which of their classes it is there.
 type Does = Vec<(u32, u32)>;
@@ -48,7 +47,7 @@ impl Joint {
     /// Some operations of joined keys, in the order of their calls, as far as they were seen until a moment.
     pub(super) fn new(history: &History, keys: &[Symbol], operations: &[u32], until: u32) -> Self {
         let mut sorted: Vec<(Symbol, u32)> = keys.iter().copied().zip(0..).collect();
-        order::sort(&mut sorted);
+        sorted.sort();
         let mut of_key: Vec<Vec<u32>> = alloc::vec![Vec::new(); keys.len()];
         for at in operations {
             for access in history.each(&history.operations[*at as usize]) {
@@ -76,7 +75,7 @@ impl Joint {
             all.extend(open.iter().zip(classes).map(|(open, class)| (open.0, key, class)));
             lanes.push(Lane::new(sheet));
         }
-        order::sort(&mut all);
+        all.sort();
         let mut rows = Rows::default();
         let (mut does, mut open, mut of_open): (Vec<Does>, Vec<(u32, u32)>, Vec<Does>) =
             Default::default();
@@ -155,7 +154,7 @@ fn drop_useless(drafts: &mut [(KeyHistory, Vec<Open>)]) {
         let needed = open.iter().filter(|(_, _, act)| !sheet.is_useless(*act, &useful));
         of_use.extend(needed.map(|(at, ..)| *at));
     }
-    order::sort(&mut of_use);
+    of_use.sort();
     for (_, open) in drafts {
         open.retain(|(at, ..)| of_use.binary_search(at).is_ok());
     }

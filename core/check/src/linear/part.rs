@@ -3,10 +3,8 @@
 use super::Verdict;
 use crate::history::{History, Output};
 use crate::symbol::Symbol;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use shardlab_base::order;
-use shardlab_base::paged::PagedMap;
 
 /// The operations of one key, or of keys that batches join, and the order that was found for them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,8 +48,8 @@ pub(super) fn parts(history: &History) -> Vec<Part> {
         }
         parts[*part].operations.push(at);
     }
-    order::sort_by(&mut parts, |one, two| {
-        (one.operations.len(), &one.keys) < (two.operations.len(), &two.keys)
+    parts.sort_by(|one, two| {
+        (one.operations.len(), &one.keys).cmp(&(two.operations.len(), &two.keys))
     });
     parts
 }
@@ -87,11 +85,11 @@ impl Task {
 }
 
 /// Which of some operations have to do with each key.
-fn by_key(history: &History, operations: &[u32]) -> PagedMap<Symbol, Vec<u32>> {
-    let mut found: PagedMap<Symbol, Vec<u32>> = PagedMap::new();
+fn by_key(history: &History, operations: &[u32]) -> BTreeMap<Symbol, Vec<u32>> {
+    let mut found: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
     for at in operations {
         for access in history.each(&history.operations[*at as usize]) {
-            let of_key = found.of(access.key);
+            let of_key = found.entry(access.key).or_default();
             if of_key.last() != Some(at) {
                 of_key.push(*at);
             }
@@ -103,15 +101,15 @@ fn by_key(history: &History, operations: &[u32]) -> PagedMap<Symbol, Vec<u32>> {
 /// Keys that batches join.
 struct Joined {
     /// A key nearer to the first one of those that it is joined with.
-    nearer: PagedMap<Symbol, Symbol>,
+    nearer: BTreeMap<Symbol, Symbol>,
     /// By the first one, all others.
-    others: PagedMap<Symbol, Vec<Symbol>>,
+    others: BTreeMap<Symbol, Vec<Symbol>>,
 }
 
 impl Joined {
     /// The keys that the batches of a history join. A batch that never happened joins none.
     fn new(history: &History) -> Self {
-        let mut joined = Self { nearer: PagedMap::new(), others: PagedMap::new() };
+        let mut joined = Self { nearer: BTreeMap::new(), others: BTreeMap::new() };
         let batches = history.operations.iter().filter(|operation| operation.is_batch());
         for batch in batches.filter(|operation| operation.output != Output::Never) {
             for access in history.each(batch) {
@@ -124,7 +122,7 @@ impl Joined {
         let keys: Vec<Symbol> = joined.nearer.keys().copied().collect();
         for key in keys {
             let first = joined.first(key);
-            joined.others.of(first).push(key);
+            joined.others.entry(first).or_default().push(key);
         }
         joined
     }

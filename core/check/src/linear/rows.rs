@@ -2,7 +2,6 @@
 
 use crate::history::OPEN;
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// Operations that never returned and that do the same, in the order of their calls.
 #[derive(Clone, Debug, Default)]
@@ -48,7 +47,7 @@ impl Rows {
     ) -> (Vec<D>, Vec<u32>) {
         let count = self.len();
         let mut sorted: Vec<(D, u32)> = does.into_iter().zip(0..).collect();
-        order::sort(&mut sorted);
+        sorted.sort();
         let mut classes = alloc::vec![0; sorted.len()];
         let mut does: Vec<D> = Vec::new();
         for (it, at) in sorted {

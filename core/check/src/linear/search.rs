@@ -6,7 +6,6 @@ use super::rows::{Group, Rows};
 use super::space::State;
 use crate::history::{History, OPEN};
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// How a search ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -374,7 +373,7 @@ impl<S: States> Search<S> {
         }
         self.work += (self.holes.len() + fresh.len() + self.used.len()) as u64;
         if self.states.is_reachable() {
-            order::sort(&mut choice);
+            choice.sort();
             self.moves.extend(choice.iter().map(|(_, step)| *step));
         }
         choice.clear();

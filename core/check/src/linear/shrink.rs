@@ -10,7 +10,6 @@
 use crate::history::{Access, History, Input, OPEN, Operation, Output};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// Leaves operations out, question by question.
 #[derive(Clone, Debug)]
@@ -38,7 +37,7 @@ impl Shrink {
         culprit: u32,
     ) -> Self {
         let mut keys = keys.to_vec();
-        order::sort(&mut keys);
+        keys.sort();
         let mut left: Vec<u32> = operations.to_vec();
         left.retain(|at| {
             let operation = &history.operations[*at as usize];

@@ -8,7 +8,6 @@
 use crate::symbol::{ABSENT, Symbol, Symbols};
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
-use shardlab_base::order;
 
 /// The number of a state.
 pub(super) type State = u32;
@@ -37,10 +36,10 @@ pub(super) struct Space {
 impl Space {
     /// The states of a key of which these values were looked for.
     pub(super) fn new(mut seen: Vec<Symbol>, words: &Symbols) -> Self {
-        order::sort(&mut seen);
+        seen.sort();
         seen.dedup();
         seen.retain(|word| *word != ABSENT);
-        order::sort_by(&mut seen, |one, two| words.text(*one) < words.text(*two));
+        seen.sort_by(|one, two| words.text(*one).cmp(words.text(*two)));
         let nobody = (u32::MAX, u32::MAX);
         Self {
             seen,

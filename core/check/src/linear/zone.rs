@@ -17,7 +17,6 @@ use super::key_history::KeyHistory;
 use super::space::State;
 use crate::history::OPEN;
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// The zones of a key, and which of them have not begun.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +60,7 @@ impl Zones {
         };
         let mut sorted: Vec<(u32, u32)> =
             (0..states).filter(zones).map(|state| (all[state].0, state as u32)).collect();
-        order::sort(&mut sorted);
+        sorted.sort();
         let mut places = alloc::vec![NONE; states];
         for (place, (_, state)) in (0..).zip(&sorted) {
             places[*state as usize] = place;

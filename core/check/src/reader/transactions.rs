@@ -6,10 +6,10 @@ use super::form::{Form, Forms};
 use crate::history::OPEN;
 use crate::isolation::{Access, Fate, Transaction, Transactions};
 use crate::symbol::{Symbol, Symbols};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// Reads events such as `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`, in JSON or EDN.
 /// What is read is a `list`, or the value of a register.
@@ -20,7 +20,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<Transactions, Wrong> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut forms = Forms::new(text, text.contains("\"type\""));
     let mut history = Transactions::default();
-    let mut open: PagedMap<String, usize> = PagedMap::new();
+    let mut open: BTreeMap<String, usize> = BTreeMap::new();
     let mut moment = 0;
     while let Some((line, form)) = forms.next()? {
         let text = |name: &str| form.get(name).and_then(Form::text);

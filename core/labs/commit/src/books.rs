@@ -3,12 +3,10 @@
 use super::escrow::{Peer, STOCK};
 use super::message::{End, Leg, Step, Transfer, Txn, Work};
 use super::sequencer::Ordered;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 
 /// Bytes of a record or a message beside those of its accounts.
@@ -62,25 +60,25 @@ pub struct Saga {
 #[derive(Clone, Debug, Default)]
 pub struct Books {
     /// Its accounts, by number.
-    pub accounts: PagedMap<u32, Account>,
+    pub accounts: BTreeMap<u32, Account>,
     /// Forwarding addresses: for each account that has left, the index of the shard to which it went.
-    pub left: PagedMap<u32, u8>,
+    pub left: BTreeMap<u32, u8>,
     /// What they add up to.
     pub sum: i64,
     /// What it has promised.
-    pub promises: VecMap<Txn, Promise>,
+    pub promises: BTreeMap<Txn, Promise>,
     /// The last try of each client that it knows of: older ones come too late.
-    pub seen: VecMap<u32, u32>,
+    pub seen: BTreeMap<u32, u32>,
     /// How transfers ended of which it is the primary: by which timestamp they were committed, if they were.
-    pub outcomes: PagedMap<Txn, Option<u64>>,
+    pub outcomes: BTreeMap<Txn, Option<u64>>,
     /// Steps of sagas, by each of their accounts.
-    pub marks: PagedMap<Step, Mark>,
+    pub marks: BTreeMap<Step, Mark>,
     /// As a coordinator: commits that not all shards have confirmed, with their timestamps.
-    pub commits: VecMap<Txn, (Rc<[NodeId]>, u64)>,
+    pub commits: BTreeMap<Txn, (Rc<[NodeId]>, u64)>,
     /// As a coordinator: sagas that have not ended.
-    pub sagas: VecMap<Txn, Saga>,
+    pub sagas: BTreeMap<Txn, Saga>,
     /// As a coordinator: the last try of each client with which it has begun.
-    pub begun: VecMap<u32, u32>,
+    pub begun: BTreeMap<u32, u32>,
     /// No timestamp above this one was given out, read at or committed by. Under Calvin: the last place that it knows.
     pub stamps: u64,
     /// How often its accounts were changed.
@@ -90,15 +88,15 @@ pub struct Books {
     /// The highest timestamp of those that are not kept any more.
     pub horizon: u64,
     /// As a sequencer: transfers that not all shards have confirmed.
-    pub ordered: VecMap<Txn, Rc<Ordered>>,
+    pub ordered: BTreeMap<Txn, Rc<Ordered>>,
     /// As a sequencer: the place of the last transfer of each shard.
-    pub last: VecMap<NodeId, u64>,
+    pub last: BTreeMap<NodeId, u64>,
     /// Ordered transfers that have not ended at this shard, in their order.
     pub queue: Vec<Rc<Ordered>>,
     /// What it has paid out of the stock.
     pub sold: i64,
     /// What it knows of the other shards that have shares.
-    pub peers: VecMap<NodeId, Peer>,
+    pub peers: BTreeMap<NodeId, Peer>,
     /// How many lines its log has.
     pub lines: u64,
 }
@@ -262,7 +260,7 @@ impl Books {
 
     /// A try of a client is known.
     pub fn see(&mut self, Txn { client, turn }: Txn) {
-        let last = self.seen.at(client, || 0);
+        let last = self.seen.entry(client).or_insert(0);
         *last = (*last).max(turn);
     }
 
@@ -274,7 +272,7 @@ impl Books {
 
     /// The coordinator begins with a try of a client; false if it has begun with that or a later one before.
     pub fn begin(&mut self, Txn { client, turn }: Txn) -> bool {
-        let last = self.begun.at(client, || 0);
+        let last = self.begun.entry(client).or_insert(0);
         let is_new = turn > *last;
         *last = (*last).max(turn);
         is_new

@@ -46,13 +46,13 @@ impl Node {
     /// A shard says whether it has the money.
     pub(super) fn hear_read(&mut self, from: NodeId, txn: Txn, has: bool, turn: Out<'_, '_>) {
         if let Some(open) = self.open.get(&txn) {
-            self.covered.of(txn).insert(from, has);
+            self.covered.entry(txn).or_default().insert(from, has);
             if let Some(commit) = self.outcome(&open.transfer, turn.id) {
                 self.report(txn, commit, turn);
             }
         } else if self.setting.shards.contains(&turn.id) && !self.books.outcomes.contains_key(&txn)
         {
-            self.covered.of(txn).insert(from, has);
+            self.covered.entry(txn).or_default().insert(from, has);
             self.schedule(turn);
         }
     }

@@ -8,10 +8,10 @@ use super::moving;
 use super::node::Node;
 use super::routes::Routes;
 use super::setting::Setting;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::Turn;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 
 /// What clients are told at first.
@@ -70,17 +70,17 @@ struct Client {
 #[derive(Clone, Debug)]
 pub struct Clients {
     pub(super) config: Rc<Config>,
-    pub(super) auditors: VecMap<u32, Auditor>,
+    pub(super) auditors: BTreeMap<u32, Auditor>,
     pub(super) routes: Routes,
     /// Their coordinator, if that runs on their machine.
     pub(super) own: Option<Node>,
-    all: VecMap<u32, Client>,
+    all: BTreeMap<u32, Client>,
     /// For each account that they know to have moved, the index of its shard.
-    homes: VecMap<u32, u8>,
+    homes: BTreeMap<u32, u8>,
     /// Where numbers of tries begin.
     pub(super) first: u32,
     /// When each coordinator started, as far as they know; the others did when the world began.
-    pub(super) lives: VecMap<NodeId, Time>,
+    pub(super) lives: BTreeMap<NodeId, Time>,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
@@ -90,7 +90,7 @@ impl Clients {
         // Numbers of tries go on where those of an earlier start have ended.
         let first = (turn.now.0 >> 8) as u32;
         let start = Client { turn: first, ..Client::default() };
-        let mut all = VecMap::new();
+        let mut all = BTreeMap::new();
         for client in (0..config.clients).chain(Txn::MOVERS..Txn::MOVERS + config.movers) {
             let after = Span(turn.rng.below(START));
             turn.arm(Timer::Next(client), after);
@@ -99,16 +99,16 @@ impl Clients {
         for auditor in 0..config.auditors {
             Self::pause_auditor(auditor, turn);
         }
-        let (auditors, routes) = (VecMap::new(), Routes::new(&config.setting));
+        let (auditors, routes) = (BTreeMap::new(), Routes::new(&config.setting));
         Self {
             config: config.clone(),
             auditors,
             routes,
             own: None,
             all,
-            homes: VecMap::new(),
+            homes: BTreeMap::new(),
             first,
-            lives: VecMap::new(),
+            lives: BTreeMap::new(),
         }
     }
 
@@ -126,7 +126,7 @@ impl Clients {
                 while self.all.get(&number).is_some_and(|it| !it.by_hand || it.waits) {
                     number += 1;
                 }
-                self.all.at(number, || Client {
+                self.all.entry(number).or_insert_with(|| Client {
                     turn: self.first,
                     by_hand: true,
                     ..Client::default()
@@ -216,7 +216,7 @@ impl Clients {
     pub(super) fn hear(&mut self, from: NodeId, message: Message, turn: Out<'_, '_>) {
         let from = self.routes.heard(from);
         if let Message::Answer(_, _, life) | Message::Leader(life) = message {
-            let known = self.lives.at(from, Time::default);
+            let known = self.lives.entry(from).or_default();
             *known = life.max(*known);
         }
         match message {

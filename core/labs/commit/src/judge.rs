@@ -8,10 +8,10 @@ use super::law::First;
 use super::message::{End, Note, What};
 use super::setting::Setting;
 use super::tell::audit_name;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 
 /// What is watched of audits. Shards are known by their places.
 #[derive(Clone, Debug, Default)]
@@ -21,9 +21,9 @@ pub(super) struct Judge {
     /// How many changes each shard is known to have at least.
     known: Vec<u64>,
     /// For each client: the shards of its transfer, with what was known of them when it began.
-    transfers: VecMap<u32, Vec<(usize, u64)>>,
+    transfers: BTreeMap<u32, Vec<(usize, u64)>>,
     /// For each auditor: what was known when its audit began.
-    floors: VecMap<u32, Vec<u64>>,
+    floors: BTreeMap<u32, Vec<u64>>,
     last: Option<Rc<Audit>>,
     /// Audits that ended after a transfer began, and those that began after one had ended.
     pub(super) beside: u64,

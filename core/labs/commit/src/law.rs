@@ -8,13 +8,12 @@ use super::serial::Serial;
 use super::spec::Protocol;
 use super::{Process, words};
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::many;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, NodeTable, Span, Time};
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Monitor;
@@ -58,7 +57,7 @@ pub(super) type First = Option<(u32, String)>;
 #[derive(Clone, Debug, Default)]
 pub struct Laws {
     /// The last transfers of each client, by the numbers of their tries.
-    fates: VecMap<u32, VecDeque<(u32, Fate)>>,
+    fates: BTreeMap<u32, VecDeque<(u32, Fate)>>,
     /// What all accounts had at first, and how many they were.
     total: Option<(i64, i64)>,
     /// How much there is too much now of both, and since which event.
@@ -77,7 +76,7 @@ pub struct Laws {
     /// An account lies in shares, which no order of transfers is about.
     has_shares: bool,
     /// The newest leader of each group, behind its term.
-    leaders: VecMap<NodeId, (u32, NodeId)>,
+    leaders: BTreeMap<NodeId, (u32, NodeId)>,
 }
 
 /// So many tries of a client are remembered, and all that are open.
@@ -92,7 +91,7 @@ impl Laws {
     }
 
     fn fate(&mut self, txn: Txn, ledger: &Ledger<'_>) -> &mut Fate {
-        let tries = self.fates.at(txn.client, VecDeque::new);
+        let tries = self.fates.entry(txn.client).or_default();
         let known = tries.iter().rposition(|(turn, _)| *turn == txn.turn);
         let at = known.unwrap_or_else(|| {
             let is_over = |(turn, _): &(u32, Fate)| !ledger.is_open(Txn { turn: *turn, ..txn });
@@ -164,7 +163,7 @@ impl Laws {
         );
         let shard = setting.group(moment.node);
         if let What::Leads(takeover) = &note.what {
-            let newest = self.leaders.at(shard, || (0, shard));
+            let newest = self.leaders.entry(shard).or_insert((0, shard));
             *newest = (takeover.term, moment.node).max(*newest);
         }
         // A leader that was replaced may tell of what it did long after its successor has gone on.

@@ -6,11 +6,10 @@ use super::escrow::Tally;
 use super::ledger::may_show_half;
 use super::message::{End, Note, Takeover, Transfer, Txn, What};
 use super::waiting::WaitsFor;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, part};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_runtime::lab::{Measure, Site, Tried};
 use shardlab_runtime::metric::{Common, Histogram};
@@ -54,7 +53,7 @@ impl Half {
 /// shard fell, and was never told of, counts as not done until its transfer has ended.
 #[derive(Clone, Debug, Default)]
 struct Wrong {
-    halves: VecMap<Txn, Half>,
+    halves: BTreeMap<Txn, Half>,
     /// Transfers that are half done for everybody to see.
     count: u32,
     since: Time,
@@ -101,7 +100,7 @@ impl Off {
 
 impl Wrong {
     fn change(&mut self, txn: Txn, at: Time, change: impl FnOnce(&mut Half)) {
-        let half = self.halves.at(txn, Half::default);
+        let half = self.halves.entry(txn).or_default();
         let seen = |half: &Half| if half.is_wrong() { half.net } else { 0 };
         let was = seen(half);
         change(half);
@@ -147,11 +146,11 @@ pub struct Measures {
     silent: u64,
     misrouted: u64,
     /// For each client that moves accounts, whether its try takes one to another shard.
-    movers: VecMap<u32, bool>,
+    movers: BTreeMap<u32, bool>,
     relocated: u64,
     pub(super) sent: u64,
     pub(super) forced: u64,
-    locks: VecMap<(Txn, NodeId), Lock>,
+    locks: BTreeMap<(Txn, NodeId), Lock>,
     held: Histogram,
     held_most: Span,
     doubt_most: Span,
@@ -164,9 +163,9 @@ pub struct Measures {
     restarts: u64,
     pub(super) waits: WaitsFor,
     /// How the stock stands at each shard.
-    tallies: VecMap<NodeId, Tally>,
+    tallies: BTreeMap<NodeId, Tally>,
     /// Replicas that have led: their group, and their last term.
-    leaders: VecMap<NodeId, (NodeId, u32)>,
+    leaders: BTreeMap<NodeId, (NodeId, u32)>,
 }
 
 impl Measures {
@@ -256,7 +255,7 @@ impl Measures {
             self.unlock(txn, node, at);
         }
         for txn in promised {
-            self.locks.at((*txn, node), || Lock { since: at, doubt: None });
+            self.locks.entry((*txn, node)).or_insert(Lock { since: at, doubt: None });
         }
     }
 

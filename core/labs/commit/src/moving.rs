@@ -10,7 +10,7 @@
 //!
 //! **Invariant:** at most one shard has an account without a lock on it.
 
-use super::books::{Account, Books};
+use super::books::Books;
 use super::message::{End, Leg, Message, Txn, Work};
 use super::node::{Node, Out};
 use alloc::rc::Rc;
@@ -88,7 +88,7 @@ impl Books {
     pub(super) fn book(&mut self, leg: &Leg, sign: i64, stamp: u64) {
         if let Place::Arrives(_) = leg.place {
             self.left.remove(&leg.account);
-            self.accounts.at(leg.account, Account::default);
+            self.accounts.entry(leg.account).or_default();
         }
         self.add(leg.account, sign * leg.by, stamp);
         if let Some(to) = leg.goes_to() {

@@ -10,10 +10,10 @@ use super::setting::Setting;
 use super::snapshot::PendingRead;
 use super::spec::Protocol;
 use super::waiting::{Locking, Waiter};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Input, Turn};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 
 /// A node.
@@ -21,23 +21,23 @@ use shardlab_base::{NodeId, Span, Time};
 pub struct Node {
     pub(super) setting: Rc<Setting>,
     pub(super) books: Books,
-    pub(super) open: VecMap<Txn, Open>,
+    pub(super) open: BTreeMap<Txn, Open>,
     /// When it started, by its clock, which no crash sets back. In a group: the number of earlier terms.
     life: Time,
     /// The last timestamp that it has given out, or seen in a vote.
     pub(super) stamp: u64,
     /// The read of each auditor that waits for locks.
-    pub(super) reads: VecMap<u32, PendingRead>,
+    pub(super) reads: BTreeMap<u32, PendingRead>,
     /// Parts that wait for locks.
     pub(super) waiters: Vec<Waiter>,
     /// Ordered transfers that came too early, by the place of the one before.
-    pub(super) ahead: VecMap<u64, Rc<Ordered>>,
+    pub(super) ahead: BTreeMap<u64, Rc<Ordered>>,
     /// Of ordered transfers: whether shards have the money.
-    pub(super) covered: VecMap<Txn, VecMap<NodeId, bool>>,
+    pub(super) covered: BTreeMap<Txn, BTreeMap<NodeId, bool>>,
     /// Records that are collected for one write.
     batch: Option<Vec<Kept>>,
     /// Of transfers that it is in doubt about: the other shards that have promised their parts, and by which timestamps.
-    pub(super) recalled: VecMap<Txn, VecMap<NodeId, u64>>,
+    pub(super) recalled: BTreeMap<Txn, BTreeMap<NodeId, u64>>,
     /// What it has spent since its last note: messages, and writes that something waited for.
     spent: (u32, u32),
 }
@@ -61,14 +61,14 @@ impl Node {
             setting: setting.clone(),
             stamp: books.stamps,
             books,
-            open: VecMap::new(),
+            open: BTreeMap::new(),
             life,
-            reads: VecMap::new(),
+            reads: BTreeMap::new(),
             waiters: Vec::new(),
-            ahead: VecMap::new(),
-            covered: VecMap::new(),
+            ahead: BTreeMap::new(),
+            covered: BTreeMap::new(),
             batch: None,
-            recalled: VecMap::new(),
+            recalled: BTreeMap::new(),
             spent: (0, 0),
         }
     }

@@ -48,7 +48,7 @@ fn pay(reader: &mut Reader<'_, '_>) -> Read<Rc<[Leg]>> {
     }
     let to = accounts(reader, "")?;
     let mut all: Vec<u32> = from.iter().chain(&to).copied().collect();
-    shardlab_base::order::sort(&mut all);
+    all.sort();
     if all.windows(2).any(|pair| pair[0] == pair[1]) {
         return reader.refuse(String::from("Each account is named once."));
     }

@@ -101,7 +101,7 @@ impl Node {
     /// A shard in doubt hears whether another one has promised.
     fn recalled(&mut self, from: NodeId, txn: Txn, (end, stamp): (End, u64), turn: Out<'_, '_>) {
         let Some(work) = self.books.promises.get(&txn).map(|it| it.work.clone()) else { return };
-        let known = self.recalled.of(txn);
+        let known = self.recalled.entry(txn).or_default();
         known.insert(from, stamp);
         let others = work.shards.iter().filter(|shard| **shard != turn.id);
         let all = others.clone().all(|shard| known.contains_key(shard));

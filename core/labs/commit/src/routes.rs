@@ -7,9 +7,9 @@ use super::machine::Process;
 use super::message::Message;
 use super::node::Out;
 use super::setting::Setting;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::machine::Effect;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 
 /// What a node believes of the leaders of groups.
@@ -17,12 +17,12 @@ use shardlab_base::{NodeId, Time};
 pub(super) struct Routes {
     setting: Rc<Setting>,
     /// The leader of each group, and since when it owes an answer.
-    leaders: VecMap<NodeId, (NodeId, Option<Time>)>,
+    leaders: BTreeMap<NodeId, (NodeId, Option<Time>)>,
 }
 
 impl Routes {
     pub(super) fn new(setting: &Rc<Setting>) -> Self {
-        Self { setting: setting.clone(), leaders: VecMap::new() }
+        Self { setting: setting.clone(), leaders: BTreeMap::new() }
     }
 
     /// A node has spoken: the group for which it did.
@@ -51,7 +51,7 @@ impl Routes {
         if replicas.contains(&turn.id) {
             return turn.send(turn.id, message);
         }
-        let (leader, owes) = self.leaders.at(to, || (to, None));
+        let (leader, owes) = self.leaders.entry(to).or_insert((to, None));
         if owes.is_some_and(|since| turn.now.since(since) >= self.setting.timeout) {
             for replica in replicas {
                 turn.send(*replica, message.clone());

@@ -16,10 +16,10 @@
 use super::law::First;
 use super::message::{Leg, Note, Txn, What};
 use super::tell::name;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 
 /// So many transfers that are half done are followed; with more the judge gives up.
 const HALF_MAX: usize = 256;
@@ -39,7 +39,7 @@ struct Half {
     /// How many.
     done: usize,
     /// What has come after it, each since which step of whom.
-    later: VecMap<Later, (u64, Txn)>,
+    later: BTreeMap<Later, (u64, Txn)>,
     /// The first one that has built on it and is done everywhere.
     follower: Option<Txn>,
     /// What is wrong with it, unless it is taken back.
@@ -58,7 +58,7 @@ struct Read {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Serial {
     reads: Vec<Read>,
-    halves: VecMap<Txn, Half>,
+    halves: BTreeMap<Txn, Half>,
     /// How many times a shard has done its part.
     steps: u64,
     /// How many transfers are done everywhere.
@@ -149,7 +149,7 @@ impl Serial {
                 continue;
             }
             for (later, by) in own.later.iter() {
-                let first = other.later.at(*later, || *by);
+                let first = other.later.entry(*later).or_insert(*by);
                 if first.1 != *whose {
                     *first = (*by).min(*first);
                 }

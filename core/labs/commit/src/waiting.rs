@@ -5,9 +5,9 @@
 
 use super::message::{Timer, Txn, What, Work};
 use super::node::{Node, Out};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span};
 
 /// What a transfer does that finds a lock.
@@ -66,7 +66,7 @@ impl Node {
 #[derive(Clone, Debug, Default)]
 pub(super) struct WaitsFor {
     /// For a transfer at a shard, the holder of the lock.
-    edges: VecMap<(Txn, NodeId), Txn>,
+    edges: BTreeMap<(Txn, NodeId), Txn>,
     /// How many deadlocks there were; nothing if nobody ever waited.
     pub(super) cycles: Option<u64>,
 }

@@ -1,8 +1,8 @@
 //! The law of ids: none is made twice.
 
 use crate::Process;
+use shardlab_base::NodeTable;
 use shardlab_base::number::many;
-use shardlab_base::{NodeTable, order};
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Known;
 // The index knows every id, so nothing is watched beside what is counted.
@@ -57,7 +57,7 @@ impl Invariant<Process> for Law {
             Self::Unique => {
                 let twice = each.iter().filter_map(|of| of.measures.collision_at);
                 let mut events: Vec<u32> = twice.collect();
-                order::sort(&mut events);
+                events.sort();
                 events
             }
         }

@@ -3,8 +3,8 @@
 
 use super::maker::shown;
 use super::message::{Made, Note};
+use alloc::collections::BTreeMap;
 use shardlab_base::number::{Number, part};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_ids::{Insert, Kind, Leaves};
 use shardlab_runtime::lab::Measure;
@@ -36,7 +36,7 @@ pub struct Measures {
     /// The index.
     pub leaves: Leaves,
     largest: u128,
-    nodes: VecMap<NodeId, u64>,
+    nodes: BTreeMap<NodeId, u64>,
     kind: Option<Kind>,
 }
 
@@ -55,7 +55,7 @@ impl Default for Measures {
             time_error: 0,
             leaves: Leaves::new(100),
             largest: 0,
-            nodes: VecMap::new(),
+            nodes: BTreeMap::new(),
             kind: None,
         }
     }
@@ -144,6 +144,6 @@ impl Measures {
                 self.time_error = self.time_error.max(said.abs_diff(shown(now)));
             }
         }
-        *self.nodes.of(node) += made.ids.len() as u64;
+        *self.nodes.entry(node).or_default() += made.ids.len() as u64;
     }
 }

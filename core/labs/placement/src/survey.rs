@@ -7,13 +7,13 @@
 use super::finding::{Aside, Finding, Holding, Revision};
 use super::message::{Message, Note, Request, Timer, Write};
 use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_base::Rng;
 use shardlab_base::hash::mix;
 use shardlab_base::machine::{Input, Machine, Turn};
-use shardlab_base::paged::{PagedMap, PagedSet};
-use shardlab_base::{NodeId, order};
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::list::first_part;
 use shardlab_placement::placing::{Placing, Start};
@@ -298,7 +298,7 @@ impl Survey {
             places[node.index()] = at;
         }
         let place = |node: NodeId| places.get(node.index()).copied().unwrap_or(ids.len() as u32);
-        let mut heirs: PagedSet<NodeId> = PagedSet::new();
+        let mut heirs: BTreeSet<NodeId> = BTreeSet::new();
         for ((_, to), _) in &pairs {
             heirs.insert(*to);
         }
@@ -347,7 +347,7 @@ impl Survey {
                 Placed::Range(range) => {
                     let pieces = &range.pieces()[range.between(from, to)];
                     let mut nodes: Vec<NodeId> = pieces.iter().map(|piece| piece.node).collect();
-                    order::sort(&mut nodes);
+                    nodes.sort();
                     nodes.dedup();
                     nodes.len() as u64
                 }
@@ -382,7 +382,7 @@ impl Survey {
         let (mut asked, mut queries) = (0, 0);
         for stretch in self.held[..count].chunks_exact(width.min(count)) {
             let mut nodes = stretch.to_vec();
-            order::sort(&mut nodes);
+            nodes.sort();
             nodes.dedup();
             asked += nodes.len() as u64;
             queries += 1;
@@ -485,11 +485,11 @@ fn tally(before: &[NodeId], held: &[NodeId], nodes: usize) -> (Vec<u32>, Vec<Mov
     let width = nodes + 1;
     let mut counts = alloc::vec![0_u32; width];
     if width * width > TABLE_MAX {
-        let mut pairs: PagedMap<(NodeId, NodeId), u32> = PagedMap::new();
+        let mut pairs: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
         for (was, is) in before.iter().zip(held) {
             counts[is.index().min(nodes)] += 1;
             if was != is {
-                *pairs.of((*was, *is)) += 1;
+                *pairs.entry((*was, *is)).or_default() += 1;
             }
         }
         return (counts, pairs.into_iter().collect());

@@ -5,13 +5,13 @@ use super::reach::{ClientConfig, Start};
 use super::record::Record;
 use super::{Config, Durable, Process, Request, Spec, fact, words};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::text::{Chapter, Entry};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::strategy::Work;
 use shardlab_placement::{Owners, Strategy, way};
@@ -181,7 +181,7 @@ impl Setup for Spec {
 
     /// Its ring does not change.
     fn map(_: Site<'_, Process>, built: &Built) -> Option<MapFact> {
-        let mut members = VecMap::new();
+        let mut members = BTreeMap::new();
         for (node, share) in built.layout.shares().iter() {
             let standing = Standing::Serving;
             members.insert(

@@ -290,7 +290,7 @@ pub fn trees(site: Site<'_, Process>) -> Option<Vec<TreeFact>> {
             let found = tree(*one, *other).difference(&tree(*other, *one));
             let mut leaves = found.map_or_else(Vec::new, |found| found.leaves);
             if !leaves.is_empty() {
-                shardlab_base::order::sort(&mut leaves);
+                leaves.sort();
                 let name = |node: NodeId| site.table().name(node);
                 facts.push(TreeFact { one: name(*one), other: name(*other), leaves });
             }

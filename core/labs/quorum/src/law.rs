@@ -12,12 +12,12 @@ use super::measure::Measures;
 use super::message::Note;
 use super::record::Cells;
 use crate::Process;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::many;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Known;
@@ -110,7 +110,7 @@ pub struct Tested {
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
     keys: CowMap<State>,
-    open: VecMap<(NodeId, u32), Open>,
+    open: BTreeMap<(NodeId, u32), Open>,
     tested: Tested,
     differing: u64,
     violations: Vec<Violation>,

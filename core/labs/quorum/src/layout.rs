@@ -1,9 +1,9 @@
 //! Who the homes of a key are: a ring, the places of the nodes, and how many copies each region has.
 
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
-use shardlab_base::{NodeId, order};
+use shardlab_base::NodeId;
 use shardlab_placement::ring::shares;
 use shardlab_placement::{Place, Placement, Ring};
 use shardlab_quorum::{Preference, Site};
@@ -16,7 +16,7 @@ pub const VNODES: u32 = 16;
 #[derive(Clone, Debug)]
 pub struct Layout {
     ring: Ring,
-    sites: VecMap<NodeId, Site>,
+    sites: BTreeMap<NodeId, Site>,
     /// How many copies each region has.
     copies: Vec<(u32, usize)>,
 }
@@ -26,7 +26,7 @@ impl Layout {
     /// region as can be, the first ones getting what is left over.
     #[must_use]
     pub fn new(nodes: &[(NodeId, Rc<str>, Site)], copies: usize) -> Self {
-        let (mut ring, mut sites) = (Ring::new(VNODES), VecMap::new());
+        let (mut ring, mut sites) = (Ring::new(VNODES), BTreeMap::new());
         let mut regions: Vec<u32> = Vec::new();
         for (node, name, site) in nodes {
             ring.join(&Place { node: *node, name, weight: 100 });
@@ -35,7 +35,7 @@ impl Layout {
                 regions.push(site.region);
             }
         }
-        order::sort(&mut regions);
+        regions.sort();
         let count = regions.len().max(1);
         let of = |at: usize| copies / count + usize::from(at < copies % count);
         let copies = regions.iter().enumerate().map(|(at, region)| (*region, of(at))).collect();
@@ -55,7 +55,7 @@ impl Layout {
 
     /// The share of all keys that have each node as their first home, in millionths.
     #[must_use]
-    pub fn shares(&self) -> VecMap<NodeId, u32> {
+    pub fn shares(&self) -> BTreeMap<NodeId, u32> {
         let nodes: Vec<NodeId> = self.nodes().collect();
         nodes.iter().copied().zip(shares(self.ring.points(), &nodes)).collect()
     }

@@ -5,11 +5,11 @@ use super::node::{Node, NodeConfig};
 use super::reach::{ByHomes, ClientConfig};
 use super::record::Record;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_base::machine::{Input, Machine, Turn};
-use shardlab_base::paged::PagedMap;
 use shardlab_quorum::Hint;
 use shardlab_runtime::client::{Client, Noted};
 use shardlab_storage::CowMap;
@@ -41,7 +41,7 @@ pub struct Durable {
     /// The records of a node.
     pub records: CowMap<Record>,
     /// What it keeps for others, by number.
-    pub hints: PagedMap<u64, Hint<Record>>,
+    pub hints: BTreeMap<u64, Hint<Record>>,
     /// It was emptied, and is not filled again yet: it lacks the mark that each disk of the store carries.
     pub emptied: bool,
 }

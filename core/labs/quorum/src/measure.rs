@@ -3,9 +3,9 @@
 use super::law::Watch;
 use super::message::{Booted, Note, Why};
 use super::record::Record;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::Measure;
 use shardlab_runtime::metric::Common;
@@ -21,9 +21,9 @@ pub struct Measures {
     /// Reads that repaired copies.
     pub repairs: u64,
     /// What nodes keep for others now.
-    kept: VecMap<(NodeId, u64), Key>,
+    kept: BTreeMap<(NodeId, u64), Key>,
     /// Of which ends of processes the laws know.
-    ended: VecMap<NodeId, u32>,
+    ended: BTreeMap<NodeId, u32>,
     /// Hints that were kept.
     pub hints: u64,
     /// Hints that their homes were given.

@@ -23,6 +23,7 @@ use super::message::{Booted, Message, Note, Reply, Request, Timer, Why, Write};
 use super::record::{Cells, Record, is_dead, settle};
 use super::spec::Spec;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use collect::Confirming;
@@ -30,8 +31,6 @@ use coordinate::{Getting, Putting};
 use refill::Refilling;
 use scan::Scanning;
 use shardlab_base::machine::Input;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_quorum::Hints;
 use shardlab_storage::{CowMap, Key};
@@ -57,22 +56,22 @@ pub struct Node {
     hints: Hints<Record>,
     /// How many writes were ordered since the start, and which was the last one to each place.
     ordered: u32,
-    under_way: PagedMap<u64, u32>,
+    under_way: BTreeMap<u64, u32>,
     token: u32,
-    gets: VecMap<u32, Getting>,
-    puts: VecMap<u32, Putting>,
-    scans: VecMap<u32, Scanning>,
+    gets: BTreeMap<u32, Getting>,
+    puts: BTreeMap<u32, Putting>,
+    scans: BTreeMap<u32, Scanning>,
     /// Hints on their way to their homes, by token.
-    handing: VecMap<u32, u64>,
-    confirming: VecMap<u32, Confirming>,
+    handing: BTreeMap<u32, u64>,
+    confirming: BTreeMap<u32, Confirming>,
     /// Since when this start holds tombstones, by their places.
-    dead: PagedMap<u64, Time>,
+    dead: BTreeMap<u64, Time>,
     /// Nodes that did not answer in time, until something is heard of them.
     suspects: Vec<NodeId>,
     /// With which node hashes are compared next.
     partner: usize,
     /// Behind which place the next records for a node stand, when trees differ in more than a message holds.
-    cursors: PagedMap<NodeId, u64>,
+    cursors: BTreeMap<NodeId, u64>,
     /// Its disk was emptied, and these have not sent all that they hold.
     refilling: Refilling,
     /// Which of its starts asks for that.
@@ -80,7 +79,7 @@ pub struct Node {
     /// Once that many writes have landed, all that was sent is on the disk.
     whole_after: Option<u32>,
     /// When a value that a tombstone may hide was last sent to a home as a hint, by the key's place.
-    sent: PagedMap<u64, Time>,
+    sent: BTreeMap<u64, Time>,
     /// Behind which key the next tombstones to be confirmed stand.
     confirm_after: Option<Key>,
 }
@@ -95,22 +94,22 @@ impl Node {
             records: disk.records.clone(),
             hints: Hints::restored(spec.hint_room as usize, spec.lasts(), kept),
             ordered: 0,
-            under_way: PagedMap::new(),
+            under_way: BTreeMap::new(),
             // An answer to what an earlier start has asked must not be taken for one to this one.
             token: turn.rng.bits() as u32,
-            gets: VecMap::new(),
-            puts: VecMap::new(),
-            scans: VecMap::new(),
-            handing: VecMap::new(),
-            confirming: VecMap::new(),
-            dead: PagedMap::new(),
+            gets: BTreeMap::new(),
+            puts: BTreeMap::new(),
+            scans: BTreeMap::new(),
+            handing: BTreeMap::new(),
+            confirming: BTreeMap::new(),
+            dead: BTreeMap::new(),
             suspects: Vec::new(),
             partner: 0,
-            cursors: PagedMap::new(),
+            cursors: BTreeMap::new(),
             refilling: Refilling::new(),
             refill_token: 0,
             whole_after: None,
-            sent: PagedMap::new(),
+            sent: BTreeMap::new(),
             confirm_after: None,
         };
         let records: Vec<Record> = node.records.iter().cloned().collect();

@@ -15,10 +15,10 @@ use super::machine::{Process, ProcessTurn};
 use super::message::{Message, Note, Put, Request, Timer, Writes};
 use super::record::{Cell, Cells, newest};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::Fold;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span};
 use shardlab_quorum::{Actor, Context, Dot, Level};
 use shardlab_runtime::client::{
@@ -318,7 +318,7 @@ impl Reach for ByHomes {
         &mut self,
         from: NodeId,
         message: Message,
-        open: &mut VecMap<u32, Operation<Self>>,
+        open: &mut BTreeMap<u32, Operation<Self>>,
         turn: &mut ProcessTurn<'_>,
     ) -> Option<(u32, Heard<[Outcome; 1]>)> {
         match message {

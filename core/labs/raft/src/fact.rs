@@ -9,7 +9,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::number::many;
 use shardlab_base::text::direction::isolated;
-use shardlab_base::{NodeId, NodeTable, Role, Span, Time, order};
+use shardlab_base::{NodeId, NodeTable, Role, Span, Time};
 use shardlab_raft::progress::Stage;
 use shardlab_raft::tell::members_text;
 use shardlab_raft::{self as raft, What};
@@ -228,14 +228,14 @@ pub fn clients(site: Site<'_, Process>) -> impl Iterator<Item = ClientFact> {
 /// All replicas of several stores, in the order of their numbers.
 pub fn all<'w>(sites: impl Iterator<Item = Site<'w, Process>>) -> Vec<ReplicaFact> {
     let mut all: Vec<ReplicaFact> = sites.flat_map(replicas).collect();
-    order::sort_by(&mut all, |one, other| one.id < other.id);
+    all.sort_by_key(|it| it.id);
     all
 }
 
 /// All clients of several stores, in the order of their numbers.
 pub fn all_clients<'w>(sites: impl Iterator<Item = Site<'w, Process>>) -> Vec<ClientFact> {
     let mut all: Vec<ClientFact> = sites.flat_map(clients).collect();
-    order::sort_by(&mut all, |one, other| one.id < other.id);
+    all.sort_by_key(|it| it.id);
     all
 }
 

@@ -5,12 +5,12 @@
 //! again, and gets the first answer. That table is part of the state, and so of every snapshot.
 
 use super::message::Outcome;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
-use shardlab_base::vec_map::VecMap;
 use shardlab_raft::{App, Index, Payload};
 use shardlab_runtime::client::{Op, Rows, Verb, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
@@ -19,7 +19,7 @@ use shardlab_storage::{CowMap, Item, Key, Value, Version};
 pub type ClientId = u64;
 
 /// One command: some acts that happen together, or not at all.
-#[derive(Debug, PartialEq)]
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct Command {
     /// Whose.
     pub session: ClientId,
@@ -30,8 +30,6 @@ pub struct Command {
     bytes: u64,
     digest: u64,
 }
-
-carried!(struct Command { session, seq, acts, bytes, digest });
 
 impl Command {
     /// A command.
@@ -53,17 +51,15 @@ impl Hash for Command {
 pub type Answer = Rc<[Outcome]>;
 
 /// The state of a replica.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Store {
     items: CowMap<Item>,
-    sessions: VecMap<ClientId, (u32, Answer)>,
+    sessions: BTreeMap<ClientId, (u32, Answer)>,
     bytes: u64,
     digest: u64,
     /// The sum of what each item and each remembered answer adds to the digest of the state.
     sum: u64,
 }
-
-carried!(struct Store { items, sessions, bytes, digest, sum });
 
 /// What applying a command came to.
 #[derive(Clone, Debug, PartialEq)]
@@ -100,7 +96,7 @@ impl Store {
         let sum = self
             .told()
             .fold(self.sum, |sum, (session, seq, _)| sum.wrapping_sub(Fold::of(&(session, seq))));
-        Self { sessions: VecMap::new(), sum, ..self.clone() }
+        Self { sessions: BTreeMap::new(), sum, ..self.clone() }
     }
 
     /// A number that tells two states apart: what the items are, and which answers are remembered. It

@@ -2,8 +2,8 @@
 
 use super::kv::Kv;
 use super::message::Note;
+use alloc::collections::BTreeMap;
 use shardlab_base::number::Number;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_raft::{Note as Log, Role};
 use shardlab_runtime::lab::{Lead, Measure};
@@ -31,7 +31,7 @@ pub struct Measures {
     /// Commands that stood in a log again and were not applied again, counting every node.
     pub repeated: u64,
     /// Where each node's log begins and ends.
-    ends: VecMap<NodeId, (u64, u64)>,
+    ends: BTreeMap<NodeId, (u64, u64)>,
 }
 
 impl Measure for Measures {
@@ -98,13 +98,13 @@ impl Measures {
                 self.term = self.term.max(u64::from(term.0));
             }
             Log::Appended { after, entries } => {
-                let ends = self.ends.of(node);
+                let ends = self.ends.entry(node).or_default();
                 ends.1 = after.0 + entries.len() as u64;
                 self.longest = self.longest.max(ends.1.saturating_sub(ends.0));
             }
             Log::Truncated { after } => {
                 self.truncated += 1;
-                self.ends.of(node).1 = after.0;
+                self.ends.entry(node).or_default().1 = after.0;
             }
             Log::Committed { upto, .. } => {
                 if upto.0 > self.committed {
@@ -114,7 +114,7 @@ impl Measures {
             }
             Log::Compacted { mark, .. } => {
                 self.snapshots += 1;
-                self.ends.of(node).0 = mark.index.0;
+                self.ends.entry(node).or_default().0 = mark.index.0;
             }
             Log::Installed { mark, .. } => {
                 self.installed += 1;

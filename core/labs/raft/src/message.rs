@@ -5,7 +5,7 @@ use super::read_mode::ReadMode;
 use super::replica::Order;
 use alloc::rc::Rc;
 use core::hash::Hash;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{Form, NodeId};
 use shardlab_raft::{self as raft, Index, Refusal};
@@ -15,7 +15,7 @@ pub use shardlab_runtime::client::{Outcome, Reply, Verb};
 use shardlab_storage::{Item, Key, Value};
 
 /// What travels between nodes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Message {
     /// Replica to replica: what their logs agree by.
     Raft(Rc<raft::Message<Kv>>),
@@ -46,7 +46,7 @@ pub enum Message {
     Release,
 }
 
-carried!(hashed Message {
+tagged!(Message {
     16 Raft(a),
     17 ClientRequest(a),
     18 ClientReply { op, answer, index },
@@ -56,7 +56,7 @@ carried!(hashed Message {
 });
 
 /// What a client wants of the store.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub struct ClientRequest {
     /// The client's number for it.
     pub op: u32,
@@ -69,8 +69,6 @@ pub struct ClientRequest {
     /// What must be applied before it is answered.
     pub floor: Index,
 }
-
-carried!(struct ClientRequest { op, session, acts, reading, floor });
 
 /// What a message takes beside what it carries.
 const HEADER: u64 = 40;

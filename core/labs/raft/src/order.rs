@@ -8,7 +8,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::{NodeId, Role, order};
+use shardlab_base::{NodeId, Role};
 use shardlab_runtime::lab::Site;
 use shardlab_runtime::lab::setup::Head;
 
@@ -76,7 +76,7 @@ pub(super) fn meant(own: &Own, site: Site<'_, Process>) -> Option<Order> {
             }
             found.extend(meant.into_iter().filter(|node| site.has(*node)));
         }
-        order::sort(&mut found);
+        found.sort();
         found.dedup();
         Some(found.into())
     };
@@ -111,7 +111,7 @@ pub(super) fn restores(
 ) -> Option<bool> {
     let Own::Members(voters, learners) = own else { return None };
     let mut all: Vec<String> = voters.iter().flat_map(|name| stand_for(name)).collect();
-    order::sort(&mut all);
+    all.sort();
     all.dedup();
     let founders = (1..=head.nodes).all(|number| all.contains(&format!("n{number}")));
     Some(learners.is_empty() && all.len() == head.nodes as usize && founders)

@@ -8,8 +8,8 @@ use super::machine::{Process, ProcessTurn};
 use super::message::{ClientRequest, Message, Note, Outcome, Request, Timer, Verb};
 use super::read_mode::ReadMode;
 use super::replica::session;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Rng, Span};
 use shardlab_raft::Index;
 use shardlab_runtime::client::workload::Workload;
@@ -167,7 +167,7 @@ impl Reach for ByLeader {
         &mut self,
         _: NodeId,
         message: Message,
-        open: &mut VecMap<u32, Operation<Self>>,
+        open: &mut BTreeMap<u32, Operation<Self>>,
         _: &mut ProcessTurn<'_>,
     ) -> Option<(u32, Heard<Answer>)> {
         match message {

@@ -1,10 +1,11 @@
 //! The ways to read from a replicated store.
 
+use serde::{Deserialize, Serialize};
 use shardlab_base::Span;
-use shardlab_base::carry::carried;
+use shardlab_base::hash::tagged;
 
 /// How a read goes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReadMode {
     /// Through the log, as a write does.
     Log,
@@ -25,7 +26,7 @@ pub enum ReadMode {
     Local,
 }
 
-carried!(hashed ReadMode {
+tagged!(ReadMode {
     0 Log,
     1 Index,
     2 Lease,

@@ -5,13 +5,11 @@ use super::map::{ClusterMap, Map, Member, Plan, Standing, Step, Task};
 use super::message::{Hello, Message, Note, Reply, Request, Timer, Write};
 use super::ready;
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::Input;
-use shardlab_base::paged::PagedSet;
-use shardlab_base::vec_map::VecMap;
-use shardlab_base::{NodeId, Span, Time, order};
+use shardlab_base::{NodeId, Span, Time};
 use shardlab_placement::site::Site;
 
 /// What a controller is told at first.
@@ -33,13 +31,13 @@ pub struct Ledger {
     /// The plan in force.
     pub plan: Plan,
     tasks: VecDeque<Task>,
-    retired: PagedSet<NodeId>,
+    retired: BTreeSet<NodeId>,
 }
 
 impl Ledger {
     /// That of a controller that has written nothing yet.
     fn first(plan: &Plan) -> Self {
-        Self { plan: plan.clone(), tasks: VecDeque::new(), retired: PagedSet::new() }
+        Self { plan: plan.clone(), tasks: VecDeque::new(), retired: BTreeSet::new() }
     }
 
     /// What the disk of a controller that is off holds once a change was left there for it.
@@ -88,8 +86,8 @@ struct Sighting {
 pub struct Controller {
     config: Rc<ControllerConfig>,
     ledger: Ledger,
-    seen: VecMap<NodeId, Sighting>,
-    waiting: PagedSet<NodeId>,
+    seen: BTreeMap<NodeId, Sighting>,
+    waiting: BTreeSet<NodeId>,
     /// The changes that wait, each with the nodes that it waits for, as far as that was said.
     said_to_wait: Vec<(Task, Vec<NodeId>)>,
     /// Nobody is behind on the map in force. Else every answer to a heartbeat would have all members looked at.
@@ -110,8 +108,8 @@ impl Controller {
         let mut controller = Self {
             config: config.clone(),
             ledger,
-            seen: VecMap::new(),
-            waiting: PagedSet::new(),
+            seen: BTreeMap::new(),
+            waiting: BTreeSet::new(),
             said_to_wait: Vec::new(),
             none_behind: false,
         };
@@ -131,7 +129,7 @@ impl Controller {
     }
 
     fn sight(&mut self, node: NodeId, now: Time) -> &mut Sighting {
-        self.seen.at(node, || Sighting {
+        self.seen.entry(node).or_insert_with(|| Sighting {
             last: now,
             life: 0,
             disk: 0,
@@ -160,7 +158,7 @@ impl Controller {
 
     /// Nodes whose word the change under way is waiting for.
     #[must_use]
-    pub fn waiting(&self) -> &PagedSet<NodeId> {
+    pub fn waiting(&self) -> &BTreeSet<NodeId> {
         &self.waiting
     }
 
@@ -267,7 +265,7 @@ impl Controller {
                 nodes.push(*node);
             }
         }
-        order::sort(&mut nodes);
+        nodes.sort();
         nodes.dedup();
         for node in nodes {
             turn.send(node, Message::Heartbeat { epoch: plan.epoch });
@@ -400,7 +398,7 @@ impl Controller {
     fn announce(&mut self, plan: ClusterMap, turn: &mut ProcessTurn<'_>) {
         let mut nodes = plan.everyone();
         nodes.extend(self.ledger.plan.everyone());
-        order::sort(&mut nodes);
+        nodes.sort();
         nodes.dedup();
         (self.ledger.plan, self.none_behind) = (Plan::new(plan), false);
         turn.save(Write::ClusterMap(Rc::new(self.ledger.clone())));
@@ -451,7 +449,7 @@ impl Controller {
     }
 
     /// The nodes that hear of a change and are there to answer.
-    fn answering(&self, plan: &ClusterMap, now: Time) -> PagedSet<NodeId> {
+    fn answering(&self, plan: &ClusterMap, now: Time) -> BTreeSet<NodeId> {
         plan.everyone().into_iter().filter(|node| !self.is_silent(*node, now)).collect()
     }
 

@@ -5,11 +5,11 @@ use super::machine::{Config, Durable};
 use super::map::Edit;
 use super::tell::task_text;
 use super::{ClusterMap, Process, Standing, Step, Task};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::number::many;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_placement::Placed;
 use shardlab_runtime::lab::{MapFact, MemberFact, Site, Standing as Seen, StreamFact, Wish};
@@ -166,18 +166,18 @@ fn edit(wish: &Wish) -> Option<Edit> {
 }
 
 /// The nodes on the map, and the one that is about to come.
-fn members(plan: &ClusterMap) -> VecMap<NodeId, MemberFact> {
+fn members(plan: &ClusterMap) -> BTreeMap<NodeId, MemberFact> {
     let nodes: Vec<NodeId> = plan.map.members().iter().map(|member| member.node).collect();
     // Worked out in one walk around the ring.
     let shares = plan.map.placed().shares(&nodes);
-    let mut members = VecMap::new();
+    let mut members = BTreeMap::new();
     for (member, share) in plan.map.members().iter().zip(shares) {
         let standing = standing(plan, member.node);
         let (may_leave, weight) = (true, member.weight);
         members.insert(member.node, MemberFact { standing, may_leave, weight, share });
     }
     if let Some(Task::Join(joining, _)) = &plan.task
-        && members.get(joining).is_none()
+        && !members.contains_key(joining)
     {
         let standing = standing(plan, *joining);
         let member = MemberFact { standing, may_leave: false, weight: 100, share: 0 };

@@ -3,9 +3,9 @@
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_base::hash::{Fold, Published};
-use shardlab_base::{NodeId, order};
 use shardlab_placement::site::{Site, spread};
 use shardlab_placement::{Owners, Place, Placed, Placement, Spot, Strategy};
 use shardlab_storage::Key;
@@ -91,7 +91,7 @@ impl Map {
     /// The map of these members.
     #[must_use]
     pub fn new(strategy: &Rc<Strategy>, replicas: usize, mut members: Vec<Member>) -> Self {
-        order::sort_by(&mut members, |one, other| one.node < other.node);
+        members.sort_by_key(|it| it.node);
         let places: Vec<Place<'_>> = members.iter().map(place).collect();
         let placed = Rc::new(Placed::of(strategy, &places));
         let sited = members.iter().any(|member| member.site != Site::default());
@@ -434,7 +434,7 @@ impl ClusterMap {
         if let Some(Task::Leave(node) | Task::Replace(node) | Task::Join(node, _)) = &self.task {
             nodes.push(*node);
         }
-        order::sort(&mut nodes);
+        nodes.sort();
         nodes.dedup();
         nodes
     }

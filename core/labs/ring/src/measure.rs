@@ -2,9 +2,9 @@
 
 use super::map::Task;
 use super::message::Note;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::number::Number;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::Measure;
 use shardlab_runtime::metric::Common;
@@ -19,7 +19,7 @@ pub struct Measures {
     /// Splits, merges and moves of the table.
     pub edits: u64,
     /// How many keys each node has streamed to each other one.
-    pub streamed: Rc<VecMap<(NodeId, NodeId), u32>>,
+    pub streamed: Rc<BTreeMap<(NodeId, NodeId), u32>>,
     task: Option<Task>,
 }
 
@@ -36,7 +36,7 @@ impl Measure for Measures {
                 for item in &batch.items {
                     common.ledger.pass(batch.from, node, item, counts, at);
                 }
-                *Rc::make_mut(&mut self.streamed).of((batch.from, node)) +=
+                *Rc::make_mut(&mut self.streamed).entry((batch.from, node)).or_default() +=
                     batch.items.len() as u32;
                 common.series.at(at).moved_bytes += batch.bytes();
             }

@@ -5,8 +5,8 @@ use super::map::{ClusterMap, Plan};
 use super::message::{Message, Note, Outcome, Request, Timer, UNWRITTEN, Verb};
 use super::scan::asked;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span};
 use shardlab_runtime::client::{self, Alarm, Heard, Op, Operation, Reach, Scan, Wish};
 use shardlab_storage::{Item, Value};
@@ -166,7 +166,7 @@ impl Reach for ByPlan {
         &mut self,
         from: NodeId,
         message: Message,
-        open: &mut VecMap<u32, Operation<Self>>,
+        open: &mut BTreeMap<u32, Operation<Self>>,
         _: &mut ProcessTurn<'_>,
     ) -> Option<(u32, Heard<[Outcome; 1]>)> {
         match message {

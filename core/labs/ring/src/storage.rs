@@ -10,12 +10,12 @@ use super::map::{ClusterMap, Edit, Member, Plan, Standing, Step, Task};
 use super::message::{Batch, Hello, Message, Note, Reply, Request, Timer, Write};
 use crate::bugs::Bug;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use release::Releases;
 use shardlab_base::machine::Input;
-use shardlab_base::vec_map::VecMap;
-use shardlab_base::{NodeId, Span, Time, order};
+use shardlab_base::{NodeId, Span, Time};
 use shardlab_placement::site::Site;
 use shardlab_placement::{Placed, Strategy};
 use shardlab_storage::{CowMap, Item, Key, Version};
@@ -82,14 +82,14 @@ pub struct Storage {
     told: bool,
     heard: Time,
     orders: Vec<Task>,
-    pending: VecMap<u32, PendingWrite>,
+    pending: BTreeMap<u32, PendingWrite>,
     /// The last number given to a copy or a batch. It starts anywhere, so that an answer from before a
     /// restart fits nothing.
     token: u32,
-    streams: VecMap<NodeId, Stream>,
+    streams: BTreeMap<NodeId, Stream>,
     reported: u32,
     /// How many keys each range had that grew, by its first key; counted anew under a new plan.
-    grown: VecMap<Rc<[u8]>, u32>,
+    grown: BTreeMap<Rc<[u8]>, u32>,
     under_way: UnderWay,
     releases: Releases,
     /// It was away, and has not yet compared with the other owners what it has of its own keys from this
@@ -123,11 +123,11 @@ impl Storage {
             told: first,
             heard: turn.now,
             orders: Vec::new(),
-            pending: VecMap::new(),
+            pending: BTreeMap::new(),
             token: turn.rng.bits() as u32,
-            streams: VecMap::new(),
+            streams: BTreeMap::new(),
             reported: 0,
-            grown: VecMap::new(),
+            grown: BTreeMap::new(),
             under_way: UnderWay::default(),
             releases: Releases::default(),
             returned: (!first).then_some(0),
@@ -422,7 +422,7 @@ impl Storage {
         }
         let mut keys: Vec<&str> =
             self.shelf.iter().filter(within).map(|item| item.key.text()).collect();
-        order::sort(&mut keys);
+        keys.sort();
         if let Some(middle) = keys.get(keys.len() / 2) {
             let order = Task::Edit(Edit::Split(Rc::from(*middle)));
             self.grown.insert(piece.start.clone(), count);

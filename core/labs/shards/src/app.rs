@@ -7,13 +7,13 @@ use super::copy::{Installation, Piece};
 use super::data::{Call, Done, Lock, Stamp};
 use super::store::{Adoption, Founding, Parcel, Snapshot, Stepped, Store, Taken};
 use alloc::rc::Rc;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::{Fold, tagged};
 use shardlab_raft::{App, Index, Payload};
 use shardlab_runtime::client::Outcome;
 
 /// An entry of a log.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
     /// To the controller: this is the first configuration.
     Begin(Rc<Configuration>),
@@ -37,7 +37,7 @@ pub enum Command {
     Collect(Stamp),
 }
 
-carried!(hashed Command {
+tagged!(Command {
     0 Begin(a),
     1 Order(a, b),
     2 Found(a),
@@ -118,15 +118,13 @@ tagged!(Happened {
 });
 
 /// The state of a replica: that of the controller, or of a group that holds shards.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct State {
     /// Empty unless it is the controller's.
     pub controller: Controller,
     /// Empty if it is the controller's.
     pub store: Store,
 }
-
-carried!(struct State { controller, store });
 
 /// The app.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

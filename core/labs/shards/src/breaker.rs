@@ -4,7 +4,7 @@
 //! operation may try again; a single timeout opens the breaker anew, and an answer closes it.
 
 use super::configuration::Group;
-use shardlab_base::vec_map::VecMap;
+use alloc::collections::BTreeMap;
 use shardlab_base::{Span, Time};
 use shardlab_raft::host::GroupId;
 
@@ -17,17 +17,17 @@ pub(super) struct Breaker {
     /// So many timeouts open one; without a number there are none.
     patience: Option<u32>,
     /// Timeouts in a row, and the last of them.
-    silent: VecMap<GroupId, (u32, Time)>,
+    silent: BTreeMap<GroupId, (u32, Time)>,
 }
 
 impl Breaker {
     pub(super) fn new(patience: Option<u32>) -> Self {
-        Self { patience, silent: VecMap::new() }
+        Self { patience, silent: BTreeMap::new() }
     }
 
     /// A group has not answered in time.
     pub(super) fn silence(&mut self, group: GroupId, now: Time) {
-        let it = self.silent.of(group);
+        let it = self.silent.entry(group).or_default();
         *it = (it.0.saturating_add(1), now);
     }
 

@@ -1,6 +1,6 @@
 //! Known mistakes of stores whose shards move, so that the laws can be seen to catch them.
 
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 
 /// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -84,10 +84,8 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
 ];
 
 /// Some of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Bugs(u16);
-
-carried!(struct Bugs { 0 });
 
 impl Bugs {
     /// These.

@@ -8,8 +8,9 @@ use super::region::table::Table;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
-use shardlab_base::carry::carried;
+use shardlab_base::hash::tagged;
 use shardlab_placement::rebalance::{Member, rebalance};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Verb;
@@ -25,10 +26,10 @@ pub const CONFIGURATIONS: usize = 50;
 pub const SHARDS_MAX: u64 = 1_000;
 
 /// The number of a shard.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct ShardId(pub u16);
-
-carried!(struct ShardId { 0 });
 
 impl ShardId {
     /// The shard of a key, of so many: even stretches of all places.
@@ -45,7 +46,7 @@ impl ShardId {
 }
 
 /// A group that may own shards.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Group {
     /// Its number.
     pub id: GroupId,
@@ -57,10 +58,8 @@ pub struct Group {
     pub home: Option<NodeId>,
 }
 
-carried!(struct Group { id, capacity, machines, home });
-
 /// Why there is a configuration.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
     /// It is the first.
     Founded,
@@ -98,7 +97,7 @@ pub enum Reason {
     Drain(NodeId, bool),
 }
 
-carried!(hashed Reason {
+tagged!(Reason {
     0 Founded,
     1 Join(a),
     2 Leave(a),
@@ -119,7 +118,7 @@ carried!(hashed Reason {
 });
 
 /// A configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Configuration {
     /// Its number: the next one has the next number.
     pub number: u32,
@@ -134,8 +133,6 @@ pub struct Configuration {
     /// Where replicas may lie.
     pub estate: Estate,
 }
-
-carried!(struct Configuration { number, reason, owners, groups, regions, estate });
 
 /// What is not stated counts nothing, so that a trace without regions is what it was before there were any.
 impl Hash for Configuration {

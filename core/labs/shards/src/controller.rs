@@ -16,11 +16,12 @@ use super::pace::last_move;
 use super::region::apart::Ground;
 use super::region::balance::Spread;
 use super::region::plan::Cause;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
-use shardlab_base::carry::carried;
-use shardlab_base::vec_map::VecMap;
+use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
 
 /// There are at most so many groups, those that have left among them.
@@ -29,7 +30,7 @@ pub const GROUPS_MAX: usize = 200;
 const CONFIGURATIONS_MAX: usize = 10_000;
 
 /// Which group an order means.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Which {
     /// The one of that number.
     Group(GroupId),
@@ -37,10 +38,10 @@ pub enum Which {
     Home(NodeId),
 }
 
-carried!(hashed Which { 0 Group(a), 1 Home(a) });
+tagged!(Which { 0 Group(a), 1 Home(a) });
 
 /// What the controller is told.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
     /// A group joins: it gets replicas in as many zones as can be, on the machines that have the fewest.
     Join {
@@ -93,7 +94,7 @@ pub enum Order {
     Of(Rc<str>, Rc<Self>),
 }
 
-carried!(hashed Order {
+tagged!(Order {
     0 Join { which, capacity, replicas, machines, zones },
     1 Leave(a),
     2 Move(a, b),
@@ -116,7 +117,7 @@ carried!(hashed Order {
 });
 
 /// What orders can be about, so that a later one counts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum About {
     Group(GroupId),
     Shard(ShardId),
@@ -124,8 +125,6 @@ enum About {
     Key(Rc<str>),
     Machine(NodeId),
 }
-
-carried!(enum About { 0 Group(a), 1 Shard(a), 2 Pace(a), 3 Key(a), 4 Machine(a) });
 
 /// Why an order changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -185,18 +184,16 @@ impl Refusal {
 }
 
 /// The state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Controller {
     configurations: Vec<Rc<Configuration>>,
     /// The orders that were carried out, by their numbers.
     done: Vec<u64>,
     /// The last order about each group and shard that somebody gave: the highest number.
-    latest: VecMap<About, u64>,
+    latest: BTreeMap<About, u64>,
     /// Every group that has ever joined, with the capacity that it has once it is ready.
-    groups: VecMap<GroupId, Group>,
+    groups: BTreeMap<GroupId, Group>,
 }
-
-carried!(struct Controller { configurations, done, latest, groups });
 
 impl Controller {
     /// Begins with a first configuration, if there is none.
@@ -277,7 +274,7 @@ impl Controller {
         }
         if let Some(about) = self.about(order).filter(|_| !is_own) {
             // Whoever kept it was cut off meanwhile.
-            if *self.latest.of(about.clone()) > number {
+            if *self.latest.entry(about.clone()).or_default() > number {
                 return Err(Refusal::Late);
             }
             self.latest.insert(about, number);

@@ -12,13 +12,13 @@ use super::data::{Backdated, ClientId, Clients, Data, Ending};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
 use shardlab_raft::host::GroupId;
 use shardlab_storage::{Item, Key};
 
 /// How far a copy is.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     /// Rounds that are done.
     pub round: u32,
@@ -31,8 +31,6 @@ pub struct Mark {
     /// The clients before this one have come ahead of the ending.
     pub client: ClientId,
 }
-
-carried!(struct Mark { round, from, upto, cursor, client });
 
 impl Hash for Mark {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -72,7 +70,7 @@ pub fn checksum<'i>(items: impl Iterator<Item = &'i Item>) -> u64 {
 }
 
 /// A part of a shard on its way.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Piece {
     /// Which shard.
     pub shard: ShardId,
@@ -105,10 +103,6 @@ pub struct Piece {
     /// The checksum that all keys must have with it, if it is the last one and copies are verified.
     pub sum: Option<u64>,
 }
-
-carried!(struct Piece {
-    shard, number, from, to, after, upto, items, backdated, clients, ending, whole, wanted, keys, doubled, sum
-});
 
 impl Piece {
     /// How many bytes it takes on a disk or on the wire.

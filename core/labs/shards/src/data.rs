@@ -17,7 +17,7 @@ use super::copy::Mark;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
 use shardlab_base::layered::Layered;
 use shardlab_runtime::client::{Op, Outcome, scan};
@@ -27,7 +27,7 @@ use shardlab_storage::{CowMap, Item, Key, Value, Version};
 pub type ClientId = u64;
 
 /// What a client wants.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
     /// Who.
     pub client: ClientId,
@@ -42,8 +42,6 @@ pub struct Call {
     /// What it does to its key, if it is a part of a write of two keys.
     pub step: Option<Rc<Step>>,
 }
-
-carried!(struct Call { client, op, what, region, at, step });
 
 impl Call {
     /// How many bytes it takes beside who asks.
@@ -69,7 +67,7 @@ impl Hash for Call {
 }
 
 /// The content of a shard.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Data {
     /// Answers share the items.
     items: CowMap<Rc<Item>>,
@@ -82,8 +80,6 @@ pub struct Data {
     bytes: u64,
     digest: u64,
 }
-
-carried!(struct Data { items, past, locks, window, told, version, bytes, digest });
 
 /// What a call came to.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,17 +1,15 @@
 //! What a controller knows of machines when it places replicas: in which region and rack each stands, and which are to be empty.
 
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
-use shardlab_base::carry::carried;
-use shardlab_base::vec_map::VecMap;
 
 /// The region and the rack of machines. One that is not here stands with all others of that kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Zones(pub Rc<VecMap<NodeId, (u16, u16)>>);
-
-carried!(struct Zones { 0 });
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Zones(pub Rc<BTreeMap<NodeId, (u16, u16)>>);
 
 /// What is not stated counts nothing in a trace.
 impl Hash for Zones {
@@ -57,15 +55,13 @@ impl Zones {
 }
 
 /// Both.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Estate {
     /// Where machines stand.
     pub zones: Zones,
     /// Machines that are to have no replicas.
     pub drained: Rc<[NodeId]>,
 }
-
-carried!(struct Estate { zones, drained });
 
 impl Hash for Estate {
     fn hash<H: Hasher>(&self, state: &mut H) {

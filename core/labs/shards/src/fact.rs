@@ -7,10 +7,10 @@ use super::store::Store;
 use super::tell::{group, opinion, reason};
 use super::way::Way;
 use super::{Config, Process, Shards};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::many;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, NodeTable, Role as NodeRole, Span, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::{Durable, GroupId};
@@ -272,7 +272,7 @@ pub fn store(view: View<'_, Process>) -> Option<StoreFact> {
         view.site.nodes().filter_map(|it| machine(&view, it)).collect();
     let now = (view.site.now(), view.site.table());
     let regions = regions(&view, counts, now.0);
-    let (groups, led) = (counts.groups.keys(), leaders(&view).collect::<VecMap<_, _>>());
+    let (groups, led) = (counts.groups.keys(), leaders(&view).collect::<BTreeMap<_, _>>());
     let groups = groups
         .map(|id| group_fact(*id, led.get(id).copied(), counts, &regions, &machines))
         .collect();
@@ -313,8 +313,12 @@ fn locked(store: &Store, shard: ShardId, stand: Stand) -> Vec<String> {
 }
 
 /// What all regions are like, as the leaders of their groups have them.
-fn regions(view: &View<'_, Process>, counts: &Measures, now: Time) -> VecMap<ShardId, RegionFact> {
-    let mut all = VecMap::new();
+fn regions(
+    view: &View<'_, Process>,
+    counts: &Measures,
+    now: Time,
+) -> BTreeMap<ShardId, RegionFact> {
+    let mut all = BTreeMap::new();
     let Some((last, table)) = counts.last().and_then(|it| Some((it, it.regions.as_ref()?))) else {
         return all;
     };
@@ -370,7 +374,7 @@ fn group_fact(
     id: GroupId,
     led: Option<&Store>,
     counts: &Measures,
-    regions: &VecMap<ShardId, RegionFact>,
+    regions: &BTreeMap<ShardId, RegionFact>,
     machines: &[MachineFact],
 ) -> GroupFact {
     let name = group(id);
@@ -388,7 +392,7 @@ fn group_fact(
     let given = given.map(|it| (it.shard, Stand::Given, Some(group(it.to))));
     let mut tiles: Vec<(ShardId, Stand, Option<String>)> =
         served.chain(awaited).chain(given).collect();
-    shardlab_base::order::sort_by_key(&mut tiles, |(id, stand, _)| (*id, *stand));
+    tiles.sort_by_key(|(id, stand, _)| (*id, *stand));
     let leads = |it: &&MachineFact| it.replicas.iter().any(|it| it.leads && it.group == name);
     GroupFact {
         number: standing.number,

@@ -9,11 +9,11 @@ pub use keys::Edge;
 use super::Process;
 use super::configuration::ShardId;
 use super::measure::Measures;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{Span, Time};
 use shardlab_runtime::lab::View;
 
@@ -60,7 +60,7 @@ impl Count {
 
 /// The counts of one store, by shards or by keys. A copy shares all stretches that are over.
 #[derive(Clone, Debug)]
-pub struct Heat<K = ShardId>(Vec<Rc<VecMap<K, Count>>>);
+pub struct Heat<K = ShardId>(Vec<Rc<BTreeMap<K, Count>>>);
 
 impl<K> Default for Heat<K> {
     fn default() -> Self {
@@ -113,7 +113,7 @@ impl<K: Ord + Clone> Heat<K> {
         while self.0.len() <= place {
             self.0.push(Rc::default());
         }
-        Rc::make_mut(&mut self.0[place]).of(of)
+        Rc::make_mut(&mut self.0[place]).entry(of).or_default()
     }
 
     /// How many stretches there are.

@@ -9,12 +9,12 @@ use super::app::Happened;
 use super::configuration::{Group, ShardId};
 use super::measure::{Applied, Measures, in_ledger};
 use super::{Note, Process};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::many;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
@@ -37,10 +37,10 @@ struct Twice {
 pub struct Laws {
     applied: Applied,
     /// Who serves each shard.
-    served: Rc<VecMap<ShardId, Vec<GroupId>>>,
+    served: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
     twice: Option<Twice>,
     /// The groups' machines.
-    machines: VecMap<GroupId, Rc<[NodeId]>>,
+    machines: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// Nothing unless versions are kept.
     snapshots: Option<Snapshots>,
     pairs: Pairs,
@@ -121,7 +121,7 @@ impl Laws {
     }
 
     fn starts(&mut self, shard: ShardId, group: GroupId, seq: u32) {
-        let groups = Rc::make_mut(&mut self.served).of(shard);
+        let groups = Rc::make_mut(&mut self.served).entry(shard).or_default();
         if let Some(other) = groups.iter().find(|other| **other != group)
             && self.twice.is_none()
         {
@@ -131,7 +131,7 @@ impl Laws {
     }
 
     fn stops(&mut self, shard: ShardId, group: GroupId) {
-        Rc::make_mut(&mut self.served).of(shard).retain(|other| *other != group);
+        Rc::make_mut(&mut self.served).entry(shard).or_default().retain(|other| *other != group);
     }
 }
 

@@ -20,12 +20,12 @@ use super::pace::Pace;
 use super::region::apart::Ground;
 use super::region::plan::Opinion;
 use super::store::{Adoption, Founding, Manner, Parcel};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, part};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
-use shardlab_raft::host::{ByGroup, GroupId};
+use shardlab_raft::host::GroupId;
 use shardlab_raft::{Index, Term};
 use shardlab_runtime::client::Outcome;
 use shardlab_runtime::client::measure::Ended;
@@ -65,7 +65,7 @@ pub struct Move {
     /// How far it is.
     pub course: Course,
     /// Keys that were refused, or waited for, while it moved, and for how long each.
-    pub waits: VecMap<Key, Span>,
+    pub waits: BTreeMap<Key, Span>,
 }
 
 impl Move {
@@ -79,12 +79,12 @@ impl Move {
 
 /// Up to where a group's log was read.
 #[derive(Clone, Debug, Default)]
-pub struct Applied(ByGroup<Index>);
+pub struct Applied(BTreeMap<GroupId, Index>);
 
 impl Applied {
     /// True for the first replica of a group that applies an entry.
     pub fn is_news(&mut self, group: GroupId, index: Index) -> bool {
-        let upto = self.0.of(group);
+        let upto = self.0.entry(group).or_default();
         let news = index > *upto;
         *upto = (*upto).max(index);
         news
@@ -97,7 +97,7 @@ pub struct Standing {
     /// The configuration that it goes by.
     pub number: u32,
     /// The shards that it has.
-    pub has: VecMap<ShardId, ()>,
+    pub has: BTreeMap<ShardId, ()>,
     /// The shards that it awaits.
     pub awaits: Vec<ShardId>,
 }
@@ -111,11 +111,11 @@ pub struct Measures {
     /// All moves, in the order in which they were decided.
     pub moves: Vec<Move>,
     /// The groups that have begun.
-    pub groups: Rc<VecMap<GroupId, Standing>>,
+    pub groups: Rc<BTreeMap<GroupId, Standing>>,
     /// Who leads each group, and in which term.
-    leaders: VecMap<GroupId, (Term, NodeId)>,
+    leaders: BTreeMap<GroupId, (Term, NodeId)>,
     /// Who is to lead a group next, as the controller wants it; and how often that has come about.
-    handed: VecMap<GroupId, NodeId>,
+    handed: BTreeMap<GroupId, NodeId>,
     leader_moves: u64,
     /// Machines that stand still.
     paused: Vec<NodeId>,
@@ -130,7 +130,7 @@ pub struct Measures {
     /// Calls that were refused, as the group did not serve the shard.
     pub turned_away: u64,
     /// Keys that clients wait for as their shard moves: since when, and by which move.
-    waiting: VecMap<Key, (Time, (ShardId, u32))>,
+    waiting: BTreeMap<Key, (Time, (ShardId, u32))>,
     /// Which shards were busy when.
     pub heat: Heat,
     /// Which keys, if shards are regions.
@@ -206,7 +206,7 @@ impl Measures {
 
     /// A group, to be changed.
     fn standing(&mut self, group: GroupId) -> &mut Standing {
-        Rc::make_mut(&mut self.groups).of(group)
+        Rc::make_mut(&mut self.groups).entry(group).or_default()
     }
 
     /// The move of a shard with a configuration.
@@ -223,7 +223,7 @@ impl Measures {
                 let (Some(from), Some(to)) = (from, to) else { continue };
                 let number = next.number;
                 let (stopped, started, deleted, keys, bytes) = (None, None, None, 0, 0);
-                let waits = VecMap::new();
+                let waits = BTreeMap::new();
                 let decided = at;
                 self.moves.push(Move {
                     shard,
@@ -324,7 +324,7 @@ impl Measures {
         let last = self.moves.iter().rev().find(|it| it.shard == shard && it.stopped.is_some());
         if let Some(it) = last.filter(|it| is_held || it.started.is_none()) {
             let by = (shard, it.number);
-            self.waiting.at(key.clone(), || (at, by));
+            self.waiting.entry(key.clone()).or_insert((at, by));
         }
     }
 
@@ -333,7 +333,7 @@ impl Measures {
         let last = self.moves.iter().rev().find(|it| it.shard == shard);
         if let Some(it) = last.filter(|it| it.started.is_none()) {
             let by = (shard, it.number);
-            self.waiting.at(key.clone(), || (at, by));
+            self.waiting.entry(key.clone()).or_insert((at, by));
         }
     }
 
@@ -366,7 +366,7 @@ impl Measures {
         });
         let Some(it) = self.at(by.0, by.1) else { return };
         for (key, span) in ended {
-            let longest = it.waits.of(key);
+            let longest = it.waits.entry(key).or_default();
             *longest = span.max(*longest);
         }
     }

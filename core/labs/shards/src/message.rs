@@ -13,7 +13,7 @@ use super::whereabouts::Whereabouts;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{Form, NodeId, Span};
 use shardlab_raft::host::{self, Envelope, GroupId, Label};
@@ -23,7 +23,7 @@ use shardlab_runtime::client::{Op, Outcome};
 use shardlab_storage::Key;
 
 /// A client's call that a machine passes on.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Forward {
     /// Whose it is.
     pub client: NodeId,
@@ -41,8 +41,6 @@ pub struct Forward {
     pub seeks: Option<u32>,
 }
 
-carried!(struct Forward { client, group, call, number, is_first, by, seeks });
-
 /// Who passes it on, a digest has from the event that led to it.
 impl Hash for Forward {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -54,13 +52,11 @@ impl Hash for Forward {
 }
 
 /// What travels between nodes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[repr(u32)]
 pub enum Message {
     /// Machine to machine: what the logs of groups agree by.
     Groups(Rc<Envelope<Shards>>),
-    /// What the trace keeps of [`Self::Groups`]. Nobody sends it.
-    Label(Label),
     /// Client to machine: let that group do this.
     Call(GroupId, Rc<Call>),
     /// Machine to client: it is done.
@@ -191,9 +187,13 @@ pub enum Message {
     Stepped(Rc<Stepped>),
     /// Machine to client: the call of that number has met a lock on this key.
     Locked(u32, Key),
+    /// What the trace keeps of [`Self::Groups`]. Nobody sends it.
+    // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
+    #[serde(skip)]
+    Label(Label),
 }
 
-carried!(hashed Message {
+tagged!(Message {
     0 Groups(a),
     1 Call(a, b),
     2 Answer { op, outcome },

@@ -3,14 +3,14 @@
 //! A replica that catches up by a snapshot is seen to have done so with the next entry that it applies.
 
 use super::configuration::Group;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, even, part};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::Index;
-use shardlab_raft::host::{ByGroup, GroupId};
+use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::Alert;
 use shardlab_runtime::metric::Histogram;
 
@@ -88,7 +88,7 @@ struct Watched {
     /// Operations since loads were compared.
     load: u64,
     /// How far each replica has applied.
-    applied: VecMap<NodeId, Index>,
+    applied: BTreeMap<NodeId, Index>,
     /// Entries that some replica may lack, with the times at which they were committed.
     stamps: Vec<(Index, Time)>,
     /// When its last entry was committed.
@@ -110,7 +110,7 @@ pub struct Monitor {
     /// One for each second that is over.
     pub readings: Rc<Vec<Reading>>,
     second: Second,
-    groups: ByGroup<Watched>,
+    groups: BTreeMap<GroupId, Watched>,
     /// Operations of all seconds that are over.
     operations: u64,
 }
@@ -118,7 +118,7 @@ pub struct Monitor {
 impl Monitor {
     /// A replica has applied an entry.
     pub fn applied(&mut self, (group, node): (GroupId, NodeId), index: Index) {
-        let upto = self.groups.of(group).applied.of(node);
+        let upto = self.groups.entry(group).or_default().applied.entry(node).or_default();
         *upto = index.max(*upto);
     }
 
@@ -130,7 +130,7 @@ impl Monitor {
         bytes: u64,
         at: Time,
     ) {
-        let it = self.groups.of(group);
+        let it = self.groups.entry(group).or_default();
         (it.bytes, it.newest) = (bytes, at);
         it.load += u64::from(is_operation);
         if it.stamps.last().is_none_or(|(_, last)| at.since(*last) >= STAMPED) {
@@ -167,7 +167,7 @@ impl Monitor {
         let Second { latency, scattered, copied } = core::mem::take(&mut self.second);
         let (mut sizes, mut loads, mut lag) = (Vec::new(), Vec::new(), Span::ZERO);
         for group in groups.iter().filter(|group| group.capacity > 0) {
-            let it = self.groups.of(group.id);
+            let it = self.groups.entry(group.id).or_default();
             // A group that is to have twice as much is not uneven by that.
             let fair = |has: u64| has.saturating_mul(100) / u64::from(group.capacity);
             sizes.push(fair(it.bytes));
@@ -181,7 +181,7 @@ impl Monitor {
         let mut hot = if asked == 0 { 0 } else { before[HOT] };
         if loads.iter().sum::<u64>() >= ENOUGH * loads.len() as u64 {
             hot = even(&loads).0;
-            groups.iter().for_each(|group| self.groups.of(group.id).load = 0);
+            groups.iter().for_each(|group| self.groups.entry(group.id).or_default().load = 0);
         }
         let is_busy = 2 * asked * self.readings.len() as u64 > 3 * self.operations;
         self.operations += asked;

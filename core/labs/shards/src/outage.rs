@@ -1,9 +1,9 @@
 //! For how long nobody could write to a group because it had no leader, and how many keys that was about.
 
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::part;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{Span, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
@@ -19,11 +19,11 @@ pub struct Outages {
     /// How many of them that is.
     hit: u64,
     /// Groups without a leader.
-    open: VecMap<GroupId, Outage>,
+    open: BTreeMap<GroupId, Outage>,
     /// The longest one that is over.
     longest: Span,
     /// Groups that have had one.
-    struck: VecMap<GroupId, ()>,
+    struck: BTreeMap<GroupId, ()>,
     /// Operations that have ended.
     pub operations: u64,
     /// Those that failed or took long since there was one: on keys of such groups, and others.
@@ -50,7 +50,7 @@ impl Outages {
             let hit = places.filter(|(_, (key, hit))| !hit && is_there(key));
             Outage { since: at, keys: hit.map(|(place, _)| place).collect() }
         };
-        self.open.at(group, fresh);
+        self.open.entry(group).or_insert_with(fresh);
         self.struck.insert(group, ());
     }
 

@@ -4,16 +4,16 @@
 //! counts what was ordered last, also if a group has not come so far.
 
 use super::configuration::{Configuration, Reason, ShardId};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::vec_map::VecMap;
 
 /// The orders that hold.
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
     /// Shards whose copies stand still.
-    paused: VecMap<ShardId, ()>,
+    paused: BTreeMap<ShardId, ()>,
     /// Moves that were cancelled, by the configurations that had ordered them.
-    cancelled: VecMap<(ShardId, u32), ()>,
+    cancelled: BTreeMap<(ShardId, u32), ()>,
     /// So many bytes a second.
     pub limit: Option<u64>,
 }

@@ -15,8 +15,8 @@ use super::machine::{Process, ProcessTurn};
 use super::message::{Message, Note, Request, Timer};
 use super::whereabouts::{Refusals, Whereabouts};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Rng, Span, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
@@ -49,15 +49,15 @@ pub struct ByConfiguration {
     store: Start,
     client: ClientId,
     configuration: Rc<Configuration>,
-    leaders: VecMap<GroupId, NodeId>,
+    leaders: BTreeMap<GroupId, NodeId>,
     /// Shards that it asks for at an earlier owner.
-    detours: VecMap<ShardId, Group>,
+    detours: BTreeMap<ShardId, Group>,
     /// Shards that it has seen change hands, each with the earliest owner that may still serve it.
-    earlier: Rc<VecMap<ShardId, Group>>,
+    earlier: Rc<BTreeMap<ShardId, Group>>,
     /// How often it has asked a controller.
     asked: usize,
     /// By their numbers.
-    unsettled: VecMap<u32, pair::Unsettled>,
+    unsettled: BTreeMap<u32, pair::Unsettled>,
     belief: Belief,
     breaker: Breaker,
     timeout: Span,
@@ -72,9 +72,9 @@ pub struct Sent {
     since: Time,
     scan: Option<Box<Scan>>,
     /// The groups that a scan has asked, and that have not said anything.
-    silent: VecMap<GroupId, ()>,
+    silent: BTreeMap<GroupId, ()>,
     /// Who has refused it, for each shard that it is about.
-    refusals: VecMap<ShardId, Refusals>,
+    refusals: BTreeMap<ShardId, Refusals>,
     /// The moment of the lock on the primary, if it writes two keys.
     locked: Stamp,
 }
@@ -127,7 +127,8 @@ impl ByConfiguration {
     ) -> bool {
         let key = sent.scan.as_ref().map_or(&sent.call.what.key, |scan| &scan.from);
         let (shard, refuser) = (self.region(key).unwrap_or(said.shard), said.group);
-        let holder = sent.refusals.of(shard).lead(number, said, self.configuration.number);
+        let holder =
+            sent.refusals.entry(shard).or_default().lead(number, said, self.configuration.number);
         let holder = holder.filter(|it| self.breaker.open(now).all(|silent| silent != it.id));
         let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
         if self.earlier.get(&shard).is_some_and(|it| it.id == refuser) {
@@ -166,7 +167,7 @@ impl ByConfiguration {
         }
         for (shard, earlier) in self.earlier.iter() {
             if self.configuration.owner(*shard) == Some(group) {
-                self.detours.at(*shard, || earlier.clone());
+                self.detours.entry(*shard).or_insert_with(|| earlier.clone());
             }
         }
     }
@@ -215,12 +216,12 @@ impl ByConfiguration {
             return self.ask(turn);
         }
         let any = machines[turn.rng.below(machines.len() as u64) as usize];
-        let to = *self.leaders.at(group, || any);
+        let to = *self.leaders.entry(group).or_insert(any);
         turn.send(to, Message::Call(group, call));
     }
 
     /// The groups of which a scan still wants something in this round, each with such a shard.
-    fn wanted(&self, scan: &Scan) -> VecMap<GroupId, ShardId> {
+    fn wanted(&self, scan: &Scan) -> BTreeMap<GroupId, ShardId> {
         let region = self.region(&scan.from);
         let is_wanted =
             |shard: &ShardId| region.map_or(!scan.has(shard.0.into()), |it| it == *shard);
@@ -266,11 +267,11 @@ impl Reach for ByConfiguration {
             store: config.store.clone(),
             client: turn.rng.bits(),
             configuration: config.store.first.clone(),
-            leaders: VecMap::new(),
-            detours: VecMap::new(),
+            leaders: BTreeMap::new(),
+            detours: BTreeMap::new(),
             earlier: Rc::default(),
             asked: 0,
-            unsettled: VecMap::new(),
+            unsettled: BTreeMap::new(),
             belief: Belief::default(),
             breaker: Breaker::new(config.store.breaker),
             timeout: config.timeout,
@@ -328,7 +329,7 @@ impl Reach for ByConfiguration {
         // Every try and every round of a scan is about the same moment.
         let ago = ago.or(self.store.reads).filter(|_| what.verb.reads());
         let at = ago.map(|ago| Stamp::before(turn.wall, ago));
-        let (scan, silent) = (Scan::of(&what), VecMap::new());
+        let (scan, silent) = (Scan::of(&what), BTreeMap::new());
         Sent {
             call: Rc::new(Call { client: self.client, op, what, region, at, step }),
             locked: Stamp(0),
@@ -336,7 +337,7 @@ impl Reach for ByConfiguration {
             since: turn.now,
             scan,
             silent,
-            refusals: VecMap::new(),
+            refusals: BTreeMap::new(),
         }
     }
 
@@ -372,7 +373,7 @@ impl Reach for ByConfiguration {
         &mut self,
         from: NodeId,
         message: Message,
-        open: &mut VecMap<u32, Operation<Self>>,
+        open: &mut BTreeMap<u32, Operation<Self>>,
         turn: &mut ProcessTurn<'_>,
     ) -> Option<(u32, Heard<Few<Outcome>>)> {
         match message {

@@ -31,11 +31,10 @@ use super::region::tally::Tally;
 use super::store::{Founding, Manner};
 use super::stream::Stream;
 use super::way::Way;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Effect, Input, Machine, RequestId, Turn};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::host::{self, Durable, GroupId, Host, Member};
 use shardlab_raft::machine::{Reply as RaftReply, Request as RaftRequest};
@@ -119,37 +118,37 @@ pub struct Server {
     open: Vec<Open>,
     work: VecDeque<Work>,
     /// What was proposed lately, by its digest: it is on its way through the log.
-    proposed: VecMap<u64, Proposed>,
+    proposed: BTreeMap<u64, Proposed>,
     /// Who leads other groups, as far as it was told.
-    leaders: VecMap<GroupId, NodeId>,
+    leaders: BTreeMap<GroupId, NodeId>,
     /// When it said last that a group is ready.
-    hailed: VecMap<GroupId, Time>,
+    hailed: BTreeMap<GroupId, Time>,
     /// How far the copies of shards are that its groups give away.
-    copies: VecMap<(ShardId, u32), give::Copy>,
+    copies: BTreeMap<(ShardId, u32), give::Copy>,
     /// Pieces of shards that have come and are not in the log, with their senders.
-    arrived: VecMap<(ShardId, u32), (NodeId, Rc<Piece>)>,
+    arrived: BTreeMap<(ShardId, u32), (NodeId, Rc<Piece>)>,
     /// Calls that wait for keys.
     held: Vec<take::Held>,
     /// What was ordered about moves.
     pace: Pace,
     /// When it asked last for shards whose moves were cancelled.
-    recalled: VecMap<(ShardId, u32), Time>,
+    recalled: BTreeMap<(ShardId, u32), Time>,
     /// The next piece may be sent then, if copies are not to take all.
     free_at: Time,
     /// What was written since copies began, where the way is to send that in order.
-    streams: VecMap<(ShardId, u32), Stream>,
+    streams: BTreeMap<(ShardId, u32), Stream>,
     /// Answers that wait until the new owner has the write, too.
     doubled: Vec<double::Doubled>,
     /// Writes of other machines that wait for their entries here, each with who sent it.
     doubling: Vec<(NodeId, Rc<Piece>)>,
     /// Since when writes of a shard wait for it to change hands.
-    pauses: VecMap<(GroupId, ShardId), Time>,
+    pauses: BTreeMap<(GroupId, ShardId), Time>,
     /// These writes.
     still: Vec<double::Still>,
     /// The locks of the groups that are led here.
     watched: Vec<resolve::Watched>,
     /// How busy the shards are that are led here.
-    tallies: VecMap<(GroupId, ShardId), Tally>,
+    tallies: BTreeMap<(GroupId, ShardId), Tally>,
     /// What groups have said to the controller, if that is led here.
     planner: weigh::Planner,
     /// Since the last poll, a group that is led here was found not to be at rest; the controller never is. Every change
@@ -197,22 +196,22 @@ impl Server {
             placed: 1,
             open: Vec::new(),
             work: VecDeque::new(),
-            proposed: VecMap::new(),
-            leaders: VecMap::new(),
-            hailed: VecMap::new(),
-            copies: VecMap::new(),
-            arrived: VecMap::new(),
+            proposed: BTreeMap::new(),
+            leaders: BTreeMap::new(),
+            hailed: BTreeMap::new(),
+            copies: BTreeMap::new(),
+            arrived: BTreeMap::new(),
             held: Vec::new(),
             pace: Pace::default(),
-            recalled: VecMap::new(),
+            recalled: BTreeMap::new(),
             free_at: Time::ZERO,
-            streams: VecMap::new(),
+            streams: BTreeMap::new(),
             doubled: Vec::new(),
             doubling: Vec::new(),
-            pauses: VecMap::new(),
+            pauses: BTreeMap::new(),
             still: Vec::new(),
             watched: Vec::new(),
-            tallies: VecMap::new(),
+            tallies: BTreeMap::new(),
             planner: weigh::Planner::new(turn.now),
             is_stirred: false,
             room: Vec::new(),

@@ -30,19 +30,20 @@ use super::bugs::{Bug, Bugs};
 use super::configuration::{Configuration, ShardId};
 use super::copy::{Installation, Mark, Piece, checksum};
 use super::data::{Call, Data, Done};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
-use shardlab_base::vec_map::VecMap;
+use shardlab_base::hash::tagged;
 use shardlab_base::{NodeId, Span};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Verb;
 use shardlab_storage::Key;
 
 /// A shard on its way from one group to another.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Parcel {
     /// Which.
     pub shard: ShardId,
@@ -55,8 +56,6 @@ pub struct Parcel {
     /// What it holds.
     pub data: Rc<Data>,
 }
-
-carried!(struct Parcel { shard, number, from, to, data });
 
 impl Hash for Parcel {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -71,7 +70,7 @@ impl PartialEq for Parcel {
 }
 
 /// How a group begins.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Founding {
     /// Which group.
     pub group: GroupId,
@@ -87,10 +86,8 @@ pub struct Founding {
     pub manner: Manner,
 }
 
-carried!(struct Founding { group, first, shards, teller, bugs, manner });
-
 /// What all groups of a store do that others do not.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manner {
     /// They keep old versions of keys for so long.
     pub versions: Option<Span>,
@@ -99,8 +96,6 @@ pub struct Manner {
     /// Each has one shard, and its leader and replicas move.
     pub is_apart: bool,
 }
-
-carried!(struct Manner { versions, forwards, is_apart });
 
 impl Hash for Founding {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -118,7 +113,7 @@ impl PartialEq for Founding {
 }
 
 /// What a group has to do with a shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
     /// It owns it, and answers.
     Serving,
@@ -130,7 +125,7 @@ pub enum Phase {
     Left,
 }
 
-carried!(hashed Phase {
+tagged!(Phase {
     0 Serving,
     1 Awaited(a),
     2 Left,
@@ -145,15 +140,13 @@ impl Phase {
 }
 
 /// A shard at a group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Shard {
     /// Its phase.
     pub phase: Phase,
     /// What it holds.
     pub data: Rc<Data>,
 }
-
-carried!(struct Shard { phase, data });
 
 /// What a piece of a shard came to.
 #[derive(Clone, Debug)]
@@ -182,7 +175,7 @@ pub struct Adoption {
 }
 
 /// The state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Store {
     id: GroupId,
     bugs: Bugs,
@@ -191,17 +184,15 @@ pub struct Store {
     /// A lock has been here. Other stores need not look for any at each poll.
     had_lock: bool,
     configuration: Option<Rc<Configuration>>,
-    shards: VecMap<ShardId, Shard>,
-    parcels: VecMap<(ShardId, u32), Rc<Parcel>>,
+    shards: BTreeMap<ShardId, Shard>,
+    parcels: BTreeMap<(ShardId, u32), Rc<Parcel>>,
     /// What has come of shards that are not all here, by the configuration with which they come.
-    copies: VecMap<(ShardId, u32), Copy>,
+    copies: BTreeMap<(ShardId, u32), Copy>,
     /// Shards that it will never take with these configurations: the moves were cancelled.
-    forgone: VecMap<(ShardId, u32), ()>,
+    forgone: BTreeMap<(ShardId, u32), ()>,
     /// Shards that it will not give away with these.
-    kept: VecMap<(ShardId, u32), ()>,
+    kept: BTreeMap<(ShardId, u32), ()>,
 }
-
-carried!(struct Store { id, bugs, keeps, had_lock, configuration, shards, parcels, copies, forgone, kept });
 
 impl Store {
     /// Begins, if it has not begun.
@@ -251,7 +242,7 @@ impl Store {
     /// True if it answers calls about a shard.
     #[must_use]
     pub fn serves(&self, shard: ShardId) -> bool {
-        self.shards.seek(&shard).is_some_and(|it| match it.phase {
+        self.shards.get(&shard).is_some_and(|it| match it.phase {
             Phase::Serving | Phase::Left | Phase::Fetching(_) => true,
             Phase::Awaited(_) => self.bugs.has(Bug::ServeEarly),
         })
@@ -373,7 +364,7 @@ impl Store {
         }
         let is_due = number == self.number();
         let fetches = is_due && !self.awaits(shard);
-        let copy = self.copies.of((shard, number));
+        let copy = self.copies.entry((shard, number)).or_default();
         if let Some(key) = piece.wanted.as_ref().filter(|_| fetches) {
             copy.fetched.insert(key.clone(), ());
             self.fill(piece);

@@ -5,14 +5,14 @@
 //! that refuses says who has the shard as far as it knows, and the client goes there until it is refused there, too.
 
 use super::configuration::{Group, ShardId};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::carried;
-use shardlab_base::vec_map::VecMap;
+use serde::{Deserialize, Serialize};
 use shardlab_raft::host::GroupId;
 
 /// What a group knows of a shard that it does not serve.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Whereabouts {
     /// The group.
     pub group: GroupId,
@@ -22,8 +22,6 @@ pub struct Whereabouts {
     pub holder: Option<(Group, u32)>,
 }
 
-carried!(struct Whereabouts { group, shard, holder });
-
 /// It follows from the call and the number of the configuration, which a digest has.
 impl Hash for Whereabouts {
     fn hash<H: Hasher>(&self, _: &mut H) {}
@@ -31,7 +29,7 @@ impl Hash for Whereabouts {
 
 /// The groups that have refused an operation: by which configuration each did so last, and what it said.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Refusals(VecMap<GroupId, (u32, Rc<Whereabouts>)>);
+pub(super) struct Refusals(BTreeMap<GroupId, (u32, Rc<Whereabouts>)>);
 
 impl Refusals {
     /// Takes a refusal in; whom to ask next, unless that is the owner by the client's configuration, of number `known`. A holder

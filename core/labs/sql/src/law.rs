@@ -15,14 +15,13 @@ use super::measure::Measures;
 use super::message::{Came, Note, Outcome};
 use super::{Process, words};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::many;
-use shardlab_base::order;
-use shardlab_base::vec_map::VecMap;
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{Known, Moment, Seen, Site, Watched};
@@ -48,9 +47,9 @@ pub struct Laws {
     pub(super) people: Vec<Rc<str>>,
     /// The place of what the gateway tells next, and what came before that.
     next: u64,
-    early: VecMap<u64, Note>,
+    early: BTreeMap<u64, Note>,
     /// What the one machine has answered in sessions.
-    pub(super) answers: VecMap<u32, Answer>,
+    pub(super) answers: BTreeMap<u32, Answer>,
 }
 
 pub(super) type Answer = Result<Reply, Problem>;
@@ -68,8 +67,8 @@ impl Default for Laws {
             first: None,
             people: Vec::new(),
             next: 1,
-            early: VecMap::new(),
-            answers: VecMap::new(),
+            early: BTreeMap::new(),
+            answers: BTreeMap::new(),
         }
     }
 }
@@ -88,7 +87,7 @@ fn is_same(one: &Value, other: &Value) -> bool {
 fn are_same(one: &Reply, other: &Reply) -> bool {
     let in_order = |reply: &Reply| {
         let mut rows: Vec<Row> = reply.rows.clone();
-        order::sort(&mut rows);
+        rows.sort();
         rows
     };
     let (one, other) = (in_order(one), in_order(other));

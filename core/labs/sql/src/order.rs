@@ -21,7 +21,7 @@ pub struct Deed {
     pub text: Rc<str>,
 }
 
-/// Whether it is worth asking [`is_foreign`], which a page has to fetch first.
+/// Whether a text contains anything that could belong to a schema dump. Looser than [`is_foreign`].
 #[must_use]
 pub fn may_be_foreign(text: &str) -> bool {
     let text = text.to_ascii_lowercase();

@@ -17,7 +17,6 @@ use shardlab_sql::{Cluster, Dialect, Outcome, Progress, Reply};
 /// What a person's statements come to: the last one, or the first that is refused. Nothing if the gateway is off, or if
 /// they would wait for somebody.
 #[must_use]
-#[inline(never)]
 pub fn rehearse(
     view: View<'_, Process>,
     (person, text): (&str, &str),
@@ -47,7 +46,6 @@ pub fn rehearse(
 
 /// What came of a rehearsal, in a line.
 #[must_use]
-#[inline(never)]
 pub fn said(came: &Outcome<Reply>) -> String {
     match came {
         Err(problem) => {
@@ -66,7 +64,6 @@ fn in_a_line(reply: &Reply) -> String {
 
 /// The first statement that has ended at a moment or later, and what it came to, in a line.
 #[must_use]
-#[inline(never)]
 pub fn first(view: View<'_, Process>, at: Time) -> Option<String> {
     let outcome = &view.counts()?.ended.iter().find(|it| it.at >= at)?.outcome;
     let came = outcome.came.reply().map_or_else(|| tell::came(outcome), in_a_line);

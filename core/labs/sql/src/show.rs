@@ -179,7 +179,6 @@ impl Ended {
 
     /// All of the answer, below the names of its columns.
     #[must_use]
-    #[inline(never)]
     pub fn csv(&self) -> String {
         let Some(reply) = self.outcome.came.reply() else { return String::new() };
         let head: Vec<Value> = reply.columns.iter().map(|name| Value::text(name)).collect();

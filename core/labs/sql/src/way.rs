@@ -5,7 +5,7 @@ use super::message::{Asked, Hedged, Place, Told};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Span, Time, order};
+use shardlab_base::{Span, Time};
 use shardlab_sql::gateway::{Gateway, Job};
 use shardlab_sql::parse::ast::Busy;
 use shardlab_sql::parse::statement::{Control, Statement};
@@ -271,7 +271,7 @@ impl Way {
                 }
             }
         }
-        order::sort(&mut silent);
+        silent.sort();
         silent.dedup();
         silent
     }

@@ -7,13 +7,11 @@ use super::message::{Back, Came, Note, Outcome, Row, Story, Trouble, Written};
 use super::serve::Served;
 use super::spec::{NAMED_MAX, ROWS_MAX};
 use super::step::{Deed, Rows, Snapshot, Step};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Turn;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 use shardlab_isolation::Statement;
 use shardlab_isolation::{
     self as isolation, Answer, Engine, Failure, Filter, Key, KeySet, Label, Level, Point,
@@ -49,11 +47,11 @@ pub struct Database {
     points: Vec<Rc<str>>,
     sessions: Vec<Session>,
     /// The sessions of transactions.
-    owners: VecMap<TransactionId, Rc<str>>,
+    owners: BTreeMap<TransactionId, Rc<str>>,
     /// Clients that ask over the network, by their node and their number there.
-    pub(super) served: VecMap<(NodeId, u32), Served>,
+    pub(super) served: BTreeMap<(NodeId, u32), Served>,
     /// The clients of the transactions that the engine still knows.
-    pub(super) askers: PagedMap<TransactionId, u32>,
+    pub(super) askers: BTreeMap<TransactionId, u32>,
     /// What happened since the last commit of a client was told, if clients work on it.
     pub(super) story: Option<Story>,
     /// The mistake: commits are told before they are on the disk.
@@ -89,7 +87,7 @@ impl Database {
         }
         let names: Vec<Rc<str>> = rows.into_iter().map(|(name, _)| name).collect();
         let Setting { book, level, early, confirms, .. } = *setting;
-        let (sessions, owners, served) = (Vec::new(), VecMap::new(), VecMap::new());
+        let (sessions, owners, served) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         let (ran, story) = (held.ran, setting.is_busy.then(Story::default));
         let points = Vec::new();
         let database = Self {
@@ -101,7 +99,7 @@ impl Database {
             sessions,
             owners,
             served,
-            askers: PagedMap::new(),
+            askers: BTreeMap::new(),
             story,
             early,
             confirms,

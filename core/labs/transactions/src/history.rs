@@ -1,10 +1,10 @@
 //! What happened in a database, as far as it was told: transactions with their steps, rows with their versions.
 
 use super::message::{Back, Came, Note, Outcome, Written};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
-use shardlab_base::paged::PagedMap;
 use shardlab_isolation::{Level, VersionId};
 
 /// What has become of a transaction.
@@ -158,7 +158,7 @@ impl History {
 
     /// What all committed rows hold together.
     fn sum(&self) -> i64 {
-        let mut rows: PagedMap<&str, i64> = PagedMap::new();
+        let mut rows: BTreeMap<&str, i64> = BTreeMap::new();
         for version in &self.versions {
             let is_kept = |by: u32| self.transactions[by as usize].fate == Fate::Committed;
             if version.back.is_none() && version.by.is_none_or(is_kept) {

@@ -1,10 +1,10 @@
 //! What the log of a replicated database is about: each transaction that was committed is one entry.
 
 use super::message::Outcome;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::Fold;
-use shardlab_base::paged::PagedMap;
 use shardlab_raft::app::App;
 use shardlab_raft::{Index, entry::Payload};
 
@@ -24,9 +24,9 @@ pub struct Commit {
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     /// The rows.
-    pub rows: PagedMap<Rc<str>, i64>,
+    pub rows: BTreeMap<Rc<str>, i64>,
     /// The last step of each session that has committed something: who asks again is told the same.
-    pub steps: PagedMap<Rc<str>, u32>,
+    pub steps: BTreeMap<Rc<str>, u32>,
     /// Somebody has opened the database before.
     pub ran: bool,
 }

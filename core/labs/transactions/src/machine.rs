@@ -8,10 +8,10 @@ use super::replica::{self, Replica};
 use super::terminals::Terminals;
 use super::{Message, Note, Request, Timer};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Effect, Input, Machine, Turn};
-use shardlab_base::paged::PagedMap;
 use shardlab_base::{NodeId, Rng};
 use shardlab_isolation::{self as isolation, Level};
 use shardlab_raft as raft;
@@ -70,7 +70,7 @@ pub struct Setting {
 #[derive(Clone, Debug, Default)]
 pub struct Held {
     /// The committed rows.
-    pub rows: PagedMap<Rc<str>, i64>,
+    pub rows: BTreeMap<Rc<str>, i64>,
     /// It has run before, or its disk was wiped: it is no new database.
     pub ran: bool,
     /// What a machine keeps that shares a log with others. It has no rows beside that.

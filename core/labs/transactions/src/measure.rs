@@ -7,10 +7,10 @@ use super::message::{Came, End, Outcome, Trouble};
 use super::verdict::{Verdict, judge};
 use super::watch::Watch;
 use super::words::RECOVERED;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
 use shardlab_raft::{self as raft, Index, Term};
@@ -36,7 +36,7 @@ pub struct Measures {
     /// The term in which it did.
     term: Term,
     /// Of each machine its term, and the epoch of the history in which it has opened the database last.
-    machines: VecMap<NodeId, (Term, u32)>,
+    machines: BTreeMap<NodeId, (Term, u32)>,
     /// The machine that had it open has fallen, and none has opened it since.
     pub(super) is_down: bool,
     /// Up to here it was told what stands in the log.
@@ -107,7 +107,7 @@ impl Measure for Measures {
 
     fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Note, common: &mut Common) {
         self.last = Some(seq);
-        let (term, epoch) = self.machines.of(node);
+        let (term, epoch) = self.machines.entry(node).or_default();
         let is_opener = self.opener == Some(node);
         match note {
             // A leader that stood still may open the database after its successor has.

@@ -7,7 +7,6 @@ use super::verdict::Finding;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// What became of an interleaving.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,7 +30,7 @@ impl Outcome {
             let all = fact.transactions.iter().enumerate().filter(|(_, it)| it.fate == fate);
             let mut names: Vec<String> =
                 all.filter(|(at, _)| !gave_up(*at)).map(|(_, it)| it.name.clone()).collect();
-            order::sort(&mut names);
+            names.sort();
             names
         };
         let anomalies = fact.findings.iter().map(Finding::text).collect();
@@ -74,6 +73,6 @@ impl Tally {
             Some((_, count, _)) => *count += 1,
             None => self.lines.push((outcome, 1, number)),
         }
-        order::sort_by_key(&mut self.lines, |(_, count, number)| (u64::MAX - count, *number));
+        self.lines.sort_by_key(|(_, count, number)| (u64::MAX - count, *number));
     }
 }

@@ -18,13 +18,12 @@ use super::log::{Commit, Rows, Table};
 use super::machine::{Held, Kept, Process, Setting, Write};
 use super::message::{Asked, Came, Heard, Message, Met, Note, Outcome, Said, Timer, Typed};
 use super::step::Deed;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::{Effect, Input, Turn};
-use shardlab_base::vec_map::VecMap;
 use shardlab_raft::{self as raft, EntryId, Index, Role, Term};
 use shardlab_runtime::client::Noted;
 
@@ -60,7 +59,7 @@ struct Open {
     /// What is told once an entry is committed.
     held: VecDeque<(Index, Effect<Process>)>,
     /// The step of each session that came last, and whether it was answered.
-    steps: VecMap<Rc<str>, (NodeId, u32, bool)>,
+    steps: BTreeMap<Rc<str>, (NodeId, u32, bool)>,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
@@ -260,7 +259,7 @@ impl Replica {
         inner.wall = turn.wall;
         let database = Database::boot(&self.setting, &held, &mut inner);
         let (term, last) = (self.raft().term(), self.log.applied());
-        let (held, steps) = (VecDeque::new(), VecMap::new());
+        let (held, steps) = (VecDeque::new(), BTreeMap::new());
         self.open = Some(Open { term, database, last, held, steps });
         self.work(turn, |_, inner| {
             for effect in effects {

@@ -129,7 +129,7 @@ impl Database {
         let kept = written.into_iter().map(|(key, value)| (self.name(key), value));
         let kept: Vec<_> = kept.collect();
         self.engine.collect();
-        self.askers.forget_before(&self.engine.first_known());
+        self.askers.extract_if(..self.engine.first_known(), |_, _| true).for_each(drop);
         self.ended(id, true);
         let story = self.story.as_mut().map(core::mem::take).unwrap_or_default();
         let note = Note::Kept(Rc::new(Left { rows: kept.clone(), by, story }));

@@ -4,10 +4,9 @@
 use super::message::{Message, Timer, Typed};
 use super::step::Deed;
 use super::{Process, step::Step};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use shardlab_base::machine::Turn;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span};
 
 /// What is not answered for so long is sent again.
@@ -32,7 +31,7 @@ pub struct Terminals {
     to: usize,
     /// That one has said something since it was asked.
     heard: bool,
-    all: VecMap<Rc<str>, Terminal>,
+    all: BTreeMap<Rc<str>, Terminal>,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
@@ -40,7 +39,7 @@ type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 impl Terminals {
     /// Those of a database on these machines.
     pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
-        Self { replicas, to: 0, heard: false, all: VecMap::new() }
+        Self { replicas, to: 0, heard: false, all: BTreeMap::new() }
     }
 
     /// How many steps are not answered.
@@ -51,7 +50,7 @@ impl Terminals {
 
     /// Somebody types something.
     pub(super) fn take(&mut self, deed: &Deed, turn: Out<'_, '_>) {
-        let terminal = self.all.of(deed.session.clone());
+        let terminal = self.all.entry(deed.session.clone()).or_default();
         terminal.line.push_back(deed.step.clone());
         if terminal.line.len() == 1 {
             terminal.number += 1;

@@ -2,12 +2,11 @@
 
 use super::history::{Fate, History};
 use super::step::{Rows, Step};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::order;
-use shardlab_base::paged::PagedMap;
 use shardlab_check::isolation::{self, Anomaly, Dependence, Link, Look, Transactions, judge_exact};
 use shardlab_check::{ABSENT, OPEN, Symbol, Symbols};
 
@@ -122,13 +121,13 @@ pub fn judge(history: &History) -> Verdict {
         place,
     });
     let all: Vec<isolation::Transaction> = all.collect();
-    let mut meant: PagedMap<Symbol, (Rc<str>, i64)> = PagedMap::new();
+    let mut meant: BTreeMap<Symbol, (Rc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
     for (number, version) in (0..).zip(&history.versions) {
         let key = words.take(&version.row);
-        meant.of(key).0 = version.row.clone();
+        meant.entry(key).or_default().0 = version.row.clone();
         let value = version.value.map_or(ABSENT, |value| words.take(&value.to_string()));
-        meant.of(value).1 = version.value.unwrap_or_default();
+        meant.entry(value).or_default().1 = version.value.unwrap_or_default();
         let (by, is_kept) = (version.by, version.back.is_none());
         versions.push(isolation::Version { by, key, number, value, is_kept });
     }
@@ -201,7 +200,7 @@ pub(super) fn looked_for(step: &Step) -> Option<Rows> {
 /// Whether a row of that name and value fits.
 fn fitting(
     rows: Rows,
-    meant: &PagedMap<Symbol, (Rc<str>, i64)>,
+    meant: &BTreeMap<Symbol, (Rc<str>, i64)>,
 ) -> impl Fn(Symbol, Symbol) -> bool + '_ {
     move |key, value| {
         let (name, number) = (meant.get(&key), meant.get(&value));
@@ -229,14 +228,14 @@ pub(super) fn findings(writes: &dyn Fn(u32) -> bool, anomalies: Vec<Anomaly>) ->
                 rows.push(link.key.clone());
             }
         }
-        order::sort(&mut rows);
+        rows.sort();
         let phenomenon = phenomenon(writes, name, &links, rows.len());
         findings.push(Finding { phenomenon, name, rows, links });
     }
     let lost = findings.iter().find(|it| it.phenomenon == Phenomenon::LostUpdate);
     let lost = lost.map(|it| it.rows.clone());
     findings.retain(|it| it.phenomenon != Phenomenon::FuzzyRead || Some(&it.rows) != lost.as_ref());
-    order::sort_by_key(&mut findings, |it| it.phenomenon);
+    findings.sort_by_key(|it| it.phenomenon);
     findings
 }
 

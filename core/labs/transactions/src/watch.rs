@@ -12,13 +12,10 @@
 
 use super::message::{Note, Story};
 use super::verdict::{Finding, Verdict, findings};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use shardlab_base::order;
-use shardlab_base::paged::{PagedMap, PagedSet};
-use shardlab_base::vec_map::VecMap;
 use shardlab_check::isolation::{
     Fate, Level, Look, Transaction, Transactions, Version, judge_exact,
 };
@@ -44,8 +41,8 @@ impl Ended {
     }
 
     /// The versions that it left of each key.
-    fn writes(&self) -> VecMap<Key, VersionId> {
-        let mut writes = VecMap::new();
+    fn writes(&self) -> BTreeMap<Key, VersionId> {
+        let mut writes = BTreeMap::new();
         for touch in &self.touches {
             if let Touch::Wrote(key, version, _) = touch
                 && !self.took_back(*version)
@@ -76,10 +73,10 @@ pub struct Watch {
     /// The names of rows, by their keys.
     names: Rc<[Rc<str>]>,
     /// The newest committed version of each row.
-    newest: PagedMap<Key, VersionId>,
+    newest: BTreeMap<Key, VersionId>,
     /// Versions that somebody has seen and committed on before their writer had ended.
-    early: PagedSet<VersionId>,
-    open: VecMap<TransactionId, Vec<Touch>>,
+    early: BTreeSet<VersionId>,
+    open: BTreeMap<TransactionId, Vec<Touch>>,
     recent: VecDeque<Rc<Ended>>,
     judged: u32,
     findings: Vec<Finding>,
@@ -94,7 +91,7 @@ impl Watch {
                 // What was open is lost, and versions are numbered anew.
                 self.names = rows.iter().map(|row| row.row.clone()).collect();
                 self.newest = (0..).zip(rows.iter()).map(|(key, it)| (key, it.version)).collect();
-                (self.early, self.open) = (PagedSet::new(), VecMap::new());
+                (self.early, self.open) = (BTreeSet::new(), BTreeMap::new());
                 self.recent.clear();
                 false
             }
@@ -118,7 +115,7 @@ impl Watch {
                 verdict.findings.push(finding.clone());
             }
         }
-        order::sort_by_key(&mut verdict.findings, |it| it.phenomenon);
+        verdict.findings.sort_by_key(|it| it.phenomenon);
         let news = self.missed.iter().filter(|level| !verdict.missed.contains(level));
         let news: Vec<Level> = news.copied().collect();
         verdict.missed.extend(news);
@@ -127,7 +124,7 @@ impl Watch {
 
     fn follow(&mut self, story: &Story) -> bool {
         for access in &story.accesses {
-            self.open.of(access.by).push(access.what.clone());
+            self.open.entry(access.by).or_default().push(access.what.clone());
         }
         let mut has_found = false;
         for (id, is_kept) in &story.ended {
@@ -163,7 +160,7 @@ impl Watch {
             }
         }
         for (key, version) in ended.writes().iter() {
-            let newest = self.newest.of(*key);
+            let newest = self.newest.entry(*key).or_default();
             is_met |= *version < *newest;
             *newest = (*newest).max(*version);
         }
@@ -179,7 +176,7 @@ impl Watch {
             None => words.take(&alloc::format!("row {}", key + 1)),
         };
         let (mut versions, mut looks) = (Vec::new(), Vec::new());
-        let mut known: PagedSet<VersionId> = PagedSet::new();
+        let mut known: BTreeSet<VersionId> = BTreeSet::new();
         for (by, ended) in (0..).zip(&self.recent) {
             for touch in &ended.touches {
                 let Touch::Wrote(key, number, value) = touch else { continue };

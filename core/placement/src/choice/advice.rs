@@ -5,7 +5,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Candidate, Wish, is_eligible};
-use shardlab_base::order::sort_stable_by;
 
 /// So much may the fullest node hold against the mean.
 pub const BALANCED: f64 = 2.0;
@@ -138,7 +137,7 @@ pub fn name(candidate: &Candidate, names: &[String]) -> String {
 #[must_use]
 pub fn advise(candidates: &[Candidate], names: &[String], wish: &Wish) -> Option<Advice> {
     let mut order: Vec<usize> = (0..candidates.len()).collect();
-    sort_stable_by(&mut order, |one, other| {
+    order.sort_by(|one, other| {
         let [one, other] = [&candidates[*one], &candidates[*other]];
         let grade = |it: &Candidate| Flaw::of(it, wish).grade();
         // Where values are too few, the least uneven comes first, and what is asked comes second.
@@ -154,7 +153,6 @@ pub fn advise(candidates: &[Candidate], names: &[String], wish: &Wish) -> Option
             // Of keys that nothing else tells apart, one with more values bears more growth.
             .then(other.distinct.cmp(&one.distinct))
             .then(one.balance.total_cmp(&other.balance))
-            .is_lt()
     });
     let best = &candidates[*order.first()?];
     Some(Advice {

@@ -6,7 +6,6 @@ use alloc::vec::Vec;
 
 use super::advice::BALANCED;
 use super::jump;
-use shardlab_base::order;
 
 /// More values than this are too many to look after one by one.
 const VALUES_MAX: usize = 3;
@@ -45,7 +44,7 @@ pub(super) fn apart(
     let groups = || rows.chunk_by(|one, next| one.0 == next.0);
     let mut large: Vec<&[(u64, u32)]> =
         groups().filter(|group| 2.0 * group.len() as f64 >= mean).collect();
-    order::sort_by_key(&mut large, |group| (usize::MAX - group.len(), group[0].0));
+    large.sort_by_key(|group| (usize::MAX - group.len(), group[0].0));
     if large.first().is_none_or(|top| balance <= BALANCED && (top.len() as f64) < mean) {
         return None;
     }

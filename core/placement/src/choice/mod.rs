@@ -27,7 +27,6 @@ use alloc::vec::Vec;
 
 use super::Spot;
 use super::jump::jump;
-use shardlab_base::order;
 
 /// The most nodes that rows are spread over.
 pub const NODES_MAX: u32 = 1_000;
@@ -154,7 +153,7 @@ pub fn measure(sample: &Sample, key: &Key, wish: &Wish) -> Option<Candidate> {
             (0..).zip(sample.cells(columns)).map(|(at, mut row)| (hash(&mut row), at)).collect()
         }
     };
-    order::sort(&mut rows);
+    rows.sort();
     let total = rows.len() as f64;
     let mut loads = vec![0_u32; nodes as usize];
     let (mut distinct, mut moved, mut moved_bytes) = (0, 0, 0);

@@ -4,8 +4,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use shardlab_base::Rng;
 use shardlab_base::text::csv::Rows;
-use shardlab_base::{Rng, order};
 
 /// So many rows are kept. A share among them is within a third of a per cent of the whole table's.
 pub const KEPT_MAX: usize = 100_000;
@@ -125,7 +125,7 @@ impl Sample {
         let compare = |one: &(f64, u32), other: &(f64, u32)| {
             one.0.total_cmp(&other.0).then_with(|| cell(one).cmp(cell(other)))
         };
-        order::sort_by(&mut rows, |one, other| compare(one, other).is_lt());
+        rows.sort_by(compare);
         let mut ranks = Vec::new();
         for same in rows.chunk_by(|one, next| compare(one, next).is_eq()) {
             let before = ranks.len() as u64;
@@ -141,7 +141,7 @@ impl Sample {
         // Of what comes in no order, hardly any is the largest so far; of times that come a little late, most are.
         const MOST: f64 = 0.5;
         let mut order: Vec<&Row> = self.rows.iter().collect();
-        order::sort_by_key(&mut order, |row| row.number);
+        order.sort_by_key(|row| row.number);
         let (mut largest, mut records) = (None::<(Option<f64>, &[u8])>, 0);
         for row in &order {
             let cell = row.cell(column);

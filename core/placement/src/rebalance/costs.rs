@@ -7,9 +7,8 @@
 //!
 //! **Invariant:** no replica lies where it is barred or beside another one of its shard, and none comes nearer to them than it must.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::order::sort_by_key;
-use shardlab_base::vec_map::VecMap;
 
 /// Who may hold replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +36,7 @@ struct Plan<'p> {
     hosts: &'p [Host],
     replicas: &'p [Replica],
     /// The replicas of each shard.
-    shards: VecMap<u32, Vec<usize>>,
+    shards: BTreeMap<u32, Vec<usize>>,
     places: Vec<Option<usize>>,
     loads: Vec<u64>,
 }
@@ -114,9 +113,9 @@ impl Plan<'_> {
 /// Where all replicas lie afterwards; nowhere, if no host may have one.
 #[must_use]
 pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
-    let mut shards = VecMap::<u32, Vec<usize>>::new();
+    let mut shards = BTreeMap::<u32, Vec<usize>>::new();
     for (at, replica) in replicas.iter().enumerate() {
-        shards.of(replica.shard).push(at);
+        shards.entry(replica.shard).or_default().push(at);
     }
     let (places, loads) = (alloc::vec![None; replicas.len()], alloc::vec![0; hosts.len()]);
     let mut plan = Plan { hosts, replicas, shards, places, loads };
@@ -126,7 +125,7 @@ pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
         }
     }
     let mut order: Vec<usize> = (0..replicas.len()).collect();
-    sort_by_key(&mut order, |at| (u32::MAX - replicas[*at].cost, *at));
+    order.sort_by_key(|at| (u32::MAX - replicas[*at].cost, *at));
     let mut for_load = false;
     loop {
         let mut has_moved = false;

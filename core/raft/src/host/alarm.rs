@@ -1,16 +1,16 @@
 //! The alarms of all groups, behind one alarm of the machine.
 
-use super::{App, ByGroup, GroupId, HostTurn, Timer};
+use super::{App, GroupId, HostTurn, Timer};
 use crate::Timer as RaftTimer;
-use shardlab_base::paged::PagedSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_base::{Span, Time};
 
 /// When which alarm of which group is due, on the machine's monotonic clock.
 #[derive(Clone, Debug)]
 pub(super) struct Alarms {
     /// By [`key`]: the next one is the last, which is taken out without moving others.
-    due: PagedSet<u128>,
-    of: ByGroup<[Option<Time>; 4]>,
+    due: BTreeSet<u128>,
+    of: BTreeMap<GroupId, [Option<Time>; 4]>,
     /// What the machine's alarm is set for.
     set: Option<Time>,
     /// The time of this turn. An alarm that a fast clock rings a little early counts as in time.
@@ -42,8 +42,8 @@ fn slot(timer: RaftTimer) -> Option<usize> {
 impl Alarms {
     pub(super) fn new(beat: Span) -> Self {
         Self {
-            due: PagedSet::new(),
-            of: ByGroup::default(),
+            due: BTreeSet::new(),
+            of: BTreeMap::new(),
             set: None,
             now: Time::ZERO,
             beat: Span(beat.0.max(1)),
@@ -94,7 +94,7 @@ impl Alarms {
 
     fn put(&mut self, group: GroupId, timer: RaftTimer, due: Option<Time>) {
         let Some(at) = slot(timer) else { return };
-        let known = &mut self.of.at(group, || [None; 4])[at];
+        let known = &mut self.of.entry(group).or_insert([None; 4])[at];
         if let Some(before) = core::mem::replace(known, due) {
             self.due.remove(&key(before, group, at));
         }
@@ -123,7 +123,7 @@ impl Alarms {
             return None;
         }
         self.due.pop_last();
-        self.of.of(group)[slot(timer)?] = None;
+        self.of.entry(group).or_default()[slot(timer)?] = None;
         Some((group, timer))
     }
 

@@ -1,12 +1,12 @@
 //! One disk for all groups of a machine.
 
-use super::{ByGroup, GroupId};
+use super::GroupId;
 use crate::entry::Payload;
 use crate::{Durable as RaftDurable, Membership, ReplicaId, Write as RaftWrite};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
-use shardlab_base::vec_map::VecMap;
 
 /// What is left of a replica that was destroyed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -32,14 +32,14 @@ pub struct Durable<P: Payload> {
     /// The name that the machine's owner gave the disk, if it did.
     pub name: Option<u64>,
     /// The groups that have written something.
-    pub groups: ByGroup<Kept<P>>,
+    pub groups: BTreeMap<GroupId, Kept<P>>,
     /// The groups whose replica was destroyed.
-    pub tombstones: VecMap<GroupId, Tombstone>,
+    pub tombstones: BTreeMap<GroupId, Tombstone>,
 }
 
 impl<P: Payload> Default for Durable<P> {
     fn default() -> Self {
-        Self { emptied: false, name: None, groups: ByGroup::default(), tombstones: VecMap::new() }
+        Self { emptied: false, name: None, groups: BTreeMap::new(), tombstones: BTreeMap::new() }
     }
 }
 

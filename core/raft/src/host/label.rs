@@ -7,10 +7,8 @@ use super::{Envelope, GroupId, Item};
 use crate::entry::Payload;
 use crate::subject::Subject;
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Form;
-use shardlab_base::carry::{Bytes, Carry};
 
 /// The label of an envelope.
 #[derive(Clone, Debug)]
@@ -81,14 +79,5 @@ impl Label {
 impl Hash for Label {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.digest);
-    }
-}
-
-/// A label never travels: a process refuses one.
-impl Carry for Label {
-    fn pack(&self, _: &mut Vec<u8>) {}
-
-    fn unpack(_: &mut Bytes<'_>) -> Option<Self> {
-        None
     }
 }

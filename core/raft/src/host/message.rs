@@ -6,13 +6,14 @@ use crate::entry::Portable;
 use crate::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::{EntryId, Message, Note as RaftNote, ReplicaId, Term};
 use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
-use shardlab_base::carry::carried;
 use shardlab_base::hash::tagged;
 use smallvec::SmallVec;
 
 /// All that a host says to another one at the end of a turn.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
+#[serde(bound = "P: Portable")]
 pub struct Envelope<P: Payload> {
     /// Tells this start of the sender from any other.
     pub life: u64,
@@ -22,19 +23,16 @@ pub struct Envelope<P: Payload> {
     pub items: SmallVec<[(GroupId, Item<P>); 1]>,
 }
 
-carried!(struct Envelope<P> where P: Portable { life, pulse, items });
-
 /// "I am alive, and nothing has changed in the groups that we know to be quiet."
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Pulse {
     /// A sum over the quiet groups that the sender leads and the receiver follows, and their terms.
     pub leads: u64,
 }
 
-carried!(struct Pulse { leads });
-
 /// What is said about one group.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(bound = "P: Portable")]
 pub enum Item<P: Payload> {
     /// Its node's own message.
     Raft(Message<P>),
@@ -55,14 +53,6 @@ pub enum Item<P: Payload> {
     /// The replica that you mean is destroyed.
     Gone(ReplicaId),
 }
-
-carried!(enum Item<P> where P: Portable {
-    0 Raft(a),
-    1 Quiet { term, to, last },
-    2 Believes(a),
-    3 Awake(a),
-    4 Gone(a),
-});
 
 tagged!(Item<P> where P: Payload {
     0 Raft(a),

@@ -38,7 +38,6 @@
 //! come up to one interval early and quorum checks up to one interval late.
 
 mod alarm;
-mod by_group;
 mod disk;
 mod label;
 mod machine;
@@ -48,7 +47,6 @@ mod quiet;
 #[cfg(test)]
 mod tests;
 
-pub use by_group::ByGroup;
 pub use disk::{Change, Durable, Tombstone, Write};
 pub use label::Label;
 pub use message::{Envelope, Item, Note, Pulse, Reply, Request, Timer, Waking};
@@ -63,22 +61,21 @@ use super::node::{Node, NodeTurn};
 use super::{Durable as RaftDurable, Membership};
 use alarm::Alarms;
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use outbox::Outbox;
 use quiet::Peers;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::mix;
 use shardlab_base::machine::{Effect, RequestId, Turn};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Rng, Span, Time};
 
 /// The number of a group, unique among all machines.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct GroupId(pub u32);
-
-carried!(struct GroupId { 0 });
 
 /// How a host is set up.
 #[derive(Clone, Debug)]
@@ -153,8 +150,8 @@ pub struct Host<A: App> {
     config: Rc<Config>,
     /// Tells this start of the host from any other.
     life: u64,
-    members: ByGroup<Box<Member<A>>>,
-    tombstones: VecMap<GroupId, Tombstone>,
+    members: BTreeMap<GroupId, Box<Member<A>>>,
+    tombstones: BTreeMap<GroupId, Tombstone>,
     /// The disk was lost: a group that is not on it may have been there.
     emptied: bool,
     /// Replicas that were begun since the start.
@@ -180,7 +177,7 @@ impl<A: App> Host<A> {
         let mut host = Self {
             config: config.clone(),
             life,
-            members: ByGroup::default(),
+            members: BTreeMap::new(),
             tombstones: durable.tombstones.clone(),
             emptied: durable.emptied,
             births: 0,

@@ -25,9 +25,9 @@ use crate::entry::Payload;
 use crate::node::{Node, NodeTurn, Role};
 use crate::progress::Stage;
 use crate::{Body, EntryId, Message, ReplicaId, Term, Timer};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 
 /// What a host knows of another one.
@@ -53,7 +53,7 @@ impl Peer {
 /// The other hosts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Peers {
-    of: VecMap<NodeId, Peer>,
+    of: BTreeMap<NodeId, Peer>,
     /// When the next pulse is due, if there are quiet groups.
     pulse: Option<Time>,
 }
@@ -143,10 +143,10 @@ impl<A: App> Host<A> {
         };
         if node.role == Role::Leader {
             for (peer, _) in node.progress() {
-                change(&mut self.peers.of.at(*peer, Peer::default).leads);
+                change(&mut self.peers.of.entry(*peer).or_default().leads);
             }
         } else if let Some(leader) = node.leader {
-            change(&mut self.peers.of.at(leader, Peer::default).follows);
+            change(&mut self.peers.of.entry(leader).or_default().follows);
         }
         let some = self.peers.of.values().any(Peer::is_related);
         let next = self.alarms.beat_before(self.alarms.now()) + self.config.raft.heartbeat;
@@ -197,11 +197,11 @@ impl<A: App> Host<A> {
 
     /// An envelope has come from a peer.
     pub(super) fn hear(&mut self, from: NodeId, life: u64, turn: &mut HostTurn<'_, A>) {
-        let mut peer = self.peers.of.at(from, Peer::default);
+        let mut peer = self.peers.of.entry(from).or_default();
         if peer.life.is_some_and(|known| known != life) {
             // Before the time is set anew: what was heard of that life ends with it.
             self.lose(from, turn);
-            peer = self.peers.of.at(from, Peer::default);
+            peer = self.peers.of.entry(from).or_default();
         }
         (peer.life, peer.heard) = (Some(life), turn.now);
     }
@@ -231,7 +231,7 @@ impl<A: App> Host<A> {
 
     /// A peer vouches for the groups that it leads quietly.
     pub(super) fn on_pulse(&mut self, from: NodeId, pulse: Pulse) {
-        let peer = self.peers.of.at(from, Peer::default);
+        let peer = self.peers.of.entry(from).or_default();
         let odd = peer.follows.1 != pulse.leads;
         // Once may be because of what is under way.
         let ask = odd && peer.odd;

@@ -153,7 +153,7 @@ impl Law {
             Self::Linearizable => [None, None],
         });
         let mut events: Vec<u32> = events.flatten().collect();
-        shardlab_base::order::sort(&mut events);
+        events.sort();
         events
     }
 }

@@ -17,10 +17,9 @@ use super::reach::{Alarm, Config, Heard, MessageOf, Reach, ReachTurn, Wish};
 use super::workload::{Workload, Writes};
 use super::{Asked, Note, Noted, Op, Outcome, Reply, Verb};
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use shardlab_base::machine::{Input, RequestId};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 
 /// An operation that has not ended, or several that are asked together.
@@ -63,7 +62,7 @@ struct Waiting<R: Reach> {
 pub struct Client<R: Reach> {
     config: Rc<Config<R::Config>>,
     reach: R,
-    open: VecMap<u32, Operation<R>>,
+    open: BTreeMap<u32, Operation<R>>,
     line: VecDeque<Waiting<R>>,
     work: Option<Rc<Workload>>,
     /// The number of the last operation.
@@ -79,7 +78,7 @@ impl<R: Reach> Client<R> {
         Self {
             config: config.clone(),
             reach,
-            open: VecMap::new(),
+            open: BTreeMap::new(),
             line: VecDeque::new(),
             work: None,
             count,

@@ -5,8 +5,8 @@ use super::{Asked, Note, Outcome, Rows, Verb};
 use crate::metric::ledger::Newest;
 use crate::metric::overwritten::Overwritten;
 use crate::metric::{Common, Histogram};
+use alloc::collections::BTreeMap;
 use shardlab_base::number::{Number, part};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_storage::{Item, Key, Value};
 
@@ -74,7 +74,7 @@ pub struct Measures {
     began: Option<Time>,
     overwritten: Overwritten,
     absence: Absence,
-    open: VecMap<(NodeId, u32), Open>,
+    open: BTreeMap<(NodeId, u32), Open>,
 }
 
 impl Measures {

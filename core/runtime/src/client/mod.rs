@@ -26,8 +26,8 @@ pub use scan::{Rows, Scan};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
 use shardlab_base::Span;
-use shardlab_base::carry::carried;
 use shardlab_base::hash::tagged;
 use shardlab_storage::{Item, Key, Value};
 
@@ -140,7 +140,7 @@ tagged!(Reply {
 });
 
 /// How an operation ended, as its client believes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// A read found this.
     Found(Rc<Item>),
@@ -162,7 +162,7 @@ pub enum Outcome {
     RolledBack,
 }
 
-carried!(hashed Outcome {
+tagged!(Outcome {
     0 Found(a),
     1 Absent,
     2 Written(a),
@@ -199,7 +199,7 @@ impl Outcome {
 }
 
 /// What a client does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Verb {
     /// Read.
     Get,
@@ -215,7 +215,7 @@ pub enum Verb {
     Scan(u16),
 }
 
-carried!(hashed Verb {
+tagged!(Verb {
     0 Get,
     1 Put,
     2 Delete,

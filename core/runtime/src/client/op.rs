@@ -2,14 +2,14 @@
 
 use super::{Outcome, Verb};
 use alloc::string::String;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_storage::{Key, Value};
 
 /// An appended text grows to at most so many bytes.
 pub const TEXT_MAX: usize = 100_000;
 
 /// What a client wants of one key.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Op {
     /// What to do.
     pub verb: Verb,
@@ -20,8 +20,6 @@ pub struct Op {
     /// What must stand there; gone for "nothing".
     pub expected: Option<Value>,
 }
-
-carried!(struct Op { verb, key, value, expected });
 
 impl Op {
     /// A read.

@@ -2,11 +2,11 @@
 
 use super::workload::Workload;
 use super::{Noted, Op, Operation, Outcome, Reply, Verb};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use core::fmt::Debug;
 use core::hash::Hash;
 use shardlab_base::machine::{Machine, Turn};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Rng, Span, Time};
 use shardlab_storage::{Key, Value};
 
@@ -137,7 +137,7 @@ pub trait Reach: Clone + Debug + Sized {
         &mut self,
         from: NodeId,
         message: MessageOf<Self>,
-        open: &mut VecMap<u32, Operation<Self>>,
+        open: &mut BTreeMap<u32, Operation<Self>>,
         turn: &mut ReachTurn<'_, Self>,
     ) -> Option<(u32, Heard<Self::Answer>)>;
 

@@ -10,16 +10,15 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::hash::{Hash, Hasher};
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
-use shardlab_base::order;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
 
 /// A scan wants at most so many keys.
 pub const SCAN_MAX: u16 = 1_000;
 
 /// What a scan has found, or one of those that it asked.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rows {
     /// From which key on.
     pub from: Key,
@@ -31,8 +30,6 @@ pub struct Rows {
     pub parts: Vec<u32>,
     digest: u64,
 }
-
-carried!(struct Rows { from, items, next, parts, digest });
 
 impl Hash for Rows {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -144,7 +141,7 @@ impl Scan {
         (rows.from == self.from).then(|| {
             merge(&mut self.round, &rows.items, self.count);
             self.heard.extend_from_slice(&rows.parts);
-            order::sort(&mut self.heard);
+            self.heard.sort();
         })
     }
 

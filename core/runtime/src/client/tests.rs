@@ -2,13 +2,13 @@
 
 use super::reach::{Alarm, Config, Heard, Reach, Wish};
 use super::{Client, Note, Noted, Op, Operation, Outcome, Reply, Verb};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Effect, Input, Machine, RequestId, Turn};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Rng, Span, Time};
 use shardlab_storage::{Key, Value};
 
@@ -143,7 +143,7 @@ impl<const ONE: bool> Reach for Way<ONE> {
         &mut self,
         _: NodeId,
         message: Message,
-        open: &mut VecMap<u32, Operation<Self>>,
+        open: &mut BTreeMap<u32, Operation<Self>>,
         _: &mut Turn<'_, Process<ONE>>,
     ) -> Option<(u32, Heard<Vec<Outcome>>)> {
         Some(match message {

@@ -14,10 +14,9 @@
 //! second arrival of a doubled message leads to was caused by the network, and counts for nobody.
 
 use super::{Message, Process};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use shardlab_base::NodeId;
 use shardlab_base::machine::Machine;
-use shardlab_base::vec_map::VecMap;
 use shardlab_sim::{Event, Kind};
 
 /// What a message is to the reads of clients. A tenant says it of each of its messages.
@@ -120,7 +119,7 @@ pub struct Caused {
     arrivals: VecDeque<Trail>,
     turn: Turn,
     /// The last operations of each client, and the highest number that any of its operations has had.
-    calls: VecMap<NodeId, (VecDeque<Call>, u32)>,
+    calls: BTreeMap<NodeId, (VecDeque<Call>, u32)>,
 }
 
 impl Caused {
@@ -211,7 +210,7 @@ impl Caused {
 
     /// A client says, perhaps again, what it wants.
     fn call(&mut self, client: NodeId, op: u32, reads: bool) -> u32 {
-        let (calls, highest) = self.calls.of(client);
+        let (calls, highest) = self.calls.entry(client).or_default();
         // An operation that is tried again is known; a client that starts anew may count from the start.
         if op <= *highest
             && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)

@@ -1,9 +1,9 @@
 //! What a screen may know of the keys of any party: which node stands where, and what is on the move.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::vec_map::VecMap;
 use shardlab_placement::{Placed, Spot, way};
 
 /// What a storage node is to its cluster's map.
@@ -65,7 +65,7 @@ pub struct MapFact {
     /// Pieces of a table in their order: the node of some neighbours, and how many they are.
     pub pieces: Vec<(NodeId, u32)>,
     /// Nodes that stand on it, or are about to.
-    pub members: VecMap<NodeId, MemberFact>,
+    pub members: BTreeMap<NodeId, MemberFact>,
     /// Data that moves between two nodes at this moment.
     pub streams: Vec<StreamFact>,
 }

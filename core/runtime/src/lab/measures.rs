@@ -244,7 +244,7 @@ impl ClusterMeasures {
         }
         if matches!(fault, Fault::Crashed | Fault::Halted) {
             self.client.gone(node);
-            *self.common.ended.of(node) += 1;
+            *self.common.ended.entry(node).or_default() += 1;
         }
     }
 

@@ -8,7 +8,6 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::Family;
-use shardlab_base::order;
 use shardlab_base::text::Entry;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::text::token::TokenKind;
@@ -202,7 +201,7 @@ fn level(reader: &mut Reader<'_, '_>, part: u32) -> Read<Level> {
         "by" => Cut::Values(values(reader)?),
         "from" => {
             let mut sorted = values(reader)?.to_vec();
-            order::sort(&mut sorted);
+            sorted.sort();
             sorted.dedup();
             Cut::From(sorted.into())
         }

@@ -5,12 +5,11 @@ mod disks;
 mod entry;
 mod read;
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use dark::Dark;
 use disks::Disks;
 use entry::{Entry, Held, Stand};
-use shardlab_base::paged::{PagedMap, PagedSet};
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 use smallvec::SmallVec;
@@ -48,7 +47,7 @@ pub struct Passage {
 
 /// Versions that nodes keep for others, by the places of the keys: who keeps it, and its number there. No read
 /// finds them, but they are not lost.
-type Kept = PagedMap<u64, Vec<(NodeId, u64, Version)>>;
+type Kept = BTreeMap<u64, Vec<(NodeId, u64, Version)>>;
 
 /// The keys of one cluster.
 #[derive(Clone, Debug, Default)]
@@ -56,8 +55,8 @@ pub struct Ledger {
     /// For a replicated store: what counts is what the disks hold, not what memories applied.
     disks: Option<Disks>,
     entries: CowMap<Entry>,
-    holdings: VecMap<NodeId, Holding>,
-    passages: VecMap<(NodeId, NodeId), Passage>,
+    holdings: BTreeMap<NodeId, Holding>,
+    passages: BTreeMap<(NodeId, NodeId), Passage>,
     keys: u64,
     lost: u64,
     unavailable: u64,
@@ -72,7 +71,7 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    fn stand(holdings: &VecMap<NodeId, Holding>, kept: &Kept, entry: &Entry) -> Stand {
+    fn stand(holdings: &BTreeMap<NodeId, Holding>, kept: &Kept, entry: &Entry) -> Stand {
         if !entry.counts() {
             return Stand::default();
         }
@@ -98,7 +97,7 @@ impl Ledger {
         &mut self,
         key: &Key,
         now: Time,
-        change: impl FnOnce(&mut Entry, &mut VecMap<NodeId, Holding>),
+        change: impl FnOnce(&mut Entry, &mut BTreeMap<NodeId, Holding>),
     ) {
         self.alter(key, now, |entry, holdings, _| change(entry, holdings));
     }
@@ -107,7 +106,7 @@ impl Ledger {
         &mut self,
         key: &Key,
         now: Time,
-        change: impl FnOnce(&mut Entry, &mut VecMap<NodeId, Holding>, &mut Kept),
+        change: impl FnOnce(&mut Entry, &mut BTreeMap<NodeId, Holding>, &mut Kept),
     ) {
         let entry = self.entries.at(key, || Entry {
             key: key.clone(),
@@ -152,7 +151,7 @@ impl Ledger {
             self.reckon(now);
             return;
         }
-        let (mut keys, mut lost, mut unavailable) = (0, 0, PagedSet::new());
+        let (mut keys, mut lost, mut unavailable) = (0, 0, BTreeSet::new());
         for entry in self.entries.iter() {
             let stand = Self::stand(&self.holdings, &self.kept, entry);
             keys += u64::from(stand.counts);
@@ -203,7 +202,7 @@ impl Ledger {
     pub fn hold(&mut self, node: NodeId, item: &Item, now: Time) -> bool {
         let mut fresh = false;
         self.touch(&item.key, now, |entry, holdings| {
-            let holding = holdings.of(node);
+            let holding = holdings.entry(node).or_default();
             let held = Held::new(node, item);
             match entry.copies.iter_mut().find(|copy| copy.node == node) {
                 // A newer value takes the place of the one before, and may be longer or shorter.
@@ -253,7 +252,7 @@ impl Ledger {
     pub fn pass(&mut self, from: NodeId, to: NodeId, item: &Item, counts: bool, now: Time) {
         let fresh = self.hold(to, item, now);
         let bytes = item.bytes();
-        let passage = self.passages.of((from, to));
+        let passage = self.passages.entry((from, to)).or_default();
         passage.keys += 1;
         passage.bytes += bytes;
         self.copied.keys += 1;
@@ -273,7 +272,7 @@ impl Ledger {
         self.touch(key, now, |entry, holdings| {
             if let Some(at) = entry.copies.iter().position(|copy| copy.node == node) {
                 let held = entry.copies.remove(at);
-                let holding = holdings.of(node);
+                let holding = holdings.entry(node).or_default();
                 holding.keys = holding.keys.saturating_sub(1);
                 holding.bytes = holding.bytes.saturating_sub(held.bytes.into());
             }
@@ -283,7 +282,7 @@ impl Ledger {
     /// A node keeps an item for another one, by a number of its own.
     pub fn keep(&mut self, node: NodeId, number: u64, item: &Item, now: Time) {
         self.alter(&item.key, now, |entry, _, kept| {
-            kept.of(entry.key.position()).push((node, number, item.version));
+            kept.entry(entry.key.position()).or_default().push((node, number, item.version));
         });
     }
 
@@ -301,7 +300,7 @@ impl Ledger {
 
     /// A node runs, or does not.
     pub fn power(&mut self, node: NodeId, running: bool, now: Time) {
-        let holding = self.holdings.of(node);
+        let holding = self.holdings.entry(node).or_default();
         if holding.running != running {
             holding.running = running;
             if holding.keys > 0 || self.disks.is_some() {
@@ -313,7 +312,7 @@ impl Ledger {
     /// A node holds just what is on its disk, and keeps nothing for others: something there was lost in a way that no note tells.
     pub fn resync<'i>(&mut self, node: NodeId, disk: impl Iterator<Item = &'i Item>, now: Time) {
         // As many as a node holds: what grows with the keys has a tree.
-        let mut there: PagedMap<&str, &Item> = PagedMap::new();
+        let mut there: BTreeMap<&str, &Item> = BTreeMap::new();
         for item in disk {
             there.insert(item.key.text(), item);
         }
@@ -348,7 +347,7 @@ mod tests {
     #[test]
     fn a_node_holds_as_many_bytes_as_the_newest_copies_take_whatever_befalls_them() {
         let (mut ledger, mut rng) = (Ledger::default(), Rng::derive(1, 1));
-        let mut disks: [PagedMap<u64, Item>; 3] = Default::default();
+        let mut disks: [BTreeMap<u64, Item>; 3] = Default::default();
         let (mut longer, mut shorter) = (0, 0);
         for step in 0..5_000 {
             let (node, number) = (rng.below(3), rng.below(8));

@@ -13,12 +13,12 @@ pub mod overwritten;
 pub mod peaks;
 pub mod series;
 
+use alloc::collections::BTreeMap;
 pub use histogram::Histogram;
 pub use ledger::Ledger;
 pub use peaks::Peaks;
 pub use series::{Series, Stretch};
 use shardlab_base::NodeId;
-use shardlab_base::vec_map::VecMap;
 
 /// What all folds of a cluster write into.
 #[derive(Clone, Debug, Default)]
@@ -28,9 +28,9 @@ pub struct Common {
     /// Numbers over time.
     pub series: Series,
     /// Nodes that came later, and whether they belong by now; and nodes that have gone.
-    pub belongs: VecMap<NodeId, bool>,
+    pub belongs: BTreeMap<NodeId, bool>,
     /// How often the processes of nodes have ended.
-    pub ended: VecMap<NodeId, u32>,
+    pub ended: BTreeMap<NodeId, u32>,
     /// A write that the note just read has done, and whose version no client will be told: it counts as acknowledged.
     pub untold: Option<shardlab_storage::Item>,
     /// The event by which its map changed last.

@@ -1,8 +1,8 @@
 //! The most of something at each node, in equal stretches.
 
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 
 /// How many stretches a run has in its charts: few enough that each has the operations that a percentile needs.
@@ -12,20 +12,20 @@ pub const STRETCHES: u64 = 96;
 #[derive(Clone, Debug, Default)]
 pub struct Peaks {
     stretch: u64,
-    nodes: VecMap<NodeId, Rc<Vec<u32>>>,
+    nodes: BTreeMap<NodeId, Rc<Vec<u32>>>,
 }
 
 impl Peaks {
     /// No peaks yet in a run that ends then.
     #[must_use]
     pub fn new(end: Time) -> Self {
-        Self { stretch: end.0.div_ceil(STRETCHES).max(1), nodes: VecMap::new() }
+        Self { stretch: end.0.div_ceil(STRETCHES).max(1), nodes: BTreeMap::new() }
     }
 
     /// There is so much at a node now.
     pub fn see(&mut self, node: NodeId, now: Time, much: u32) {
         let place = (now.0 / self.stretch.max(1)).min(STRETCHES) as usize;
-        let own = self.nodes.of(node);
+        let own = self.nodes.entry(node).or_default();
         if own.get(place).is_some_and(|most| *most >= much) {
             return;
         }

@@ -4,10 +4,10 @@ use super::command::{Claim, Command, Expected, Scenario, Statement, When};
 use super::parse::PROBLEMS_MAX;
 use crate::client::{self, Op, Verb};
 use crate::lab::{Operation, Way};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedSet;
 use shardlab_base::text::reader::Reader;
 use shardlab_base::text::{Diagnostic, nearest};
 use shardlab_storage::Key;
@@ -168,7 +168,7 @@ pub(super) fn leavers(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     }
     for cluster in scenario.clusters.iter().filter(|it| it.kind.lab().votes) {
         let alone = scenario.stores().count() == 1;
-        let mut left = PagedSet::new();
+        let mut left = BTreeSet::new();
         for statement in &scenario.statements {
             let Command::Leave(names) = &statement.what else { continue };
             let own = |name: &String| match name.split_once('.') {
@@ -312,7 +312,7 @@ pub(super) fn single(
 pub(super) fn expectations(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
-    known: &PagedSet<String>,
+    known: &BTreeSet<String>,
     problems: &mut Vec<Diagnostic>,
 ) {
     let tables = scenario.tables.iter().map(|table| table.name.as_str());
@@ -369,7 +369,7 @@ fn foreign(
     scenario: &Scenario,
     (start, end): (u32, u32),
     (law, of): (&str, Option<&str>),
-    (lines, known): (&[shardlab_base::text::Line<'_>], &PagedSet<String>),
+    (lines, known): (&[shardlab_base::text::Line<'_>], &BTreeSet<String>),
     problems: &mut Vec<Diagnostic>,
 ) {
     let meant = || {
@@ -438,7 +438,7 @@ pub fn leader_of(name: &str) -> Option<&str> {
 
 /// Every name that a statement may use.
 #[must_use]
-pub fn known_names(scenario: &Scenario) -> PagedSet<String> {
+pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = node_names(scenario);
     let groups = names.iter().filter(|name| super::replicas::is_group(scenario, name));
     let leaders: Vec<String> = groups.map(|group| format!("{group}.{LEADER}")).collect();
@@ -456,17 +456,17 @@ pub fn known_names(scenario: &Scenario) -> PagedSet<String> {
 
 /// Every name of what is no node and has numbers: things in a cluster, somebody who does something there, and a thing as
 /// somebody saw it: `x`, `t1`, `t1.x`, and the same with the name of the cluster before it.
-fn things(scenario: &Scenario) -> PagedSet<String> {
-    let (mut people, mut things) = (PagedSet::new(), PagedSet::new());
+fn things(scenario: &Scenario) -> BTreeSet<String> {
+    let (mut people, mut things) = (BTreeSet::new(), BTreeSet::new());
     for statement in &scenario.statements {
         if let Command::Own(it) = &statement.what {
             people.extend(it.own.doer());
             things.extend(it.own.things());
         }
     }
-    let mut names = PagedSet::new();
+    let mut names = BTreeSet::new();
     for spec in &scenario.clusters {
-        let own: PagedSet<&str> =
+        let own: BTreeSet<&str> =
             things.iter().copied().chain(spec.kind.capabilities().things()).collect();
         let of_people =
             || people.iter().flat_map(|who| own.iter().map(move |it| format!("{who}.{it}")));
@@ -481,8 +481,8 @@ fn things(scenario: &Scenario) -> PagedSet<String> {
 }
 
 /// Every name of a node or a client, whether it is there from the start or comes later.
-fn node_names(scenario: &Scenario) -> PagedSet<String> {
-    let mut names = PagedSet::new();
+fn node_names(scenario: &Scenario) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
     let several = scenario.parties().count() > 1;
     let mut plain: Vec<String> = Vec::new();
     for statement in &scenario.statements {

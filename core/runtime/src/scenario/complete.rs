@@ -9,7 +9,6 @@ use super::word::{
 use crate::lab::Registry;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::order;
 use shardlab_base::text::quantity::quantity;
 use shardlab_base::text::reader::range;
 use shardlab_base::text::token::{RAW_WORDS, TokenKind, lines};
@@ -61,7 +60,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     for (start, end) in comments(text) {
         marks.push((start, end, "word-comment"));
     }
-    order::sort(&mut marks);
+    marks.sort();
     marks
 }
 

@@ -28,35 +28,6 @@ pub fn link_of(text: &str) -> String {
     link
 }
 
-/// The same without compression: longer, but the first view of the page comes without what compresses.
-#[must_use]
-pub fn plain_link_of(text: &str) -> String {
-    // A zlib stream of stored blocks, and its checksum.
-    let mut stream: Vec<u8> = Vec::from([0x78, 0x01]);
-    let mut rest = text.as_bytes();
-    loop {
-        let (block, after) = rest.split_at(rest.len().min(usize::from(u16::MAX)));
-        let length = block.len() as u16;
-        stream.push(u8::from(after.is_empty()));
-        stream.extend(length.to_le_bytes());
-        stream.extend((!length).to_le_bytes());
-        stream.extend(block);
-        rest = after;
-        if rest.is_empty() {
-            break;
-        }
-    }
-    let (mut low, mut high) = (1_u32, 0_u32);
-    for byte in text.bytes() {
-        low = (low + u32::from(byte)) % 65_521;
-        high = (high + low) % 65_521;
-    }
-    stream.extend((high << 16 | low).to_be_bytes());
-    let mut link = String::from("1.");
-    URL_SAFE_NO_PAD.encode_string(stream, &mut link);
-    link
-}
-
 /// The text that a link carries.
 pub fn text_of(link: &str) -> Result<String, LinkError> {
     let broken =
@@ -123,14 +94,6 @@ fn unpack(packed: &[u8]) -> (Vec<u8>, bool) {
 mod tests {
     use super::*;
     use alloc::string::ToString;
-
-    #[test]
-    fn a_plain_link_says_the_same() {
-        let long = "at 1s crash a.n1\n".repeat(8_000);
-        for text in ["", "seed 7\n", "title Ünïcode → ok\nring b: 4 nodes\n", &long] {
-            assert_eq!(text_of(&plain_link_of(text)).as_deref(), Ok(text));
-        }
-    }
 
     #[test]
     fn a_link_brings_its_text_back() {

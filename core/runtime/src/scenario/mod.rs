@@ -46,7 +46,7 @@ pub use command::{
 };
 pub use complete::{Completion, complete, highlight};
 pub use interleave::Interleavings;
-pub use link::{LinkError, link_of, plain_link_of, text_of};
+pub use link::{LinkError, link_of, text_of};
 pub use parse::parse;
 pub use print::print;
 pub use rewrite::{Edit, rewritten};

@@ -7,7 +7,6 @@ use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::order;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::quantity::quantity;
 use shardlab_base::text::reader::{Read, Reader};
@@ -150,7 +149,7 @@ pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
             .map(|(from, to)| (*from as usize, *to as usize, value.as_str()))
             .collect();
         cuts.push((own.0, own.1, ""));
-        order::sort(&mut cuts);
+        cuts.sort();
         for (from, to, new) in cuts {
             written.push_str(text.get(at..from).unwrap_or_default());
             written.push_str(new);

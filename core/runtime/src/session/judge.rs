@@ -12,7 +12,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{Span, Time, order};
+use shardlab_base::{Span, Time};
 use shardlab_check::{Mood, Watch};
 
 /// A law that an expectation is about, looked up once.
@@ -408,7 +408,7 @@ fn evidence(source: &Source<'_>, claim: &Claim, asked: Option<&Asked>) -> Vec<u3
     };
     let each = clusters(source, metric.of.as_deref());
     let mut events: Vec<u32> = each.flat_map(|of| of.evidence(&metric.word)).collect();
-    order::sort(&mut events);
+    events.sort();
     events
 }
 

@@ -49,7 +49,6 @@ mod whereis;
 
 pub use crate::scenario::book::book_on;
 pub use crate::scenario::parse::TEXT_MAX;
-use crate::scenario::plain_link_of;
 pub use crate::scenario::rewrite::{placing, with_line};
 pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, link_of};
 pub use branch::{Compared, Comparison};
@@ -61,7 +60,6 @@ pub use history::trial::{Trial, kinds as history_kinds};
 pub use key_cache::Progress;
 pub use number::Number;
 pub use run::Truncation;
-pub use shardlab_base::paged::PagedMap;
 pub use shardlab_base::text::{BookEntry, Chapter, csv, quoted, spelled};
 pub use shardlab_base::{Form, NodeId, Patience, Span, Time};
 pub use shardlab_ids::{
@@ -238,12 +236,6 @@ impl Session {
     #[must_use]
     pub fn link(&self) -> String {
         link_of(&self.text)
-    }
-
-    /// A longer link that says the same, for the first view of the page.
-    #[must_use]
-    pub fn plain_link(&self) -> String {
-        plain_link_of(&self.text)
     }
 
     /// The link that carries the text with another seed.

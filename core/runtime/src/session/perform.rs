@@ -13,11 +13,11 @@ use crate::lab::{BuildContext, Change, Newcomer, Note, Operation, Order, ScriptN
 use crate::scenario::check::{leader_of, names_of};
 use crate::scenario::replicas::led_by;
 use crate::scenario::{Command, LoadSource, OwnOrder, Scenario, TrafficSpec};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 use shardlab_base::{NodeId, Role, Span};
 use shardlab_placement::Strategy;
 use shardlab_placement::prune::{Condition, prune};
@@ -126,7 +126,6 @@ impl Means<'_> {
 }
 
 /// An order that only nodes of one tenant understand.
-#[inline(never)]
 fn own(run: &mut Run, means: &Means<'_>, order: &OwnOrder, out: Out<'_>) {
     let OwnOrder { of, names, own, .. } = order;
     let nodes = match names.is_empty() {
@@ -147,7 +146,6 @@ fn own(run: &mut Run, means: &Means<'_>, order: &OwnOrder, out: Out<'_>) {
 }
 
 /// Ends the traffic of that name.
-#[inline(never)]
 fn quiet(run: &mut Run, name: &str, out: Out<'_>) {
     let fits = |short: &str| {
         let number = short.strip_prefix(name).unwrap_or("x");
@@ -162,7 +160,6 @@ fn quiet(run: &mut Run, name: &str, out: Out<'_>) {
 }
 
 /// Changes the table by which keys are placed, or asks it.
-#[inline(never)]
 fn table(run: &mut Run, script: &Script, command: &Command, of: Option<&str>, out: Out<'_>) {
     let scenario = &script.scenario;
     let change = match command {
@@ -210,10 +207,10 @@ fn leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId>
             find_leaders(run, name, split(scenario, group));
             continue;
         }
-        let mut best: PagedMap<usize, (u32, NodeId)> = PagedMap::new();
+        let mut best: BTreeMap<usize, (u32, NodeId)> = BTreeMap::new();
         for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
             if let Some(term) = run.world.machine(node).and_then(|process| process.leads()) {
-                let best = best.at(entry.cluster, || (term, node));
+                let best = best.entry(entry.cluster).or_insert_with(|| (term, node));
                 *best = (*best).max((term, node));
             }
         }

@@ -5,7 +5,7 @@ use super::source::Files;
 use crate::scenario::{Command, Scenario, Statement, When};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Time, Watch, order};
+use shardlab_base::{Time, Watch};
 
 /// A statement that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,7 +87,7 @@ impl Script {
                 When::On { .. } => triggers.push(number),
             }
         }
-        order::sort(&mut schedule);
+        schedule.sort();
         let key_cache = Rc::new(key_cache);
         Self { scenario, schedule, triggers, end, files, key_cache, watch: None }
     }

@@ -16,13 +16,13 @@ use super::source::Files;
 use crate::lab::Registry;
 use crate::scenario::nemesis::written_out;
 use crate::scenario::{Command, When, parse};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use failure::{Away, Failure};
 use shardlab_base::Time;
-use shardlab_base::paged::PagedMap;
 
 /// A text on its way to the shortest that fails.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct Shrink {
     labs: Registry,
     best: Vec<String>,
     /// For the place of each line of it that mends something, the places of what it mends.
-    mends: PagedMap<usize, Vec<usize>>,
+    mends: BTreeMap<usize, Vec<usize>>,
     expectation: String,
     stage: Stage,
     tried: u32,
@@ -346,7 +346,7 @@ fn calm(labs: Registry, lines: &[String]) -> String {
 }
 
 /// For the place of each line that mends something, the places of what it mends.
-fn mends(labs: Registry, lines: &[String]) -> PagedMap<usize, Vec<usize>> {
+fn mends(labs: Registry, lines: &[String]) -> BTreeMap<usize, Vec<usize>> {
     let (scenario, _) = parse(labs, &joined(lines));
     let place = |line: u32| (line as usize).saturating_sub(1);
     let found = mend::mends(&scenario).into_iter();

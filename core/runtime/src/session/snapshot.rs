@@ -8,13 +8,13 @@ use super::run::Run;
 use super::script::Script;
 use crate::lab::{MapFact, Process};
 use crate::scenario::ClusterSpec;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::machine::{Machine, WriteError};
 use shardlab_base::text::direction::isolated;
-use shardlab_base::vec_map::VecMap;
-use shardlab_base::{NodeId, Span, Time, order};
+use shardlab_base::{NodeId, Span, Time};
 use shardlab_placement::Strategy;
 use shardlab_sim::{Flight, Power, Side};
 
@@ -179,11 +179,11 @@ fn state(run: &Run, node: NodeId) -> Vec<(String, String)> {
 
 fn flights(run: &Run) -> (Vec<FlightFact>, u32) {
     let (flights, count) = soonest(run);
-    let mut numbers: VecMap<(NodeId, NodeId), u32> = VecMap::new();
+    let mut numbers: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
     let flights = flights
         .into_iter()
         .map(|(flight, message)| {
-            let number = numbers.of((flight.from, flight.to));
+            let number = numbers.entry((flight.from, flight.to)).or_default();
             *number += 1;
             FlightFact {
                 seq: flight.sent,
@@ -208,7 +208,7 @@ fn soonest(run: &Run) -> (Vec<(Flight, &<Process as Machine>::Message)>, u32) {
     let places = all.iter().enumerate();
     let mut keys: Vec<(Time, u32, usize)> =
         places.map(|(place, (flight, _))| (flight.due, flight.sent, place)).collect();
-    order::sort(&mut keys);
+    keys.sort();
     let soonest = keys.into_iter().take(FLIGHTS_MAX).map(|(.., place)| all[place]);
     (soonest.collect(), all.len() as u32)
 }

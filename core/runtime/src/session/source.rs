@@ -4,17 +4,17 @@ use crate::client::pattern::Pattern;
 use crate::scenario::{LoadSource, LoadSpec, Scenario};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 use shardlab_base::text::csv::{Column, column_of};
 use shardlab_placement::keys::{Filling, KeySet};
 use shardlab_placement::site::Site;
 use shardlab_storage::Key;
 
 /// Files by name, as they were given.
-pub type Files = PagedMap<String, Rc<[u8]>>;
+pub type Files = BTreeMap<String, Rc<[u8]>>;
 
 /// More keys of one file than this are not read.
 pub const FILE_KEYS_MAX: usize = 2_000_000;

@@ -7,11 +7,11 @@ use super::script::Script;
 use super::source::{Cursor, loads_of};
 use crate::lab::{Note, ScriptNote};
 use crate::scenario::{ClusterSpec, LoadSource, Scenario};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::vec_map::VecMap;
 use shardlab_storage::{Batch, Item, Value};
 
 /// A cluster with machines holds at most so many keys of one load; a survey holds more.
@@ -38,7 +38,7 @@ pub struct Start {
 #[derive(Clone, Debug)]
 enum Stage {
     /// The keys of a cluster are dealt out to its nodes.
-    Deal(usize, Cursor, VecMap<NodeId, Vec<Item>>),
+    Deal(usize, Cursor, BTreeMap<NodeId, Vec<Item>>),
     /// They are laid on the disks, from that batch on.
     Lay(usize),
     /// Everything that has happened is read, from that event on.
@@ -47,7 +47,7 @@ enum Stage {
 
 impl Default for Stage {
     fn default() -> Self {
-        Self::Deal(0, Cursor::default(), VecMap::new())
+        Self::Deal(0, Cursor::default(), BTreeMap::new())
     }
 }
 
@@ -112,7 +112,7 @@ impl Start {
                     };
                     let dealt = !deals(spec) || deal(run, script, *cluster, cursor, items, work);
                     if dealt {
-                        let items = core::mem::replace(items, VecMap::new());
+                        let items = core::mem::take(items);
                         (*cluster, *cursor) = (*cluster + 1, Cursor::default());
                         self.loaded.extend(batches(items));
                     }
@@ -172,7 +172,7 @@ fn deal(
     script: &Script,
     cluster: usize,
     cursor: &mut Cursor,
-    items: &mut VecMap<NodeId, Vec<Item>>,
+    items: &mut BTreeMap<NodeId, Vec<Item>>,
     work: &mut u64,
 ) -> bool {
     let scenario = &script.scenario;
@@ -190,7 +190,7 @@ fn deal(
         let item = Item::loaded(&String::from_utf8_lossy(key), value);
         let owners = built.homes(&item.key);
         for node in owners.as_slice() {
-            items.of(*node).push(item.clone());
+            items.entry(*node).or_default().push(item.clone());
         }
         *work = work.saturating_sub(lookup + ITEM * owners.len() as u64);
     }
@@ -198,7 +198,7 @@ fn deal(
 }
 
 /// The items of each node, in parts of at most [`ITEMS_AT_ONCE`].
-fn batches(items: VecMap<NodeId, Vec<Item>>) -> Vec<(NodeId, Rc<Batch>)> {
+fn batches(items: BTreeMap<NodeId, Vec<Item>>) -> Vec<(NodeId, Rc<Batch>)> {
     let mut batches = Vec::new();
     for (node, mut items) in items {
         while !items.is_empty() {

@@ -12,9 +12,9 @@ use crate::lab::{Note, Process, Tried};
 use crate::metric::Histogram;
 use crate::metric::peaks::STRETCHES;
 use crate::scenario::Command;
+use alloc::collections::BTreeMap;
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_sim::{Kind, Trace};
 
@@ -37,7 +37,7 @@ pub(super) struct Study {
 pub(super) struct Party {
     /// Since when they are under way: since they were due, not since the client got to them; and whether the client
     /// has tried again.
-    open: VecMap<(NodeId, u32), (Time, Verb, bool)>,
+    open: BTreeMap<(NodeId, u32), (Time, Verb, bool)>,
     all: Histogram,
     /// Answers that came only after a further try.
     again: u64,

@@ -2,8 +2,8 @@
 
 use super::fact::TroubleFact;
 use crate::lab::Process;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{Fault, LinkProfile, World};
 
@@ -14,11 +14,11 @@ pub(super) struct Trouble {
     away: Vec<NodeId>,
     cut: bool,
     /// The burden of a node's work, or of its disk, at the start and now.
-    burdens: VecMap<(NodeId, bool), (u32, u32)>,
+    burdens: BTreeMap<(NodeId, bool), (u32, u32)>,
     /// How many rules the network began with.
     rules: u32,
     /// A link of each later rule, which stands for all of it, with its burden at the start and how it is now.
-    links: VecMap<(NodeId, NodeId), (u32, LinkProfile)>,
+    links: BTreeMap<(NodeId, NodeId), (u32, LinkProfile)>,
     pub(super) spans: Vec<TroubleFact>,
 }
 
@@ -59,7 +59,7 @@ impl Trouble {
         let own = nodes()
             .filter(|from| rule.from.holds(*from))
             .find_map(|from| Some((from, nodes().find(|to| *to != from && rule.to.holds(*to))?)));
-        if let Some((from, to)) = own.filter(|own| self.links.get(own).is_none()) {
+        if let Some((from, to)) = own.filter(|own| !self.links.contains_key(own)) {
             let [usual, is] = [self.rules, number].map(|by| network.profile_by(by, from, to));
             self.links.insert((from, to), (usual.burden(), is));
         }

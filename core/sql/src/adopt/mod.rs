@@ -23,6 +23,7 @@ mod write;
 
 use super::dialect::Dialect;
 use super::parse::parse;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -30,7 +31,6 @@ use draft::Draft;
 use kind::Held;
 use lexer::{Kind, Token};
 use reader::{Path, Reader};
-use shardlab_base::vec_map::VecMap;
 
 /// What a schema has become.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -75,7 +75,7 @@ impl Left {
 struct Schema {
     drafts: Vec<Draft>,
     /// Types that it defines.
-    kinds: VecMap<String, Held>,
+    kinds: BTreeMap<String, Held>,
     /// Views by name, and whatever else may be done as it stands, each with its line.
     rest: Vec<(Path, u32, Vec<Token>)>,
     /// CockroachDB's regions, the primary one first.
@@ -110,7 +110,6 @@ fn is_ours(statement: &[Token]) -> bool {
 
 /// Whether a text is a schema of another database, which is to be taken over before it is run.
 #[must_use]
-#[inline(never)]
 pub fn is_foreign(text: &str) -> bool {
     // Few texts have one of these, and only those are looked at closely.
     let tokens = lexer::tokens(text);
@@ -164,8 +163,6 @@ pub fn is_foreign(text: &str) -> bool {
 
 /// Takes over a schema.
 #[must_use]
-// The page loads what lies behind this function only when it is needed.
-#[inline(never)]
 pub fn adopt(text: &str) -> Adopted {
     let tokens = lexer::tokens(text);
     let mut schema = Schema::default();

@@ -8,7 +8,6 @@ use crate::{Cluster, Dialect, Settings, Value};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// A part of a table that it can do without.
 struct Extra {
@@ -39,7 +38,7 @@ impl Schema {
             }
         }
         let mut left = core::mem::take(&mut self.left);
-        order::sort_by_key(&mut left, |it| it.line);
+        left.sort_by_key(|it| it.line);
         adopted.left = left;
         adopted
     }

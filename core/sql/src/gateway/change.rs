@@ -261,7 +261,7 @@ impl Gateway {
         for (at, column) in table.columns.iter().enumerate() {
             if column.counts && row[at].is_null() && table.numbered != Some(at) {
                 let name = format!("{}\0{}", table.name, column.name);
-                let next = self.numbers.of(name.clone());
+                let next = self.numbers.entry(name.clone()).or_default();
                 *next += 1;
                 row[at] = if column.kind.is_whole() {
                     Value::Integer(*next)
@@ -270,7 +270,7 @@ impl Gateway {
                 };
             }
         }
-        let next = self.numbers.at(table.name.clone(), || 1);
+        let next = self.numbers.entry(table.name.clone()).or_insert(1);
         let mut number = *next;
         if let Some(at) = table.numbered {
             match prefer_number(&row[at]) {

@@ -12,13 +12,13 @@ use crate::parse::statement::Conflict;
 use crate::problem::Outcome;
 use crate::shard::Answer;
 use crate::value::Value;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::paged::{PagedMap, PagedSet};
 
 /// Rows that are there already: their numbers, by an index and what they have in it.
-type Found = PagedMap<(usize, Vec<Value>), Vec<i64>>;
+type Found = BTreeMap<(usize, Vec<Value>), Vec<i64>>;
 
 impl Gateway {
     /// The transaction whose statement is being done.
@@ -98,7 +98,7 @@ impl Write {
 
     /// The rows that were found and stay.
     fn found(&self, asked: &[(usize, usize)], answers: &[Answer]) -> Found {
-        let mut gone = PagedSet::new();
+        let mut gone = BTreeSet::new();
         for (_, number) in &self.change.gone {
             gone.insert(*number);
         }
@@ -108,7 +108,7 @@ impl Write {
             for row in rows {
                 let Some(Value::Integer(number)) = row.last() else { continue };
                 if !gone.contains(number) {
-                    found.of((*at, self.table.indexes[*at].key(row))).push(*number);
+                    found.entry((*at, self.table.indexes[*at].key(row))).or_default().push(*number);
                 }
             }
         }

@@ -82,7 +82,7 @@ impl Gateway {
         let Some(number) = self.current.take() else { return };
         for (_, table, more, queued) in self.transactions.settle(number) {
             self.enqueue(queued);
-            let sizes = self.sizes.at(table, || vec![0; more.len()]);
+            let sizes = self.sizes.entry(table).or_insert_with(|| vec![0; more.len()]);
             for (size, more) in sizes.iter_mut().zip(more) {
                 *size = size.saturating_add_signed(more);
             }

@@ -15,18 +15,18 @@ use crate::parse::statement::IndexScope;
 use crate::problem::{Outcome, Problem};
 use crate::shard::{Newest, Request, Rule, Sharding};
 use crate::value::{Row, Value};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// Requests that are sent together.
 pub(super) type Round = Vec<(usize, Request)>;
 
 /// How the entries of an index change, by their numbers: the one that it has, and the one that it should have.
-pub(super) type Delta = PagedMap<i64, (Option<Row>, Option<Row>)>;
+pub(super) type Delta = BTreeMap<i64, (Option<Row>, Option<Row>)>;
 
 /// Changes of ASYNC indexes, by their names.
 pub(super) type Queued = Vec<(String, Delta)>;
@@ -45,10 +45,10 @@ fn entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
 pub(super) fn delta(table: &Table, index: &Index, change: &Change) -> Delta {
     let mut delta = Delta::new();
     for row in change.old.iter().chain(&change.was).chain(&change.replaced) {
-        delta.of(row.last().map_or(0, number)).0 = entry(table, index, row);
+        delta.entry(row.last().map_or(0, number)).or_default().0 = entry(table, index, row);
     }
     for row in &change.come {
-        delta.of(row.last().map_or(0, number)).1 = entry(table, index, row);
+        delta.entry(row.last().map_or(0, number)).or_default().1 = entry(table, index, row);
     }
     delta
 }
@@ -126,7 +126,7 @@ impl Gateway {
     /// Puts committed changes into the outbox.
     pub(super) fn enqueue(&mut self, queued: Queued) {
         for (index, delta) in queued {
-            let outbox = self.outbox.at(index, Delta::new);
+            let outbox = self.outbox.entry(index).or_default();
             for (number, (old, new)) in delta.iter() {
                 let old = outbox.get(number).map_or(old, |it| &it.0).clone();
                 outbox.insert(*number, (old, new.clone()));

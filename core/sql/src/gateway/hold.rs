@@ -18,7 +18,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::order;
 
 /// A table whose rows are locked.
 #[derive(Clone, Debug)]
@@ -109,7 +108,7 @@ impl Hold {
             self.rows = rows;
             if self.sorts {
                 let mut rows = core::mem::take(&mut self.rows);
-                order::sort_by(&mut rows, |one, other| self.numbers(one) < self.numbers(other));
+                rows.sort_by_cached_key(|row| self.numbers(row));
                 self.rows = rows;
             }
             return;

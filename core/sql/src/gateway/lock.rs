@@ -4,10 +4,9 @@
 
 use crate::parse::ast::Strength;
 use crate::value::Value;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 
 /// What is locked.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,10 +30,10 @@ struct Lock {
 /// All locks, and who waits for whom.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Locks {
-    held: PagedMap<On, Vec<Lock>>,
-    waits: VecMap<u64, Vec<u64>>,
+    held: BTreeMap<On, Vec<Lock>>,
+    waits: BTreeMap<u64, Vec<u64>>,
     /// What those that wait want.
-    wants: VecMap<u64, (On, Strength)>,
+    wants: BTreeMap<u64, (On, Strength)>,
     /// What was refused last, and to whom.
     refused: Option<(u64, On, Strength)>,
     last: u64,
@@ -64,7 +63,7 @@ impl Locks {
             self.refused = Some((by, on, strength));
             return Err(others);
         }
-        let held = self.held.of(on);
+        let held = self.held.entry(on).or_default();
         let has = |it: &Lock| it.by == by && it.strength >= strength && (it.writes || !writes);
         if !held.iter().any(has) {
             self.last += 1;

@@ -43,9 +43,9 @@ pub use transaction::Transactions;
 
 use super::catalog::Catalog;
 use super::statistics::Statistics;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 
 /// What a gateway knows.
 #[derive(Clone, Debug, Default)]
@@ -54,11 +54,11 @@ pub struct Gateway {
     pub settings: Settings,
     catalog: Catalog,
     /// How many rows of each table lie on each shard.
-    sizes: VecMap<String, Vec<u64>>,
+    sizes: BTreeMap<String, Vec<u64>>,
     /// What is known of the columns of each table.
-    statistics: VecMap<String, Statistics>,
+    statistics: BTreeMap<String, Statistics>,
     /// The number of the next row of each table.
-    numbers: VecMap<String, i64>,
+    numbers: BTreeMap<String, i64>,
     /// Lookups whose plans are known.
     known: Vec<known::Known>,
     /// Transactions that are open.
@@ -68,9 +68,9 @@ pub struct Gateway {
     /// The session whose statement is being done.
     session: u32,
     /// What sessions have set.
-    options: VecMap<u32, options::Options>,
+    options: BTreeMap<u32, options::Options>,
     /// Committed changes that ASYNC indexes do not have yet.
-    outbox: VecMap<String, global::Delta>,
+    outbox: BTreeMap<String, global::Delta>,
 }
 
 impl Gateway {

@@ -33,7 +33,7 @@ impl Gateway {
 
     /// SET; without a value, RESET.
     pub(super) fn set(&mut self, name: &Name, value: Option<&Name>) -> Outcome<State> {
-        let options = self.options.of(self.session);
+        let options = self.options.entry(self.session).or_default();
         let is_on =
             |usual| value.map_or(Ok(usual), |it| chosen(it, &[("on", true), ("off", false)]));
         chosen(

@@ -194,14 +194,14 @@ impl Gateway {
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
         if new.numbered.is_none() {
             // An UPDATE of a dropped SERIAL key may have given a row a number that is yet to come.
-            let next = self.numbers.of(new.name.clone());
+            let next = self.numbers.entry(new.name.clone()).or_default();
             for row in &rows {
                 *next = row.last().map_or(0, number).saturating_add(1).max(*next);
             }
         }
         self.sizes.insert(new.name.clone(), sizes);
         self.statistics.remove(&new.name);
-        self.statistics.of(new.name.clone()).see(&rows);
+        self.statistics.entry(new.name.clone()).or_default().see(&rows);
         self.catalog = catalog;
         Ok(tell(rounds, "ALTER TABLE"))
     }

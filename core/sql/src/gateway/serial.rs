@@ -13,9 +13,9 @@ use crate::rule::plain;
 use crate::shard::Snapshot;
 use crate::step::{Code, Meter, Run};
 use crate::value::Row;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 
 /// What a transaction is told that could not have come before or behind all others.
 const REFUSED: &str =
@@ -52,7 +52,7 @@ struct Marks {
 
 /// Transactions that are to be serializable: those that are open, and those that committed beside them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Serial(VecMap<u64, Marks>);
+pub(super) struct Serial(BTreeMap<u64, Marks>);
 
 /// The rows that a plan looks for.
 pub(super) fn looks(plan: &Plan) -> Vec<Look> {
@@ -103,12 +103,8 @@ impl Look {
 impl Serial {
     /// A transaction looks for the first time.
     pub(super) fn enter(&mut self, number: u64, snapshot: &Snapshot, read_only: bool) {
-        if !self.0.contains_key(&number) {
-            self.0.insert(
-                number,
-                Marks { snapshot: snapshot.clone(), read_only, ..Marks::default() },
-            );
-        }
+        let marks = || Marks { snapshot: snapshot.clone(), read_only, ..Marks::default() };
+        self.0.entry(number).or_insert_with(marks);
     }
 
     /// Those that are open and may change rows.

@@ -7,13 +7,12 @@ use crate::parse::statement::{Level, Modes};
 use crate::problem::{Outcome, Problem};
 use crate::shard::{Newest, Request, Scene, Snapshot, Tide};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 
 /// What the gateway answers a statement that comes after a failure.
 pub(super) const FAILED: &str =
@@ -65,13 +64,13 @@ pub struct Transactions {
     commits: u64,
     /// Commits that shards have not confirmed yet: the transaction, the number, and the shards.
     pub(super) deciding: Vec<(u64, u64, Vec<usize>)>,
-    pub(super) open: VecMap<u64, Transaction>,
+    pub(super) open: BTreeMap<u64, Transaction>,
     /// The open transaction of each session.
-    pub(super) sessions: VecMap<u32, u64>,
+    pub(super) sessions: BTreeMap<u32, u64>,
     pub(super) locks: Locks,
     pub(super) serial: Serial,
     /// Rows that were changed since the oldest snapshot: by which commit, and whether they are gone.
-    recent: PagedMap<(Rc<str>, i64), (u64, bool)>,
+    recent: BTreeMap<(Rc<str>, i64), (u64, bool)>,
 }
 
 impl Transaction {

@@ -187,7 +187,10 @@ impl Write {
                     return Ok(Wrote::Done);
                 }
                 gateway.enqueue(queued);
-                let sizes = gateway.sizes.at(self.table.name.clone(), || vec![0; more.len()]);
+                let sizes = gateway
+                    .sizes
+                    .entry(self.table.name.clone())
+                    .or_insert_with(|| vec![0; more.len()]);
                 for (size, more) in sizes.iter_mut().zip(more) {
                     *size = size.saturating_add_signed(more);
                 }
@@ -386,7 +389,7 @@ impl Write {
         }
         let mut each: Vec<(Vec<i64>, Vec<Row>)> = vec![Default::default(); shards];
         let change = core::mem::take(&mut self.change);
-        gateway.statistics.of(self.table.name.clone()).see(&change.come);
+        gateway.statistics.entry(self.table.name.clone()).or_default().see(&change.come);
         let (mut rounds, mut queued) = (Vec::new(), Vec::new());
         for index in &self.table.indexes {
             let Some(entries) = &index.entries else { continue };

@@ -5,9 +5,9 @@
 
 use crate::step::Lane;
 use crate::value::{Row, Value};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// A chunk has at most so many rows.
 const SIZE: usize = 4096;
@@ -90,7 +90,7 @@ impl Chunks {
     }
 
     /// Makes what is missing for a query that goes through these columns.
-    pub(super) fn want(&mut self, rows: &PagedMap<i64, Row>, wanted: &[usize]) {
+    pub(super) fn want(&mut self, rows: &BTreeMap<i64, Row>, wanted: &[usize]) {
         if !self.whole {
             self.fill(rows);
         }
@@ -99,7 +99,7 @@ impl Chunks {
         }
     }
 
-    fn fill(&mut self, rows: &PagedMap<i64, Row>) {
+    fn fill(&mut self, rows: &BTreeMap<i64, Row>) {
         if rows.len() < FROM {
             return;
         }
@@ -108,7 +108,7 @@ impl Chunks {
         let mut new = Vec::new();
         for chunk in old.into_iter().map(Some).chain([None]) {
             let numbers = chunk.as_ref().map(|chunk| chunk.numbers());
-            let between = next.into_iter().flat_map(|next| rows.from(&next)).map(|(_, row)| row);
+            let between = next.into_iter().flat_map(|next| rows.range(next..)).map(|(_, row)| row);
             let mut between = between.take_while(|row| {
                 numbers.is_none_or(|(first, _)| super::store::number(row) < first)
             });

@@ -10,9 +10,9 @@ use super::store::Part;
 use super::{Answer, Request, Scene, Snapshot, Store, Tide};
 use crate::problem::{Outcome, Problem};
 use crate::value::{Row, Value};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 
 /// What a shard says that was restarted under a transaction.
 pub const LOST: &str = "a shard was restarted and has lost what the transaction had changed there";
@@ -157,11 +157,11 @@ impl Store {
 
     /// What lies over the tables for a transaction: rows as they were, if not the newest are wanted, and its own.
     fn covers(&self, scene: &Scene, newest: bool) -> Outcome<Covers> {
-        let mut others: VecMap<Rc<str>, Others> = VecMap::new();
+        let mut others: BTreeMap<Rc<str>, Others> = BTreeMap::new();
         if !newest {
             let unseen = |old: &&Old| !scene.snapshot.sees(old.commit);
             for old in self.transactions.old.iter().rev().filter(unseen) {
-                let of = others.at(Rc::clone(&old.table), Others::new);
+                let of = others.entry(Rc::clone(&old.table)).or_default();
                 of.insert(old.number, old.row.clone());
             }
             for (table, numbers) in scene.newest.iter().flat_map(|newest| newest.iter()) {
@@ -173,13 +173,13 @@ impl Store {
             }
         }
         for wrote in self.transactions.wrote(scene.transaction, &scene.changes)? {
-            let of = others.at(Rc::clone(&wrote.table), Others::new);
+            let of = others.entry(Rc::clone(&wrote.table)).or_default();
             of.insert(wrote.number, wrote.row.clone());
         }
         self.laid(&others)
     }
 
-    fn laid(&self, others: &VecMap<Rc<str>, Others>) -> Outcome<Covers> {
+    fn laid(&self, others: &BTreeMap<Rc<str>, Others>) -> Outcome<Covers> {
         let mut covers = Covers::default();
         for (table, others) in others.iter().filter(|(_, others)| !others.is_empty()) {
             covers.lay(self.known(table)?.table(), others);
@@ -270,9 +270,9 @@ impl Store {
         let at = self.transactions.open.iter().position(|it| it.number == number);
         if let Some(at) = at.filter(|at| self.transactions.open[*at].prepared) {
             let open = self.transactions.open.remove(at);
-            let mut last: VecMap<Rc<str>, Others> = VecMap::new();
+            let mut last: BTreeMap<Rc<str>, Others> = BTreeMap::new();
             for wrote in open.wrote {
-                last.at(wrote.table, Others::new).insert(wrote.number, wrote.row);
+                last.entry(wrote.table).or_default().insert(wrote.number, wrote.row);
             }
             for (table, rows) in last.iter() {
                 let part = self.known_mut(table)?;

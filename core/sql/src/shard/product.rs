@@ -85,8 +85,7 @@ impl Product {
     }
 }
 
-/// DES with a key of zeros. It is a function of its own, so that a page fetches its tables only when they are needed.
-#[inline(never)]
+/// DES with a key of zeros.
 fn vitess_hash(key: i64) -> u64 {
     let mut block = key.to_be_bytes().into();
     Des::new(&[0; 8].into()).encrypt_block(&mut block);

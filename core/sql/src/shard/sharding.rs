@@ -7,7 +7,6 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use core::ops::Range;
 use shardlab_base::hash::{Fold, mix};
-use shardlab_base::order;
 
 /// Which shard the rows of a table lie on.
 #[derive(Clone, Debug, PartialEq)]
@@ -103,7 +102,7 @@ impl Rule {
     pub fn ring(shards: usize) -> Self {
         let points = (0..shards as u64 * POINTS).map(|at| (mix(!at), at / POINTS));
         let mut points: Vec<(u64, u64)> = points.collect();
-        order::sort(&mut points);
+        points.sort();
         Self::Ring(points.into())
     }
 

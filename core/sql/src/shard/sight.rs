@@ -6,31 +6,30 @@ use crate::catalog::Table;
 use crate::problem::Outcome;
 use crate::step::Go;
 use crate::value::{Row, Value};
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::paged::{PagedMap, PagedSet};
-use shardlab_base::vec_map::VecMap;
 
 /// Rows of one table that somebody sees otherwise than they are, by their numbers; none if there is no such row for him.
-pub(super) type Others = PagedMap<i64, Option<Row>>;
+pub(super) type Others = BTreeMap<i64, Option<Row>>;
 
 /// Rows that lie over those of a table.
 #[derive(Clone, Debug)]
 struct Cover {
     /// The numbers of rows that are not seen as they are.
-    hidden: PagedSet<i64>,
+    hidden: BTreeSet<i64>,
     /// What is seen in their place.
     part: Part,
 }
 
 /// Rows that lie over those of a shard, by their tables.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Covers(VecMap<String, Cover>);
+pub(super) struct Covers(BTreeMap<String, Cover>);
 
 impl Covers {
     /// Lays rows over a table.
     pub(super) fn lay(&mut self, table: &Rc<Table>, others: &Others) {
-        let mut cover = Cover { hidden: PagedSet::new(), part: Part::of(Rc::clone(table)) };
+        let mut cover = Cover { hidden: BTreeSet::new(), part: Part::of(Rc::clone(table)) };
         for (number, row) in others.iter() {
             cover.hidden.insert(*number);
             if let Some(row) = row {
@@ -72,7 +71,7 @@ type Show<'f> = &'f mut dyn FnMut(&Row) -> Outcome<Go>;
 fn merged<'r, K: Ord + 'r>(
     under: impl Iterator<Item = (&'r K, &'r Row)>,
     over: impl Iterator<Item = (&'r K, &'r Row)>,
-    hidden: &PagedSet<i64>,
+    hidden: &BTreeSet<i64>,
     show: Show<'_>,
 ) -> Outcome<Go> {
     let mut over = over.peekable();

@@ -9,14 +9,13 @@ use crate::dialect::Dialect;
 use crate::problem::{Outcome, Problem};
 use crate::step::{Given, Go, Meter, Phase, Run, Step, scanned, tell};
 use crate::value::{Row, Value};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::Watch;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 use smallvec::SmallVec;
 
 /// The values of a row in the columns of an index, and the row's number. With one column there is no need for a place apart,
@@ -29,7 +28,7 @@ pub struct Store {
     dialect: Dialect,
     /// How many rows it goes through for one statement at most.
     work: u64,
-    parts: VecMap<String, Part>,
+    parts: BTreeMap<String, Part>,
     pub(super) transactions: Transactions,
     /// Whether tables are read row by row alone, to hold one way beside the other.
     pub by_rows: bool,
@@ -42,9 +41,9 @@ pub struct Store {
 pub struct Part {
     table: Rc<Table>,
     /// Rows by their numbers; the number is the last value too.
-    rows: PagedMap<i64, Row>,
+    rows: BTreeMap<i64, Row>,
     /// For each index, rows by the values of its columns and their number.
-    indexes: Vec<PagedMap<Key, Row>>,
+    indexes: Vec<BTreeMap<Key, Row>>,
     /// The same rows for those who go through many.
     chunks: Chunks,
     /// How many bytes the values of its rows have.
@@ -74,7 +73,10 @@ impl Store {
         let (mut work, watch) = (request.rows(), self.watch);
         let done = match request {
             Request::Define(table) => {
-                let part = self.parts.at(table.name.clone(), || Part::new(Rc::clone(table)));
+                let part = self
+                    .parts
+                    .entry(table.name.clone())
+                    .or_insert_with(|| Part::new(Rc::clone(table)));
                 part.define(Rc::clone(table));
                 Ok(Answer::Done)
             }
@@ -226,7 +228,7 @@ impl Part {
     fn new(table: Rc<Table>) -> Self {
         Self {
             table,
-            rows: PagedMap::new(),
+            rows: BTreeMap::new(),
             indexes: Vec::new(),
             chunks: Chunks::default(),
             bytes: 0,
@@ -235,8 +237,8 @@ impl Part {
 
     /// A part without rows that has the indexes of its table.
     pub(super) fn of(table: Rc<Table>) -> Self {
-        let indexes = table.indexes.iter().map(|_| PagedMap::new()).collect();
-        Self { table, rows: PagedMap::new(), indexes, chunks: Chunks::default(), bytes: 0 }
+        let indexes = table.indexes.iter().map(|_| BTreeMap::new()).collect();
+        Self { table, rows: BTreeMap::new(), indexes, chunks: Chunks::default(), bytes: 0 }
     }
 
     /// The chunks that have all rows, if there are such chunks.
@@ -278,7 +280,7 @@ impl Part {
             if let Some(old) = old.and_then(|at| self.indexes.get_mut(at)) {
                 return core::mem::take(old);
             }
-            let mut rows = PagedMap::new();
+            let mut rows = BTreeMap::new();
             for row in self.rows.values().filter(|row| index.has(row)) {
                 rows.insert(key(index, row), Rc::clone(row));
             }
@@ -300,9 +302,7 @@ impl Part {
             return Err(Problem::new(format!("{} has no index {index}", self.table.name)));
         };
         let from: Key = equal.iter().chain(low).cloned().collect();
-        let number =
-            |key: &Key| if let Some(Value::Integer(it)) = key.first() { Some(*it) } else { None };
-        Ok(rows.near_from(&from, number).take_while(move |(key, _)| {
+        Ok(rows.range(from..).take_while(move |(key, _)| {
             key.starts_with(equal)
                 && high.is_none_or(|high| key.get(equal.len()).is_some_and(|it| it <= high))
         }))

@@ -30,13 +30,13 @@ use super::problem::Outcome;
 use super::shard::Sharding;
 use super::statistics::Statistics;
 use super::step::{Code, Probe, Slot, Step};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use by::By;
-use shardlab_base::vec_map::VecMap;
 
 /// How a query is done.
 #[derive(Clone, Debug)]
@@ -145,9 +145,9 @@ pub struct Planner<'p> {
     /// How many shards there are.
     pub shards: usize,
     /// How many rows of each table lie on each shard.
-    pub sizes: &'p VecMap<String, Vec<u64>>,
+    pub sizes: &'p BTreeMap<String, Vec<u64>>,
     /// How many different values their columns have.
-    pub statistics: &'p VecMap<String, Statistics>,
+    pub statistics: &'p BTreeMap<String, Statistics>,
     /// What is known of the columns.
     pub known: &'p [Known],
     /// Whose rules hold.
@@ -173,7 +173,7 @@ impl<'p> Planner<'p> {
     #[must_use]
     pub fn new(
         shards: usize,
-        (sizes, statistics): (&'p VecMap<String, Vec<u64>>, &'p VecMap<String, Statistics>),
+        (sizes, statistics): (&'p BTreeMap<String, Vec<u64>>, &'p BTreeMap<String, Statistics>),
         known: &'p [Known],
         dialect: Dialect,
         explains: bool,

@@ -7,7 +7,6 @@ use crate::value::{Row, Value};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
-use shardlab_base::order;
 
 /// A column by which rows are put in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,9 +45,7 @@ pub(super) fn by_key(one: &Value, other: &Value, descending: bool, nulls_first: 
 
 /// Rows with their numbers, in order; those that are equal stay as they came.
 fn put_in_order(rows: &mut [(u32, Row)], keys: &[Key]) {
-    order::sort_by(rows, |one, other| {
-        compare(&one.1, &other.1, keys).then(one.0.cmp(&other.0)).is_lt()
-    });
+    rows.sort_by(|one, other| compare(&one.1, &other.1, keys).then(one.0.cmp(&other.0)));
 }
 
 /// So many runs are merged at most; more than these are not what shards have sorted.

@@ -9,7 +9,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::ops::Range;
-use shardlab_base::order;
 
 /// A window function with what it looks at.
 #[derive(Clone, Debug, PartialEq)]
@@ -65,10 +64,10 @@ impl Run<'_> {
             let keys = codes.map(|code| self.evaluate(code, row)).collect::<Outcome<_>>()?;
             placed.push((at, keys));
         }
-        order::sort_by(&mut placed, |one, other| {
+        placed.sort_by(|one, other| {
             let partition = one.1[..width].cmp(&other.1[..width]);
             let order = || in_order(&one.1[width..], &other.1[width..], &window.order);
-            partition.then_with(order).then(one.0.cmp(&other.0)).is_lt()
+            partition.then_with(order).then(one.0.cmp(&other.0))
         });
         let mut values = vec![Value::Null; rows.len()];
         let mut from = 0;

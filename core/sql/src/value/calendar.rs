@@ -2,6 +2,9 @@
 
 use alloc::format;
 use alloc::string::String;
+use core::ops::Range;
+use jiff::civil::Date;
+use jiff::{SignedDuration, Span};
 
 /// How many microseconds a day has.
 pub(super) const DAY: i64 = 86_400_000_000;
@@ -10,51 +13,46 @@ pub(super) const SECOND: i64 = 1_000_000;
 /// The days between 1970 and 2000.
 pub(super) const EPOCH: i64 = 10_957;
 
-/// The day of a year, a month and a day of it, if there is one; years go from 1 to 9999.
+/// Day zero, as in PostgreSQL.
+const DAY_ZERO: Date = jiff::civil::date(2000, 1, 1);
+/// The day numbers of the years 1 to 9999.
+const DAYS: Range<i64> = -730_119..2_921_940;
+
+/// The day number of a date, if that date exists in the years 1 to 9999.
 #[must_use]
 pub(super) fn day_of(year: i64, month: i64, day: i64) -> Option<i32> {
-    let is_there = (1..=9_999).contains(&year) && (1..=12).contains(&month);
-    if !is_there || day < 1 || day > length(year, month) {
-        return None;
-    }
-    // Years that begin in March have the odd day at their end (Hinnant).
-    let year = year - i64::from(month <= 2);
-    let (era, month) = (year.div_euclid(400), (month + 9) % 12);
-    let of_era = year - era * 400;
-    let of_year = (153 * month + 2) / 5 + day - 1;
-    let days = era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year;
-    i32::try_from(days - 719_468 - EPOCH).ok()
+    let date = Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?);
+    day_number(date.ok()?)
 }
 
-/// The year, the month and the day of it.
+fn day_number(date: Date) -> Option<i32> {
+    let day = date.duration_since(DAY_ZERO).as_hours() / 24;
+    DAYS.contains(&day).then_some(day as i32)
+}
+
+/// The date of a day number.
+#[must_use]
+pub(super) fn civil(day: i32) -> Date {
+    DAY_ZERO.saturating_add(SignedDuration::from_hours(24 * i64::from(day)))
+}
+
+/// The year, month and day of month of a day number.
 #[must_use]
 pub(super) fn date_of(day: i32) -> (i64, i64, i64) {
-    let days = i64::from(day) + EPOCH + 719_468;
-    let (era, day) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-    let of_year = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    (year + era * 400 + i64::from(month <= 2), month, day)
+    let date = civil(day);
+    (date.year().into(), date.month().into(), date.day().into())
 }
 
-/// How many days a month has.
+/// Adds months to a day number, clamping to the last day of a shorter month.
 #[must_use]
-pub(super) fn length(year: i64, month: i64) -> i64 {
-    match month {
-        2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
+pub(super) fn add_months(day: i32, months: i32) -> Option<i32> {
+    day_number(civil(day).checked_add(Span::new().try_months(months).ok()?).ok()?)
 }
 
-/// Whether a moment lies in the years that there are.
+/// Whether a timestamp lies in the years 1 to 9999.
 #[must_use]
 pub(super) fn is_known(moment: i64) -> bool {
-    let day = |year, month, day| day_of(year, month, day).map_or(0, i64::from);
-    (day(1, 1, 1) * DAY..(day(9_999, 12, 31) + 1) * DAY).contains(&moment)
+    DAYS.contains(&moment.div_euclid(DAY))
 }
 
 /// A date as a text.
@@ -165,22 +163,19 @@ pub(super) fn millionths(digits: &str) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{date_of, day_of, length};
+    use super::{DAYS, add_months, date_of, day_of};
 
     #[test]
-    fn every_day_has_its_date() {
-        let mut day = day_of(1, 1, 1).expect("the first day");
-        for year in 1..=9_999 {
-            for month in 1..=12 {
-                for at in 1..=length(year, month) {
-                    assert_eq!(
-                        (day_of(year, month, at), date_of(day)),
-                        (Some(day), (year, month, at))
-                    );
-                    day += 1;
-                }
-            }
+    fn day_numbers_round_trip_within_the_supported_years() {
+        let (first, last) = (DAYS.start as i32, DAYS.end as i32 - 1);
+        assert_eq!((date_of(first), date_of(last)), ((1, 1, 1), (9_999, 12, 31)));
+        for number in (first..last).step_by(97).chain([last]) {
+            let (year, month, day) = date_of(number);
+            assert_eq!(day_of(year, month, day), Some(number));
         }
+        assert_eq!((day_of(0, 12, 31), day_of(10_000, 1, 1)), (None, None));
+        assert_eq!((add_months(first, -1), add_months(last, 1)), (None, None));
+        assert_eq!(add_months(30, 1), day_of(2_000, 2, 29));
         assert_eq!(day_of(2_000, 1, 1), Some(0));
         assert_eq!(day_of(2_023, 2, 29), None);
     }

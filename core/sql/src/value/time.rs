@@ -1,6 +1,6 @@
 //! What can be done with dates, moments and spans of time.
 
-use super::calendar::{DAY, EPOCH, SECOND, date_of, day_of, is_known, length};
+use super::calendar::{DAY, EPOCH, SECOND, add_months, civil, date_of, day_of, is_known};
 use super::{Decimal, Interval, Type, Value};
 use crate::operator::Infix;
 use crate::problem::{Outcome, Problem};
@@ -92,18 +92,17 @@ fn zoned(value: Value) -> Value {
 
 fn moved(day: i32, by: i64) -> Outcome<Value> {
     let day = i64::from(day).checked_add(by).and_then(|it| i32::try_from(it).ok());
-    day.filter(|it| is_known(i64::from(*it) * DAY)).map(Value::Date).ok_or_else(beyond)
+    day.filter(|it| is_known(i64::from(*it).saturating_mul(DAY)))
+        .map(Value::Date)
+        .ok_or_else(beyond)
 }
 
 /// The moment behind another one: months first, whose last day may come earlier, then days, then the rest.
 fn after(moment: i64, by: Interval) -> Outcome<Value> {
     let (mut day, clock) = (moment.div_euclid(DAY), moment.rem_euclid(DAY));
     if by.months != 0 {
-        let (year, month, date) = date_of(i32::try_from(day).map_err(|_| beyond())?);
-        let months = year * 12 + month - 1 + i64::from(by.months);
-        let (year, month) = (months.div_euclid(12), months.rem_euclid(12) + 1);
-        let date = date.min(length(year, month));
-        day = i64::from(day_of(year, month, date).ok_or_else(beyond)?);
+        let start = i32::try_from(day).map_err(|_| beyond())?;
+        day = add_months(start, by.months).ok_or_else(beyond)?.into();
     }
     let moment = (day + i64::from(by.days)).checked_mul(DAY);
     let moment = moment.and_then(|it| it.checked_add(clock)?.checked_add(by.micros));
@@ -155,10 +154,6 @@ pub fn part_of(field: &str, value: &Value) -> Outcome<Decimal> {
         }));
     }
     let (year, month, date) = date_of(day);
-    // Monday is the first day of a week; the week belongs to the year of its Thursday.
-    let weekday = (i64::from(day) + 5).rem_euclid(7);
-    let thursday = day - weekday as i32 + 3;
-    let first = |year| day_of(year, 1, 1).unwrap_or(0);
     Ok(Decimal::from(match field {
         "year" => year,
         "month" => month,
@@ -166,11 +161,11 @@ pub fn part_of(field: &str, value: &Value) -> Outcome<Decimal> {
         "quarter" => (month - 1) / 3 + 1,
         "decade" => year / 10,
         "century" => (year + 99) / 100,
-        "dow" => (weekday + 1) % 7,
-        "isodow" => weekday + 1,
-        "doy" => i64::from(day - first(year)) + 1,
-        "week" => i64::from(thursday - first(date_of(thursday).0)) / 7 + 1,
-        "isoyear" => date_of(thursday).0,
+        "dow" => civil(day).weekday().to_sunday_zero_offset().into(),
+        "isodow" => civil(day).weekday().to_monday_one_offset().into(),
+        "doy" => civil(day).day_of_year().into(),
+        "week" => civil(day).iso_week_date().week().into(),
+        "isoyear" => civil(day).iso_week_date().year().into(),
         "epoch" => return epoch((i64::from(day) + EPOCH) * 86_400),
         _ => return Err(unknown()),
     }))
@@ -200,7 +195,7 @@ pub fn cut(field: &str, value: &Value) -> Outcome<Value> {
         return Ok(Value::Timestamp(moment - moment.rem_euclid(unit)));
     }
     let day = match field {
-        "week" => Some(day - (i64::from(day) + 5).rem_euclid(7) as i32),
+        "week" => Some(day - i32::from(civil(day).weekday().to_monday_zero_offset())),
         "month" => day_of(year, month, 1),
         "quarter" => day_of(year, (month - 1) / 3 * 3 + 1, 1),
         "year" => day_of(year, 1, 1),

@@ -1,7 +1,7 @@
 //! Blocks that were read and stay in memory, as long as there is room.
 
 use super::files::Place;
-use shardlab_base::paged::PagedMap;
+use alloc::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
 struct Slot<V> {
@@ -14,7 +14,7 @@ struct Slot<V> {
 /// A cache of a limited size. What nobody has used for a whole turn of the hand makes room (the clock algorithm).
 #[derive(Clone, Debug)]
 pub struct Cache<V> {
-    slots: PagedMap<Place, Slot<V>>,
+    slots: BTreeMap<Place, Slot<V>>,
     hand: Place,
     bytes: u64,
     room: u64,
@@ -24,7 +24,7 @@ impl<V> Cache<V> {
     /// An empty cache of so many bytes.
     #[must_use]
     pub fn new(room: u64) -> Self {
-        Self { slots: PagedMap::new(), hand: Place::default(), bytes: 0, room }
+        Self { slots: BTreeMap::new(), hand: Place::default(), bytes: 0, room }
     }
 
     /// How many bytes it holds.
@@ -46,7 +46,8 @@ impl<V> Cache<V> {
         self.bytes += bytes;
         self.bytes -= before.map_or(0, |slot| slot.bytes);
         while self.bytes > self.room && self.slots.len() > 1 {
-            let next = self.slots.from(&self.hand).next().or_else(|| self.slots.first());
+            let next =
+                self.slots.range(self.hand..).next().or_else(|| self.slots.first_key_value());
             let Some((&at, _)) = next else { return };
             self.hand = Place { block: at.block.wrapping_add(1), ..at };
             let goes = match self.slots.get_mut(&at) {
@@ -65,8 +66,8 @@ impl<V> Cache<V> {
 
     /// Forgets the blocks of a file that is gone.
     pub fn forget_file(&mut self, file: u32) {
-        let next = |slots: &PagedMap<Place, Slot<V>>| {
-            let first = slots.from(&Place { file, block: 0 }).next().map(|(place, _)| *place);
+        let next = |slots: &BTreeMap<Place, Slot<V>>| {
+            let first = slots.range(Place { file, block: 0 }..).next().map(|(place, _)| *place);
             first.filter(|place| place.file == file)
         };
         while let Some(place) = next(&self.slots) {

@@ -35,6 +35,6 @@ pub fn bytes(entries: &[Entry]) -> u64 {
 
 /// Puts entries from several places into the order of their keys, and keeps the newest one of each.
 pub fn newest(entries: &mut alloc::vec::Vec<Entry>) {
-    shardlab_base::order::sort_by_key(entries, |entry| (entry.key, u32::MAX - entry.seq));
+    entries.sort_by_key(|entry| (entry.key, u32::MAX - entry.seq));
     entries.dedup_by_key(|entry| entry.key);
 }

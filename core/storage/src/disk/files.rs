@@ -3,9 +3,9 @@
 use super::btree::page::{Page, TreeRoot};
 use super::entry::{self, Entry};
 use super::lsm::table::{Manifest, Table};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// Where a block lies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -106,7 +106,7 @@ pub fn stretches(changes: &[Change]) -> u32 {
 /// All files.
 #[derive(Clone, Debug, Default)]
 pub struct Files {
-    blocks: PagedMap<Place, Block>,
+    blocks: BTreeMap<Place, Block>,
     bytes: u64,
 }
 
@@ -130,7 +130,7 @@ impl Files {
 
     /// The first block of a file that is there.
     fn first(&self, file: u32) -> Option<Place> {
-        let (place, _) = self.blocks.from(&Place { file, block: 0 }).next()?;
+        let (place, _) = self.blocks.range(Place { file, block: 0 }..).next()?;
         (place.file == file).then_some(*place)
     }
 
@@ -154,7 +154,7 @@ impl Files {
         let mut numbers = Vec::new();
         let mut next = Some(0);
         while let Some(from) = next {
-            let first = self.blocks.from(&Place { file: from, block: 0 }).next();
+            let first = self.blocks.range(Place { file: from, block: 0 }..).next();
             next = first.and_then(|(place, _)| {
                 numbers.push(place.file);
                 place.file.checked_add(1)

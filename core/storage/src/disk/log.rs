@@ -7,9 +7,8 @@
 use super::engine::{Answer, Cost, Out};
 use super::entry::{Entry, Key};
 use super::files::{Block, Change, Files, Place};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// The log that an engine writes, and the answers that wait for it.
 #[derive(Clone, Debug)]
@@ -23,7 +22,7 @@ pub struct Log {
     pub bytes: u64,
     batch: Vec<Entry>,
     /// Writes that are not on the disk yet, by their keys.
-    fresh: PagedMap<Key, u32>,
+    fresh: BTreeMap<Key, u32>,
     /// Answers that rest on such writes, and the last of these.
     held: VecDeque<(u32, u32, Answer, Cost)>,
     /// The mistake: answers do not wait.
@@ -35,7 +34,7 @@ impl Log {
     #[must_use]
     pub fn new(mut files: Vec<u32>, file: u32, seq: u32, early: bool) -> Self {
         files.push(file);
-        let (fresh, held) = (PagedMap::new(), VecDeque::new());
+        let (fresh, held) = (BTreeMap::new(), VecDeque::new());
         Self { files, next: 0, seq, bytes: 0, batch: Vec::new(), fresh, held, early }
     }
 
@@ -74,7 +73,7 @@ impl Log {
     /// The last write of these keys that is not on the disk yet.
     #[must_use]
     pub fn fresh(&self, from: Key, to: Key) -> Option<u32> {
-        let these = self.fresh.from(&from).take_while(|(key, _)| **key <= to);
+        let these = self.fresh.range(from..).take_while(|(key, _)| **key <= to);
         these.map(|(_, seq)| *seq).max()
     }
 

@@ -3,9 +3,9 @@
 use super::engine::{Cost, Op};
 use super::entry::{Entry, Key};
 use super::files::{Place, Read};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 /// An operation that is not done yet.
 #[derive(Clone, Debug)]
@@ -36,7 +36,7 @@ impl Task {
 /// What is read for operations: each block once, however many wait for it.
 #[derive(Clone, Debug, Default)]
 pub struct Waiting {
-    tasks: PagedMap<u32, (Place, Vec<Task>)>,
+    tasks: BTreeMap<u32, (Place, Vec<Task>)>,
     next: u32,
 }
 

@@ -29,7 +29,7 @@ impl Mvcc {
         }
         while self.sweeps.len() < SWEEPS {
             // Keys take turns, so that hot ones cannot starve the others.
-            let round = self.due.from(&self.cursor).chain(self.due.iter());
+            let round = self.due.range(self.cursor..).chain(self.due.iter());
             let Some(key) = round.map(|(key, ())| *key).find(|key| !self.sweeps.contains_key(key))
             else {
                 return;
@@ -51,7 +51,7 @@ impl Mvcc {
             self.due.insert(key, ());
         }
         for entry in entries[..own].iter().skip(kept) {
-            *self.sweeps.of(key) += 1;
+            *self.sweeps.entry(key).or_default() += 1;
             self.order(Op::Delete(entry.key), Task::Remove(key));
         }
         self.swept(key);
@@ -59,7 +59,7 @@ impl Mvcc {
 
     /// One operation of a sweep is done.
     pub(super) fn swept(&mut self, key: Key) {
-        let left = self.sweeps.of(key);
+        let left = self.sweeps.entry(key).or_default();
         *left -= 1;
         if *left == 0 {
             self.sweeps.remove(&key);

@@ -21,11 +21,9 @@ mod tests;
 pub use key::Timestamp;
 
 use super::disk::{Answer, Block, Cost, Engine, Entry, Key, Mistakes, Op, Out};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use read::Reading;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 
 /// Why an operation is not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,11 +58,11 @@ pub struct Mvcc {
     /// Acknowledged writes above the watermark.
     written: VecDeque<(Timestamp, Key)>,
     /// Keys that wait for a sweep, and where the next one is looked for.
-    due: PagedMap<Key, ()>,
+    due: BTreeMap<Key, ()>,
     cursor: Key,
     /// Keys that are swept, each with its operations on their way.
-    sweeps: VecMap<Key, u32>,
-    tasks: VecMap<u32, Task>,
+    sweeps: BTreeMap<Key, u32>,
+    tasks: BTreeMap<u32, Task>,
     tickets: u32,
     /// What the engine is still to be asked in this call.
     orders: VecDeque<(u32, Op)>,

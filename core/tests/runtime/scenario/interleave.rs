@@ -1,7 +1,7 @@
 use shardlab::LABS;
-use shardlab::base::paged::PagedSet;
 use shardlab::scenario::interleave::*;
 use shardlab::scenario::parse;
+use std::collections::BTreeSet;
 
 const TEXT: &str = "database x = 1\nt1: read x\nafter 0ms say \"Now.\"\nt1: write x = 2\nt2: read x\n\
                     t1: commit\nt2: commit\nend 8s\nexpect serializable\n";
@@ -10,7 +10,7 @@ const TEXT: &str = "database x = 1\nt1: read x\nafter 0ms say \"Now.\"\nt1: writ
 fn each_order_comes_once() {
     let all = Interleavings::of(LABS, TEXT).expect("two sessions");
     assert_eq!(all.total(), 10);
-    let texts: PagedSet<String> = (0..10).map(|at| all.text(at, false)).collect();
+    let texts: BTreeSet<String> = (0..10).map(|at| all.text(at, false)).collect();
     assert_eq!(texts.len(), 10);
     for text in texts.iter() {
         assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
@@ -24,7 +24,7 @@ fn each_order_comes_once() {
 #[test]
 fn any_order_can_be_drawn() {
     let all = Interleavings::of(LABS, TEXT).expect("two sessions");
-    let mut counts: shardlab::base::paged::PagedMap<String, u32> = Default::default();
+    let mut counts: std::collections::BTreeMap<String, u32> = Default::default();
     (0..2_000).for_each(|at| *counts.of(all.text(at, true)) += 1);
     assert_eq!(counts.len(), 10);
     assert!(counts.values().all(|count| (120..300).contains(count)), "{counts:?}");

@@ -1,6 +1,7 @@
 //! Where everything of one cluster stands: the facts of its shape, turned into places.
 
-use shardlab::session::PagedMap;
+use std::collections::BTreeMap;
+
 use shardlab_view::prelude::*;
 
 use crate::layout::group;
@@ -30,7 +31,7 @@ pub struct Plan {
     /// Where pieces of a table begin, as positions on the circle.
     pub cuts: Vec<u64>,
     /// The middle and the radius of the mark of every node, by number.
-    pub marks: PagedMap<u32, (Point, f64)>,
+    pub marks: BTreeMap<u32, (Point, f64)>,
 }
 
 /// What the shape depends on.
@@ -72,7 +73,7 @@ impl Plan {
             let storage: Vec<u32> = holders.map(|node| node.id.0).collect();
             let fact = scene.clusters.get(cluster);
             // Who holds nothing yet has no place among the nodes either.
-            let places: PagedMap<u32, usize> = storage.iter().copied().zip(0..).collect();
+            let places: BTreeMap<u32, usize> = storage.iter().copied().zip(0..).collect();
             let place = |node: u32| places.get(&node).copied();
             let points: Vec<(u64, usize)> = fact.map_or_else(Vec::new, |fact| {
                 let known = fact.points.iter();
@@ -120,7 +121,7 @@ impl Plan {
             let even = || ring::evenly(shape.storage.len());
             place::fit(frame, title, &if shape.fixed { middles(shape) } else { even() })
         };
-        let mut marks: PagedMap<u32, (Point, f64)> = PagedMap::new();
+        let mut marks: BTreeMap<u32, (Point, f64)> = BTreeMap::new();
         for (id, spot) in shape.storage.iter().zip(&place.nodes) {
             marks.insert(*id, (spot.at, place.node_radius));
         }

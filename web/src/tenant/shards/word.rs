@@ -1,6 +1,6 @@
 //! What a sharded store is at, in the words of the page.
 
-use shardlab::session::PagedMap;
+use std::collections::BTreeSet;
 
 use crate::layout::unit;
 
@@ -22,7 +22,7 @@ pub fn title(fact: &StoreFact) -> String {
     let groups = fact.groups.iter().filter(|it| it.takes_part).count();
     let tiles = fact.groups.iter().flat_map(|it| &it.tiles);
     // One that moves has a tile at both groups.
-    let shards = tiles.map(|it| (&it.shard, ())).collect::<PagedMap<_, _>>().len();
+    let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
     let s = if shards == 1 { "" } else { "s" };
     let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
     let size = format!("{shards} {}{s} on {groups}, moves {}", shard(fact), fact.way.word());

@@ -121,7 +121,7 @@ pub fn field(
         left.set(Vec::new());
         offers.set(Vec::new());
         // The schema of another database becomes one of ours.
-        if order::may_be_foreign(&text) && order::is_foreign(&text) {
+        if order::is_foreign(&text) {
             let adopted = order::adopt(&text);
             left.set(adopted.left.iter().map(Left::shown).collect());
             text = adopted.text;

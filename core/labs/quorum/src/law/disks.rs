@@ -4,10 +4,10 @@ use super::copies::OnDisks;
 use super::state::{Acked, Open, State, has, keeps, miss};
 use super::{Law, Watch};
 use crate::record::{Cells, Record, newest};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_storage::{Key, Version};
 
@@ -111,7 +111,7 @@ impl Watch {
         at: Time,
         seq: u32,
     ) {
-        let found: VecMap<(u64, &str), &Rc<Cells>> = records
+        let found: BTreeMap<(u64, &str), &Rc<Cells>> = records
             .iter()
             .map(|record| ((record.key.position(), record.key.text()), &record.cells))
             .collect();

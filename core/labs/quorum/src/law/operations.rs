@@ -8,7 +8,7 @@ use crate::record::Cells;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time, order};
+use shardlab_base::{NodeId, Time};
 use shardlab_quorum::Dot;
 use shardlab_storage::{Key, Version};
 
@@ -122,7 +122,7 @@ impl Watch {
             near.as_ref().is_none_or(|near| needs as usize <= near.iter().filter(there).count());
         let mut disks = state.disks(covers);
         disks.extend(&lost);
-        order::sort(&mut disks);
+        disks.sort();
         disks.dedup();
         let (homes, disks) = (homes + lost.len(), disks.len());
         let forgotten = state.forgotten.covers(dot) || lww && state.forgotten_last >= version;

@@ -4,7 +4,7 @@ use super::copies::Copies;
 use crate::record::{Cells, LOADER, is_dead, newest};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time, order};
+use shardlab_base::{NodeId, Time};
 use shardlab_quorum::{Context, Dot, Level};
 use shardlab_storage::{Key, Keyed, Version};
 
@@ -146,7 +146,7 @@ impl State {
         let held = self.holders.iter().filter(|(_, cells)| is(cells)).map(|(node, _)| *node);
         let kept = self.hints.iter().filter(|(_, _, cells)| is(cells)).map(|(node, ..)| *node);
         let mut disks: Vec<NodeId> = held.chain(kept).collect();
-        order::sort(&mut disks);
+        disks.sort();
         disks.dedup();
         disks
     }

@@ -53,7 +53,7 @@ impl Node {
         self.dead.retain(|place, _| places.binary_search(place).is_ok());
         self.sent.retain(|_, at| turn.now.since(*at) <= grace);
         for place in places {
-            self.dead.at(place, || turn.now);
+            self.dead.entry(place).or_insert(turn.now);
         }
         let is_due = |record: &&Record| record.is_past(grace, wall) && self.is_old(record, turn);
         // On from where the last look ended, and around.

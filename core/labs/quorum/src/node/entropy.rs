@@ -14,9 +14,9 @@ use crate::machine::ProcessTurn;
 use crate::message::{Differs, Message, Note, Timer, Why};
 use crate::record::{Record, digest};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span};
 use shardlab_quorum::Tree;
 
@@ -138,7 +138,7 @@ impl Node {
         records: &[Record],
         turn: &mut ProcessTurn<'_>,
     ) {
-        let theirs: VecMap<(u64, &str), &Record> = records
+        let theirs: BTreeMap<(u64, &str), &Record> = records
             .iter()
             .map(|record| ((record.key.position(), record.key.text()), record))
             .collect();

@@ -125,7 +125,7 @@ impl Node {
     pub(super) fn hand_over(&mut self, turn: &mut ProcessTurn<'_>) {
         self.give_up_old(turn);
         let mut homes: Vec<NodeId> = self.hints.iter().map(|hint| hint.home).collect();
-        shardlab_base::order::sort(&mut homes);
+        homes.sort();
         homes.dedup();
         for home in homes {
             let most = if self.suspects.contains(&home) { 1 } else { AT_ONCE };

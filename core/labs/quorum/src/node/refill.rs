@@ -21,8 +21,8 @@ use crate::machine::{Durable, ProcessTurn};
 use crate::message::{Message, Refilled, Timer, Why, Write};
 use crate::record::Record;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span};
 use shardlab_storage::Key;
 
@@ -32,7 +32,7 @@ const AGAIN: Span = Span::millis(250);
 const RECORDS_MAX: usize = 256;
 
 /// From whom a node waits for records, and behind which place.
-pub(super) type Refilling = VecMap<NodeId, u64>;
+pub(super) type Refilling = BTreeMap<NodeId, u64>;
 
 impl Node {
     /// Asks all others for what they share with it, if its disk was emptied.

@@ -8,11 +8,11 @@ use super::Node;
 use crate::machine::ProcessTurn;
 use crate::message::{Message, Timer};
 use crate::record::Record;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::vec_map::VecMap;
 use shardlab_runtime::client::Rows;
 use shardlab_storage::{Key, Value};
 
@@ -24,7 +24,7 @@ pub(super) struct Scanning {
     from: Key,
     count: u16,
     needed: u32,
-    answers: VecMap<NodeId, Rc<[Record]>>,
+    answers: BTreeMap<NodeId, Rc<[Record]>>,
 }
 
 impl Node {
@@ -45,7 +45,7 @@ impl Node {
         }
         let own = self.range(&from, count);
         self.scans
-            .insert(token, Scanning { client, op, from, count, needed, answers: VecMap::new() });
+            .insert(token, Scanning { client, op, from, count, needed, answers: BTreeMap::new() });
         if let Some(records) = own {
             self.ranged(me, token, records, turn);
         }
@@ -90,10 +90,10 @@ impl Scanning {
         let count = usize::from(self.count);
         let full = self.answers.values().filter(|records| records.len() == count);
         let last = full.filter_map(|records| Some(records.last()?.key.text())).min();
-        let mut merged: VecMap<&str, Record> = VecMap::new();
+        let mut merged: BTreeMap<&str, Record> = BTreeMap::new();
         let all = self.answers.values().flat_map(|records| records.iter());
         for record in all.filter(|it| last.is_none_or(|last| it.key.text() <= last)) {
-            let known = merged.at(record.key.text(), || record.clone());
+            let known = merged.entry(record.key.text()).or_insert_with(|| record.clone());
             if known.cells != record.cells {
                 Rc::make_mut(&mut known.cells).merge(&record.cells);
             }

@@ -161,7 +161,7 @@ fn one_node_is_asked_once_for_a_hint_of_a_write() {
         }
     }
     let count = kept.len();
-    shardlab_base::order::sort(&mut kept);
+    kept.sort();
     kept.dedup();
     assert!(count >= 12 && kept.len() == count, "{count} hints of {} writes", kept.len());
 }

@@ -6,9 +6,9 @@ use crate::bugs::Bug;
 use crate::machine::ProcessTurn;
 use crate::map::{Standing, Step, Task};
 use crate::message::{Batch, Message, Note, Timer, Write};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_placement::Owners;
 use shardlab_storage::{Item, Key, Version};
@@ -97,19 +97,19 @@ impl Storage {
             let behind = plan.map.member(node).filter(|m| m.standing == Standing::Behind);
             behind.map_or(Version(0), |m| Version::at((Time(m.since) - MARGIN).0))
         };
-        let mut found: VecMap<NodeId, Vec<Item>> = VecMap::new();
+        let mut found: BTreeMap<NodeId, Vec<Item>> = BTreeMap::new();
         for item in self.shelf.iter() {
             let key = &item.key;
             if joins && plan.map.member(me).is_none() {
                 for &node in next.serving(key).as_slice() {
                     if node != me {
-                        found.of(node).push(item.clone());
+                        found.entry(node).or_default().push(item.clone());
                     }
                 }
             } else if plan.map.sources(key).contains(me) {
                 for &node in plan.targets(key).as_slice() {
                     if node != me && item.version >= since(node) {
-                        found.of(node).push(item.clone());
+                        found.entry(node).or_default().push(item.clone());
                     }
                 }
             }

@@ -17,10 +17,9 @@ use crate::bugs::Bug;
 use crate::machine::ProcessTurn;
 use crate::map::Step;
 use crate::message::{Batch, Message, Timer};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_storage::{Key, Version};
 
@@ -51,7 +50,7 @@ struct Offer {
 pub(super) struct Releases {
     /// What is still to be offered, and to whom.
     queue: VecDeque<(Vec<NodeId>, Held)>,
-    open: VecMap<u32, Offer>,
+    open: BTreeMap<u32, Offer>,
     /// Keys of its own are left out, because an owner of them does not serve yet.
     partly: bool,
 }
@@ -78,7 +77,7 @@ impl Storage {
         let (me, map) = (turn.id, &self.plan.map);
         // What this node wrote while the others had given it up, or were declared lost, they may lack.
         let since = self.returned.filter(|_| self.serves(me)).map(Version::at);
-        let mut found: VecMap<Vec<NodeId>, Held> = VecMap::new();
+        let mut found: BTreeMap<Vec<NodeId>, Held> = BTreeMap::new();
         for item in self.shelf.iter() {
             let owners = map.owners(&item.key);
             let serve = || owners.as_slice().iter().all(|node| map.serves(*node));
@@ -89,7 +88,7 @@ impl Storage {
                 continue;
             }
             if serve() {
-                found.of(others).push((item.key.clone(), item.version));
+                found.entry(others).or_default().push((item.key.clone(), item.version));
             } else {
                 self.releases.partly = true;
             }

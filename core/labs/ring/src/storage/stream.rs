@@ -1,9 +1,9 @@
 //! A stream of keys to their next owner, batch by batch.
 
 use crate::message::Batch;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{Span, Time};
 use shardlab_storage::Item;
 
@@ -13,7 +13,7 @@ use shardlab_storage::Item;
 pub(super) struct Stream {
     pub(super) items: Rc<Vec<Item>>,
     pub(super) done: usize,
-    pub(super) flying: VecMap<u32, Flying>,
+    pub(super) flying: BTreeMap<u32, Flying>,
     pub(super) arrived_keys: u64,
     pub(super) arrived_bytes: u64,
     pub(super) began: Time,
@@ -32,7 +32,7 @@ impl Stream {
         Self {
             items: Rc::new(items),
             done: 0,
-            flying: VecMap::new(),
+            flying: BTreeMap::new(),
             arrived_keys: 0,
             arrived_bytes: 0,
             began,

@@ -6,8 +6,7 @@
 use super::Storage;
 use crate::machine::ProcessTurn;
 use crate::message::Write;
-use alloc::collections::VecDeque;
-use shardlab_base::paged::PagedMap;
+use alloc::collections::{BTreeMap, VecDeque};
 
 /// The writes of this life that have not landed, by the places of their keys.
 #[derive(Clone, Debug, Default)]
@@ -15,7 +14,7 @@ pub(super) struct UnderWay {
     /// The number of the last write that was ordered.
     ordered: u32,
     /// The last write that concerns each place.
-    last: PagedMap<u64, u32>,
+    last: BTreeMap<u64, u32>,
     /// The same, in the order in which they land.
     queue: VecDeque<(u32, u64)>,
 }

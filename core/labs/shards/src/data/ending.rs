@@ -2,16 +2,16 @@
 
 use super::locks::Locks;
 use super::{ClientId, Data, Window};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::carry::carried;
-use shardlab_base::vec_map::VecMap;
+use serde::{Deserialize, Serialize};
 use shardlab_runtime::client::Outcome;
 
 /// What a client was told last takes so many bytes.
 pub(super) const TOLD: u64 = 20;
 
 /// A new owner that has it can serve.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Ending {
     /// Those that have not gone ahead.
     pub clients: Clients,
@@ -19,8 +19,6 @@ pub struct Ending {
     /// Between which moments it can be read.
     pub window: Window,
 }
-
-carried!(struct Ending { clients, version, window });
 
 impl Ending {
     /// How many bytes it takes.
@@ -31,13 +29,11 @@ impl Ending {
 }
 
 /// What some clients were told last, their locks, and the records of these.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Clients {
-    told: VecMap<ClientId, (u32, Outcome)>,
+    told: BTreeMap<ClientId, (u32, Outcome)>,
     locks: Option<Rc<Locks>>,
 }
-
-carried!(struct Clients { told, locks });
 
 impl Clients {
     /// How many bytes it takes.
@@ -57,10 +53,10 @@ impl Clients {
     /// The first client that does not fit into so many bytes. One always fits.
     #[must_use]
     pub fn beyond(&self, room: u64) -> Option<ClientId> {
-        let mut sizes: VecMap<ClientId, u64> = VecMap::new();
+        let mut sizes: BTreeMap<ClientId, u64> = BTreeMap::new();
         let told = self.told.keys().map(|client| (*client, TOLD));
         for (client, bytes) in told.chain(self.locks.iter().flat_map(|it| it.sizes())) {
-            *sizes.of(client) += bytes;
+            *sizes.entry(client).or_default() += bytes;
         }
         let mut before = 0;
         for (client, bytes) in sizes {

@@ -22,18 +22,19 @@
 mod tests;
 
 use super::{Backdated, Call, ClientId, Data, Stamp};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
-use shardlab_base::vec_map::VecMap;
+use shardlab_base::hash::tagged;
 use shardlab_storage::{Key, Value, Version};
 
 /// A pair goes by its client, and by that one's number for it.
 pub type PairId = (ClientId, u32);
 
 /// What a call does to one key of a pair.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// The client locks it (prewrite). It names the primary, and the numbers of its pairs that are unsettled.
     Lock(Key, Rc<[u32]>),
@@ -47,7 +48,7 @@ pub enum Step {
     RollBack,
 }
 
-carried!(hashed Step {
+tagged!(Step {
     0 Lock(a, b),
     1 Commit(a),
     2 Check,
@@ -64,7 +65,7 @@ impl Step {
 }
 
 /// What has become of one key of a pair.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fate {
     /// It is locked, and can be committed as of that moment or a later one.
     Locked(Stamp),
@@ -76,7 +77,7 @@ pub enum Fate {
     Forgotten,
 }
 
-carried!(hashed Fate {
+tagged!(Fate {
     0 Locked(a),
     1 Committed(a, b),
     2 RolledBack,
@@ -84,7 +85,7 @@ carried!(hashed Fate {
 });
 
 /// A lock on a key.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Lock {
     /// Whose it is.
     pub pair: PairId,
@@ -98,8 +99,6 @@ pub struct Lock {
     pub at: Stamp,
 }
 
-carried!(struct Lock { pair, key, primary, value, at });
-
 impl Lock {
     /// True if its own commit decides.
     #[must_use]
@@ -109,33 +108,27 @@ impl Lock {
 }
 
 /// How a lock has ended.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Record {
     op: u32,
     key: Key,
     fate: Fate,
 }
 
-carried!(struct Record { op, key, fate });
-
 /// What a shard knows of the pairs of one client.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Writer {
     /// The last one that has got a lock. No earlier one gets any.
     newest: u32,
     records: Vec<Record>,
 }
 
-carried!(struct Writer { newest, records });
-
 /// The locks of a shard, and the records of those that have ended.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Locks {
     held: Vec<Rc<Lock>>,
-    writers: VecMap<ClientId, Writer>,
+    writers: BTreeMap<ClientId, Writer>,
 }
-
-carried!(struct Locks { held, writers });
 
 impl Locks {
     /// How many bytes they take.
@@ -196,7 +189,7 @@ impl Data {
         let own = self.locks_mut();
         own.held.extend(other.held.iter().filter(|it| is_own(&it.key)).cloned());
         for (client, Writer { newest, records }) in other.writers.iter() {
-            let writer = own.writers.of(*client);
+            let writer = own.writers.entry(*client).or_default();
             writer.newest = writer.newest.max(*newest);
             writer.records.extend(records.iter().filter(|it| is_own(&it.key)).cloned());
         }
@@ -233,7 +226,11 @@ impl Data {
         self.digest = Fold::of(&(self.digest, call));
         let locks = self.locks_mut();
         locks.held.retain(|it| it.pair != pair || it.key != *key);
-        locks.writers.of(call.client).records.push(Record { op: call.op, key: key.clone(), fate });
+        locks.writers.entry(call.client).or_default().records.push(Record {
+            op: call.op,
+            key: key.clone(),
+            fate,
+        });
         Ok((fate, own))
     }
 
@@ -254,7 +251,7 @@ impl Data {
         self.digest = Fold::of(&(self.digest, call));
         let locks = self.locks_mut();
         locks.held.push(lock.clone());
-        let writer = locks.writers.of(call.client);
+        let writer = locks.writers.entry(call.client).or_default();
         writer.newest = call.op;
         writer.records.retain(|it| it.op >= call.op || unsettled.contains(&it.op));
         (Fate::Locked(at), Some(lock))

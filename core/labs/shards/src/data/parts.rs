@@ -53,7 +53,7 @@ impl Data {
     #[must_use]
     pub fn sizes(&self) -> Vec<(Rc<str>, u64)> {
         let mut all: Vec<&Item> = self.items().collect();
-        shardlab_base::order::sort_by_key(&mut all, |item| item.key.text());
+        all.sort_by_key(|item| item.key.text());
         let bytes = |item| self.versions(item).map(Item::bytes).sum();
         all.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
     }

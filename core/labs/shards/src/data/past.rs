@@ -16,7 +16,7 @@
 use super::Data;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
 use shardlab_base::{Span, Time};
 use shardlab_runtime::client::Outcome;
@@ -26,10 +26,10 @@ use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 const WRITES: u64 = 1_000_000;
 
 /// A moment on some clock, in milliseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Stamp(pub u64);
-
-carried!(struct Stamp { 0 });
 
 impl Stamp {
     /// So long before a clock shows that.
@@ -58,7 +58,7 @@ pub fn is_next(from: u64, version: u64) -> bool {
 }
 
 /// Between which moments a region can be read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     /// Not before this: older versions were collected.
     pub horizon: Stamp,
@@ -66,10 +66,8 @@ pub struct Window {
     pub sealed: Stamp,
 }
 
-carried!(struct Window { horizon, sealed });
-
 /// A version that counts from an earlier moment than it shows.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backdated {
     /// Of which key.
     pub key: Key,
@@ -79,15 +77,13 @@ pub struct Backdated {
     pub at: Stamp,
 }
 
-carried!(struct Backdated { key, version, at });
-
 impl Backdated {
     /// How many bytes it adds to its version.
     pub const BYTES: u64 = 8;
 }
 
 /// The past of a key.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Older {
     key: Key,
     /// The versions before its newest one, the oldest first.
@@ -95,8 +91,6 @@ struct Older {
     /// In the same order. The newest version may be among them.
     backdated: Vec<Backdated>,
 }
-
-carried!(struct Older { key, items, backdated });
 
 impl Older {
     fn of(key: &Key) -> Self {
@@ -116,14 +110,12 @@ impl Keyed for Older {
 }
 
 /// What the keys of a region held before.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Past {
     older: CowMap<Older>,
     count: u64,
     bytes: u64,
 }
-
-carried!(struct Past { older, count, bytes });
 
 impl Data {
     /// The versions of a key before its newest one, the oldest first.

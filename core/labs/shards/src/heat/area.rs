@@ -3,12 +3,12 @@
 use super::Map;
 use crate::Process;
 use crate::configuration::Configuration;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Range;
-use shardlab_base::vec_map::VecMap;
-use shardlab_base::{Span, Time, order};
+use shardlab_base::{Span, Time};
 use shardlab_runtime::client::Note;
 use shardlab_runtime::client::tell::{note, outcome_text};
 use shardlab_runtime::lab::{Note as AnyNote, Past, Step, View};
@@ -103,7 +103,7 @@ pub fn operations(
 ) -> (usize, Vec<Step>) {
     let Some(by) = view.counts().and_then(|it| it.last()) else { return (0, Vec::new()) };
     let now = view.site.now();
-    let (mut open, mut all) = (VecMap::new(), Vec::new());
+    let (mut open, mut all) = (BTreeMap::new(), Vec::new());
     for event in past.trace.since(past.trace.before(Time(area.from.0.saturating_sub(BEFORE.0)))) {
         if event.at > now || event.at >= area.upto && open.is_empty() {
             break;
@@ -131,7 +131,7 @@ pub fn operations(
         open.values()
             .map(|(began, said, waited)| (now.since(began.at) + *waited, began.seq, *said, None)),
     );
-    order::sort_by_key(&mut all, |(took, seq, ..)| (u64::MAX - took.0, *seq));
+    all.sort_by_key(|(took, seq, ..)| (u64::MAX - took.0, *seq));
     let steps = all.iter().take(most).map(|(took, seq, said, outcome)| {
         let asked = note(said).text;
         let text = match outcome {

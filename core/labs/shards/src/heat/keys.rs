@@ -5,12 +5,12 @@
 
 use super::{Heat, Map, Part};
 use crate::measure::Measures;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::Time;
-use shardlab_base::vec_map::VecMap;
 
 /// Where a region begins, for as long as it does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,14 +30,14 @@ fn all(heat: &Heat<Rc<str>>) -> Vec<&Rc<str>> {
         .filter(|(_, _, count)| count.reads + count.writes > 0)
         .map(|(_, key, _)| key)
         .collect();
-    shardlab_base::order::sort(&mut keys);
+    keys.sort();
     keys.dedup();
     keys
 }
 
 /// The edges of regions: first keys, with the times between which a region began there.
 fn edges(measures: &Measures) -> Vec<(Rc<str>, Time, Option<Time>)> {
-    let mut open: VecMap<Rc<str>, Time> = VecMap::new();
+    let mut open: BTreeMap<Rc<str>, Time> = BTreeMap::new();
     let mut edges = Vec::new();
     let mut before = None;
     for (at, next) in &measures.configurations {
@@ -54,7 +54,7 @@ fn edges(measures: &Measures) -> Vec<(Rc<str>, Time, Option<Time>)> {
             stays
         });
         for key in firsts {
-            open.at(key.clone(), || *at);
+            open.entry(key.clone()).or_insert(*at);
         }
     }
     edges.extend(open.iter().map(|(key, since)| (key.clone(), *since, None)));

@@ -3,9 +3,9 @@
 use super::{Measures, Move, Standing};
 use crate::configuration::{Reason, ShardId};
 use crate::store::Parcel;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::number::even;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{Span, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
@@ -36,10 +36,10 @@ impl Measures {
 
     /// Operations on each shard in the last two seconds.
     #[must_use]
-    pub fn late(&self, now: Time) -> VecMap<ShardId, u64> {
-        let mut all = VecMap::new();
+    pub fn late(&self, now: Time) -> BTreeMap<ShardId, u64> {
+        let mut all = BTreeMap::new();
         for (shard, it) in self.heat.since(Time(now.0.saturating_sub(LATE.0))) {
-            *all.of(*shard) += u64::from(it.reads + it.writes);
+            *all.entry(*shard).or_default() += u64::from(it.reads + it.writes);
         }
         all
     }
@@ -175,7 +175,7 @@ mod tests {
         let mut measures = came_back();
         measures.configurations.truncate(3);
         let group = measures.standing(GroupId(2));
-        (group.number, group.has) = (2, VecMap::from_iter([(ShardId(0), ())]));
+        (group.number, group.has) = (2, BTreeMap::from_iter([(ShardId(0), ())]));
         let group = measures.standing(GroupId(2)).clone();
         assert!(measures.has_uncut(&group, ShardId(1)));
     }

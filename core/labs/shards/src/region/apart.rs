@@ -15,12 +15,12 @@ use crate::configuration::{Configuration, Group};
 use crate::controller::{Controller, GROUPS_MAX, Order, Which};
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
-use shardlab_base::carry::carried;
 use shardlab_raft::host::GroupId;
 
 /// Why a leader or a replica leaves its machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ground {
     /// That bears more than others.
     Load(Spread),
@@ -31,8 +31,6 @@ pub enum Ground {
     /// It shares a region or a rack with another replica, and need not.
     Near,
 }
-
-carried!(enum Ground { 0 Load(a), 1 Away, 2 Drained, 3 Near });
 
 /// In a trace it counts as what machines bear: nothing, of one that is away.
 impl Hash for Ground {

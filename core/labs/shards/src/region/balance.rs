@@ -9,9 +9,9 @@
 //! the region then bears less than the other one did, so a hot region does not go round for ever. Another owner among
 //! the replicas is free; only if that does not help does a replica move, with its data.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::carry::carried;
-use shardlab_base::vec_map::VecMap;
+use serde::{Deserialize, Serialize};
 
 /// A region with its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +42,9 @@ pub struct Step<R, S> {
 }
 
 /// What stores bear: the most, the mean and the least.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Spread {
     /// The most.
     pub most: u64,
@@ -51,8 +53,6 @@ pub struct Spread {
     /// The least.
     pub least: u64,
 }
-
-carried!(struct Spread { most, mean, least });
 
 /// Why nothing moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +76,7 @@ pub struct Rules {
 }
 
 /// What each store bears, by one way to count.
-type Loads<S> = VecMap<S, u64>;
+type Loads<S> = BTreeMap<S, u64>;
 
 fn spread<S: Ord>(loads: &Loads<S>) -> Spread {
     let all = || loads.values().copied();
@@ -135,7 +135,7 @@ pub fn round<R: Copy + Ord, S: Copy + Ord>(
     let own = |store: S| regions.iter().filter(move |it| it.owner == store);
     let mut sizes: Vec<(u64, S)> =
         stores.iter().map(|it| (own(*it).map(|it| it.load).sum(), *it)).collect();
-    shardlab_base::order::sort(&mut sizes);
+    sizes.sort();
     let mut steps = Vec::new();
     for (&(least, to), &(most, from)) in sizes.iter().zip(sizes.iter().rev()) {
         if most <= least.saturating_add(gap) {

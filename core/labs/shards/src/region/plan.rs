@@ -9,8 +9,8 @@ use crate::controller::Order;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
 use shardlab_base::Span;
-use shardlab_base::carry::carried;
 use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
 
@@ -59,7 +59,7 @@ const AT_REST: Span = Span::seconds(5);
 const GAP: u64 = 3;
 
 /// Why a region is cut.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cause {
     /// Somebody wanted it.
     Wanted,
@@ -69,10 +69,10 @@ pub enum Cause {
     Load(u64),
 }
 
-carried!(hashed Cause { 0 Wanted, 1 Size(a), 2 Load(a) });
+tagged!(Cause { 0 Wanted, 1 Size(a), 2 Load(a) });
 
 /// What a group says of a shard.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Said {
     /// Which.
     pub shard: ShardId,
@@ -86,10 +86,8 @@ pub struct Said {
     pub middle: Option<Rc<str>>,
 }
 
-carried!(struct Said { shard, bytes, load, verdict, middle });
-
 /// What the leader of a group says.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// Which group.
     pub group: GroupId,
@@ -100,8 +98,6 @@ pub struct Report {
     /// Its shards.
     pub shards: Vec<Said>,
 }
-
-carried!(struct Report { group, number, is_settled, shards });
 
 /// Two reports that say the same of all loads and sizes are the same.
 impl Hash for Report {

@@ -5,8 +5,8 @@
 //! is popular or not, and the operations move in one direction or not. These are the rules of CockroachDB.
 
 use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
 use shardlab_base::Rng;
-use shardlab_base::carry::{Carry, carried};
 
 /// So many keys are in a sample.
 const KEYS: usize = 20;
@@ -42,15 +42,13 @@ impl<K> Seen<K> {
 }
 
 /// What a sample says about a region.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Nowhere {
     /// One key has a large part of all operations.
     pub popular: bool,
     /// The operations move towards one end.
     pub one_way: bool,
 }
-
-carried!(struct Nowhere { popular, one_way });
 
 impl Nowhere {
     /// Why no cut helps, in words.
@@ -68,7 +66,7 @@ impl Nowhere {
 }
 
 /// What a sample comes to.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict<K> {
     /// It has seen too little.
     Early,
@@ -77,8 +75,6 @@ pub enum Verdict<K> {
     /// No cut helps.
     Nowhere(Nowhere),
 }
-
-carried!(enum Verdict<K> where K: Carry { 0 Early, 1 Cut(a), 2 Nowhere(a) });
 
 /// A sample of the keys that are asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]

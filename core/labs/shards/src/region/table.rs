@@ -3,19 +3,17 @@
 use crate::configuration::ShardId;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::carry::carried;
+use serde::{Deserialize, Serialize};
 
 /// The regions of a store. The first one begins before every key.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Table(Vec<(Rc<str>, ShardId)>);
-
-carried!(struct Table { 0 });
 
 impl Table {
     /// So many regions with as many of these keys each, as far as there are keys enough.
     #[must_use]
     pub fn even(mut keys: Vec<&str>, count: usize) -> Self {
-        shardlab_base::order::sort(&mut keys);
+        keys.sort();
         keys.dedup();
         let mut all = Vec::from([(Rc::from(""), ShardId(0))]);
         for at in 1..count.min(keys.len()) {

@@ -74,7 +74,7 @@ impl Server {
             return false;
         };
         if way.streams() && !again {
-            self.streams.of((*shard, number)).push(item);
+            self.streams.entry((*shard, number)).or_default().push(item);
             return false;
         }
         way.doubles() && self.double((group, *shard, number), client, (item, &data), turn)
@@ -178,7 +178,7 @@ impl Server {
         let mut late: Vec<GroupId> = waiting.iter().filter(is_late).map(|it| it.piece.to).collect();
         waiting.append(&mut self.doubled);
         self.doubled = waiting;
-        shardlab_base::order::sort(&mut late);
+        late.sort();
         late.dedup();
         for group in late {
             // Nobody has answered: somebody else may lead it.
@@ -204,7 +204,7 @@ impl Server {
 
     /// Lets writes of a shard wait from now on, unless they have waited in vain lately.
     pub(super) fn pause_writes(&mut self, group: GroupId, shard: ShardId, now: Time) {
-        self.pauses.at((group, shard), || now);
+        self.pauses.entry((group, shard)).or_insert(now);
     }
 
     /// Holds a write back if its shard is about to change hands; false if it can be done.

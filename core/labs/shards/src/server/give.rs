@@ -150,7 +150,7 @@ impl Server {
                 }
                 continue;
             }
-            let copy = self.copies.at(key, Copy::default);
+            let copy = self.copies.entry(key).or_default();
             // Two groups that give to each other would wait for each other.
             let awaited = copy.awaited || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (way, mark) = (self.config.way.migration(), copy.mark.clone());

@@ -17,10 +17,10 @@ use crate::region::split::by_size;
 use crate::region::tally::Tally;
 use crate::store::Store;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::Fold;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
@@ -40,12 +40,12 @@ const SHUNNED: Span = Span::seconds(20);
 /// What the leader of the controller remembers. A new one begins anew.
 #[derive(Clone, Debug)]
 pub(super) struct Planner {
-    reports: VecMap<GroupId, (Time, Rc<Report>)>,
+    reports: BTreeMap<GroupId, (Time, Rc<Report>)>,
     /// Who has said that, and when each machine has answered last.
-    leaders: VecMap<GroupId, NodeId>,
-    heard: VecMap<NodeId, Time>,
+    leaders: BTreeMap<GroupId, NodeId>,
+    heard: BTreeMap<NodeId, Time>,
     /// When each was asked first.
-    asked_first: VecMap<NodeId, Time>,
+    asked_first: BTreeMap<NodeId, Time>,
     /// Who was to lead which group last; and who did not, and when that was seen.
     handed: Option<(GroupId, NodeId)>,
     shunned: Option<(NodeId, Time)>,
@@ -53,7 +53,7 @@ pub(super) struct Planner {
     /// It has looked at the configurations up to this one.
     number: u32,
     /// When something was done to a shard.
-    changed: VecMap<ShardId, Time>,
+    changed: BTreeMap<ShardId, Time>,
     /// When something was done to any, or the machine began.
     since: Time,
     /// What it said last.
@@ -64,14 +64,14 @@ pub(super) struct Planner {
 
 impl Planner {
     pub(super) fn new(now: Time) -> Self {
-        let (reports, changed, opinions) = (VecMap::new(), VecMap::new(), Rc::default());
+        let (reports, changed, opinions) = (BTreeMap::new(), BTreeMap::new(), Rc::default());
         let (asked, ordered) = (Time::ZERO, (0, Time::ZERO));
-        let (leaders, heard) = (VecMap::new(), VecMap::new());
+        let (leaders, heard) = (BTreeMap::new(), BTreeMap::new());
         Self {
             reports,
             leaders,
             heard,
-            asked_first: VecMap::new(),
+            asked_first: BTreeMap::new(),
             handed: None,
             shunned: None,
             asked,
@@ -199,7 +199,7 @@ impl Server {
     pub(super) fn tally(&mut self, of: (GroupId, ShardId), key: &Key, turn: &mut ProcessTurn<'_>) {
         let Some(policy) = self.config.policy else { return };
         let (now, busy) = (turn.now, policy.limits.load);
-        let tally = self.tallies.at(of, || Tally::new(now));
+        let tally = self.tallies.entry(of).or_insert_with(|| Tally::new(now));
         tally.count(&key.text().into(), now, busy, turn.rng);
     }
 
@@ -239,7 +239,7 @@ impl Server {
         let is_settled = store.is_settled() && store.parcels().next().is_none();
         self.tallies.retain(|(of, shard), _| *of != group || store.serves(*shard));
         let say = |(shard, held): (ShardId, &crate::store::Shard)| {
-            let tally = self.tallies.at((group, shard), || Tally::new(now));
+            let tally = self.tallies.entry((group, shard)).or_insert_with(|| Tally::new(now));
             tally.roll(now, limits.load);
             let bytes = held.data.live_bytes();
             let is_large = bytes > limits.bytes;
@@ -273,12 +273,12 @@ impl Server {
                     state.controller.machines().chain(self.config.machines.iter().copied()),
                 );
             }
-            shardlab_base::order::sort(&mut machines);
+            machines.sort();
             machines.dedup();
             for machine in machines {
                 if self.is_apart() {
                     // One that has just come is not away yet.
-                    self.planner.asked_first.at(machine, || turn.now);
+                    self.planner.asked_first.entry(machine).or_insert(turn.now);
                 }
                 turn.send(machine, Message::Weigh(last.number));
             }

@@ -2,27 +2,25 @@
 
 use crate::copy::{Mark, Piece};
 use crate::data::{Data, is_next};
-use shardlab_base::carry::carried;
-use shardlab_base::vec_map::VecMap;
+use alloc::collections::BTreeMap;
+use serde::{Deserialize, Serialize};
 use shardlab_storage::Key;
 
 /// A copy that a new owner has, as far as it has come.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Copy {
     pub(super) mark: Mark,
     /// Until the shard is served.
     pub(super) data: Data,
     /// Keys that came out of turn, or that there are not.
-    pub(super) fetched: VecMap<Key, ()>,
+    pub(super) fetched: BTreeMap<Key, ()>,
     /// The checksum of what has come in turn since the shard is served.
     pub(super) came: u64,
     /// Versions of single writes that came beyond the mark.
-    doubled: VecMap<u64, ()>,
+    doubled: BTreeMap<u64, ()>,
     /// There have been such writes.
     is_doubled: bool,
 }
-
-carried!(struct Copy { mark, data, fetched, came, doubled, is_doubled });
 
 impl Copy {
     /// True if it goes on with a piece.

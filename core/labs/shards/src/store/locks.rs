@@ -5,11 +5,12 @@ use crate::app::Happened;
 use crate::configuration::ShardId;
 use crate::data::{Call, Fate, Lock, Stamp, Step};
 use alloc::rc::Rc;
+use serde::{Deserialize, Serialize};
 use shardlab_runtime::client::{Op, Outcome, Verb};
 use shardlab_storage::{Item, Key};
 
 /// What a step of a pair came to.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Stepped {
     /// In which shard.
     pub shard: ShardId,
@@ -20,8 +21,6 @@ pub struct Stepped {
     /// The lock that it has set or ended, if any.
     pub lock: Option<Rc<Lock>>,
 }
-
-shardlab_base::carry::carried!(struct Stepped { shard, call, fate, lock });
 
 impl Stepped {
     /// What it has written, and as of which moment.

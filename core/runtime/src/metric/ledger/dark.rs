@@ -1,16 +1,16 @@
 //! Since when keys are unavailable, and for how long they were.
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
-use shardlab_base::paged::{PagedMap, PagedSet};
 
 /// Since when each key is unavailable, by its place.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Dark {
-    pub(super) since: Rc<PagedMap<u64, Time>>,
+    pub(super) since: Rc<BTreeMap<u64, Time>>,
     /// How many have been so since each moment.
-    moments: PagedMap<Time, u32>,
+    moments: BTreeMap<Time, u32>,
     /// The longest that one was until it came back.
     longest: u64,
 }
@@ -18,7 +18,7 @@ pub(super) struct Dark {
 impl Dark {
     pub(super) fn begin(&mut self, position: u64, now: Time) {
         if Rc::make_mut(&mut self.since).insert(position, now).is_none() {
-            *self.moments.of(now) += 1;
+            *self.moments.entry(now).or_default() += 1;
         }
     }
 
@@ -34,7 +34,7 @@ impl Dark {
     }
 
     /// Just these are unavailable now.
-    pub(super) fn set(&mut self, positions: &PagedSet<u64>, now: Time) {
+    pub(super) fn set(&mut self, positions: &BTreeSet<u64>, now: Time) {
         let back: Vec<u64> =
             self.since.keys().copied().filter(|position| !positions.contains(position)).collect();
         for position in back {

@@ -1,9 +1,8 @@
 //! What the disks of a replicated store hold.
 
 use super::entry::Entry;
+use alloc::collections::BTreeMap;
 use shardlab_base::NodeId;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::vec_map::VecMap;
 use shardlab_storage::{CowMap, Version};
 
 /// The disks of a replicated store: a version is the place of the log at which it was written, so what a
@@ -11,11 +10,11 @@ use shardlab_storage::{CowMap, Version};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disks {
     /// Up to where each node's disk holds the log.
-    pub(super) upto: VecMap<NodeId, u64>,
+    pub(super) upto: BTreeMap<NodeId, u64>,
     /// Every disk holds the log up to here.
     floor: u64,
     /// Beyond that, the newest acknowledged versions of the keys that have a value, and of how many keys.
-    versions: PagedMap<u64, u32>,
+    versions: BTreeMap<u64, u32>,
 }
 
 /// What is there from the start carries this version and is part of every node's set-up, not of its disk.
@@ -34,7 +33,7 @@ impl Disks {
         if version <= self.floor || gone {
             return;
         }
-        let keys = self.versions.of(version);
+        let keys = self.versions.entry(version).or_default();
         *keys = if more { *keys + 1 } else { keys.saturating_sub(1) };
         if *keys == 0 {
             self.versions.remove(&version);
@@ -60,12 +59,12 @@ impl Disks {
             self.collect(entries);
         }
         self.floor = least;
-        self.versions.forget_before(&least.saturating_add(1));
+        self.versions.extract_if(..=least, |_, _| true).for_each(drop);
         true
     }
 
     /// Keys whose acknowledged version is on none of the disks that end there or before.
     pub(super) fn beyond(&self, upto: u64) -> u64 {
-        self.versions.from(&upto.saturating_add(1)).map(|(_, keys)| u64::from(*keys)).sum()
+        self.versions.range(upto.saturating_add(1)..).map(|(_, keys)| u64::from(*keys)).sum()
     }
 }

@@ -2,8 +2,8 @@
 
 use super::entry::Entry;
 use super::{Holding, Ledger, Newest, Passage};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::vec_map::VecMap;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Key, Version};
 
@@ -66,7 +66,7 @@ impl Ledger {
 
     /// What streams have carried from each node to each other one.
     #[must_use]
-    pub fn passages(&self) -> &VecMap<(NodeId, NodeId), Passage> {
+    pub fn passages(&self) -> &BTreeMap<(NodeId, NodeId), Passage> {
         &self.passages
     }
 
@@ -81,7 +81,7 @@ impl Ledger {
     pub fn short_of(&self, copies: usize) -> u64 {
         if let Some(disks) = &self.disks {
             let mut ends: Vec<u64> = disks.upto.values().copied().collect();
-            shardlab_base::order::sort_by(&mut ends, |one, two| one > two);
+            ends.sort_by(|one, two| two.cmp(one));
             let end = copies.checked_sub(1).map_or(Some(u64::MAX), |at| ends.get(at).copied());
             return end.map_or(self.keys, |end| disks.beyond(end));
         }

@@ -6,7 +6,7 @@ use crate::scenario::word::CALAMITIES;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{Rng, Span, Time, order};
+use shardlab_base::{Rng, Span, Time};
 
 /// How things stand with one node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -109,7 +109,7 @@ pub(super) fn lines(spec: &NemesisSpec, seed: u64, number: u64, prey: &Prey) -> 
         day.say(spec.until, format!("members {}", nodes.join(" ")));
     }
     let mut orders = day.orders;
-    order::sort(&mut orders);
+    orders.sort();
     orders.into_iter().map(|(at, _, text)| format!("at {} {text}", written(at))).collect()
 }
 

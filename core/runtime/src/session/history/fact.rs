@@ -3,7 +3,6 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::order;
 use shardlab_base::text::direction::isolated;
 use shardlab_check::model::{self, Entry, Held};
 use shardlab_check::{History, Input, Judgement, Operation, Output, Symbol, Verdict, Violation};
@@ -90,8 +89,8 @@ pub fn of(
         let of = |it: &Violation| judgement.parts()[at].keys.contains(&it.keys[0]);
         violation.is_some_and(of)
     };
-    order::sort_by(&mut parts, |one, two| {
-        (!wrong(*one), size(*two), *one) < (!wrong(*two), size(*one), *two)
+    parts.sort_by(|one, two| {
+        (!wrong(*one), size(*two), *one).cmp(&(!wrong(*two), size(*one), *two))
     });
     let named = |at: usize| history.keys(&judgement.parts()[at].keys);
     let mut fact = HistoryFact {

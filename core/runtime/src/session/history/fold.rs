@@ -4,9 +4,9 @@ use crate::client::{self, Outcome, Rows, Verb};
 use crate::lab::{Note, Process, ScriptNote};
 use crate::session::fact::Role;
 use crate::session::run::Run;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::{NodeId, order};
+use shardlab_base::NodeId;
 use shardlab_check::{ABSENT, Access, History, Input, OPEN, Operation, Output, Symbol};
 use shardlab_sim::{Event, Kind, Trace};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
@@ -19,14 +19,14 @@ pub(super) const LOADER: &str = "loaded";
 struct Page {
     history: History,
     /// The operation that a client has open under its number for it, and which access of a batch it is.
-    open: PagedMap<(NodeId, u32), (u32, u32)>,
+    open: BTreeMap<(NodeId, u32), (u32, u32)>,
     /// Who asked last, and in which turn: what a client asks in one turn is one operation.
     turn: Option<(NodeId, u32)>,
     /// What keys held at the start, and by which event, until somebody asks for them.
-    loaded: PagedMap<Symbol, (Symbol, u32)>,
-    clients: PagedMap<NodeId, u32>,
+    loaded: BTreeMap<Symbol, (Symbol, u32)>,
+    clients: BTreeMap<NodeId, u32>,
     /// Scans that are open: how many keys they want, and the events that began them.
-    scans: PagedMap<(NodeId, u32), (u16, u32)>,
+    scans: BTreeMap<(NodeId, u32), (u16, u32)>,
     /// Where somebody scans: the keys that were loaded, with their values until somebody writes them, and all that were written.
     keys: CowMap<Item>,
     /// How many reads of the past were left out.
@@ -88,7 +88,7 @@ impl Reader {
             for item in &batch.items {
                 let key = page.history.words.take(item.key.text());
                 let value = page.value(&item.value);
-                page.loaded.at(key, || (value, event.seq));
+                page.loaded.entry(key).or_insert((value, event.seq));
                 if scans {
                     page.keys.put(item.clone());
                 }
@@ -142,9 +142,7 @@ impl Reader {
 impl Page {
     /// The history, what was loaded at its beginning.
     fn done(mut self) -> History {
-        order::sort_by(&mut self.history.operations, |one, two| {
-            (one.call, one.key) < (two.call, two.key)
-        });
+        self.history.operations.sort_by_key(|it| (it.call, it.key));
         self.history
     }
 

@@ -261,7 +261,7 @@ fn evidence(history: &History, violation: &Violation) -> Vec<u32> {
         let operation = operation(*at);
         others.extend([operation.called, operation.returned]);
     }
-    shardlab_base::order::sort(&mut others);
+    others.sort();
     others.dedup();
     others.retain(|seq| *seq != culprit.returned);
     let mut events = alloc::vec![culprit.returned];

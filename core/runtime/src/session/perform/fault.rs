@@ -8,7 +8,6 @@ use alloc::string::String;
 use shardlab_base::NodeId;
 
 /// Does to the nodes of these names what the command says; to all if there are no names and it allows that.
-#[inline(never)]
 pub(super) fn befall(
     run: &mut Run,
     means: &Means<'_>,

@@ -9,7 +9,6 @@ use alloc::vec::Vec;
 use shardlab_sim::{Cut, Rule, Side};
 
 /// Changes the network as the command says.
-#[inline(never)]
 pub(super) fn change(run: &mut Run, means: &Means<'_>, command: &Command, out: Out<'_>) {
     let side = |run: &Run, names: &[String], other: &[String]| match names.is_empty() {
         false => Side::These(means.nodes(run, names)),

@@ -7,11 +7,11 @@
 
 use crate::scenario::{ClusterSpec, Command, OwnOrder, Scenario, Statement, When};
 use crate::session::build::change_disk;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
-use shardlab_base::{Span, Time, order};
+use shardlab_base::{Span, Time};
 use shardlab_sim::{DiskProfile, LinkProfile, WorkChange};
 
 /// What can be broken and mended.
@@ -55,10 +55,10 @@ pub fn mends(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
             When::Every { .. } | When::On { .. } => others.push(statement),
         }
     }
-    order::sort(&mut timed);
+    timed.sort();
     let timed: Vec<&Statement> =
         timed.into_iter().map(|(_, number)| &scenario.statements[number]).collect();
-    let mut offsets = PagedMap::new();
+    let mut offsets = BTreeMap::new();
     let mut known = |statements: &[&Statement]| -> Vec<(u32, Vec<Effect>)> {
         let effects = |it: &&Statement| (it.line, effects(scenario, &it.what, &mut offsets));
         statements.iter().map(effects).collect()
@@ -99,7 +99,7 @@ pub fn mends(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
             !faults.is_empty() && effects.iter().all(|(_, mends)| *mends)
         })
         .map(|(line, mut faults, _)| {
-            order::sort(&mut faults);
+            faults.sort();
             faults.dedup();
             (line, faults)
         })
@@ -137,7 +137,7 @@ fn is_same(one: &str, other: &str) -> bool {
 fn effects(
     scenario: &Scenario,
     command: &Command,
-    offsets: &mut PagedMap<String, i64>,
+    offsets: &mut BTreeMap<String, i64>,
 ) -> Vec<Effect> {
     let nodes = |names: &[String]| -> Vec<String> {
         let each = names.iter().flat_map(|name| scenario.stand_for(name));
@@ -162,7 +162,7 @@ fn effects(
         Command::Link { from, to, both, change } => {
             let side = |names: &[String]| {
                 let mut names = nodes(names);
-                order::sort(&mut names);
+                names.sort();
                 names.join(" ")
             };
             let is_wide = from.is_empty() && to.is_empty();
@@ -239,7 +239,7 @@ fn effects(
         }
         Command::Skew(names, by) => {
             let moved = nodes(names).into_iter().map(|name| {
-                let offset = offsets.of(name.clone());
+                let offset = offsets.entry(name.clone()).or_default();
                 *offset = offset.saturating_add(*by);
                 ((What::Wall, Some(name)), *offset == 0)
             });

@@ -5,9 +5,9 @@
 
 use super::super::files::{Block, Change, PAGES, Place};
 use super::page::{Page, PageId};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::paged::PagedMap;
 
 #[derive(Clone, Debug)]
 struct Slot {
@@ -23,7 +23,7 @@ struct Slot {
 /// Pages in memory.
 #[derive(Clone, Debug)]
 pub struct Pool {
-    slots: PagedMap<PageId, Slot>,
+    slots: BTreeMap<PageId, Slot>,
     hand: PageId,
     /// So many leaves have room.
     room: usize,
@@ -37,7 +37,7 @@ impl Pool {
     /// No pages, and room for so many.
     #[must_use]
     pub fn new(room: usize) -> Self {
-        Self { slots: PagedMap::new(), hand: 0, room: room.max(8), dirty: 0, writing: 0 }
+        Self { slots: BTreeMap::new(), hand: 0, room: room.max(8), dirty: 0, writing: 0 }
     }
 
     /// How many pages have room.
@@ -89,7 +89,8 @@ impl Pool {
         let mut left = self.slots.len() * 2;
         while self.slots.len() > self.room && left > 0 {
             left -= 1;
-            let next = self.slots.from(&self.hand).next().or_else(|| self.slots.first());
+            let next =
+                self.slots.range(self.hand..).next().or_else(|| self.slots.first_key_value());
             let Some((&at, _)) = next else { return };
             self.hand = at.wrapping_add(1);
             let Some(slot) = self.slots.get_mut(&at) else { return };

@@ -9,7 +9,6 @@ use super::table::Table;
 use super::{Compaction, Setting};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::order::sort_by_key;
 
 /// Tables that have no key in common, in the order of their keys.
 pub type Run = Vec<Rc<Table>>;
@@ -142,7 +141,7 @@ impl Levels {
         match (setting.compaction, self.runs[to].first_mut()) {
             (Compaction::Levelled, Some(run)) => {
                 run.extend(output);
-                sort_by_key(run, |table| table.first);
+                run.sort_by_key(|table| table.first);
             }
             _ => self.runs[to].insert(0, output),
         }

@@ -24,20 +24,19 @@ use super::entry::{self, Entry, Key};
 use super::files::{Block, Change, FIRST, Files, Place, ROOTS};
 use super::log::Log;
 use super::wait::{Task, Waiting};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use job::Job;
 pub use levels::Levels;
 pub use setting::{Compaction, Setting};
-use shardlab_base::paged::PagedMap;
 use table::Manifest;
 
 /// The newest entries, in memory.
 #[derive(Clone, Debug, Default)]
 pub struct Memtable {
     /// The entries.
-    pub entries: PagedMap<Key, Entry>,
+    pub entries: BTreeMap<Key, Entry>,
     /// How many bytes they take.
     pub bytes: u64,
 }

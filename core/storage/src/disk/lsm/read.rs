@@ -82,7 +82,7 @@ impl Lsm {
             let mut part: Vec<Entry> = Vec::new();
             for table in [Some(&self.memtable), self.frozen.as_deref()].into_iter().flatten() {
                 let before = part.len();
-                part.extend(table.entries.from(&from).take(PART).map(|(_, entry)| *entry));
+                part.extend(table.entries.range(from..).take(PART).map(|(_, entry)| *entry));
                 if part.len() - before == PART {
                     upto = upto.min(part.last().map_or(Key::MAX, |entry| entry.key));
                 }
