@@ -49,3 +49,9 @@ fn a_wiped_replica_catches_up_while_writes_go_on() {
         ));
     }
 }
+
+#[test]
+fn an_invariant_of_another_lab_suggests_the_local_one() {
+    let hints = Session::open(LABS, "transfers 3 shards\nexpect serializable\n").diagnostics();
+    assert!(hints[0].message.ends_with("Here there is serializable-transfers."), "{hints:?}");
+}

@@ -27,6 +27,7 @@ fn duckdb_gives_the_answers_that_are_written_down() {
 }
 
 #[test]
+#[ignore = "full tier: generates TPC-H and loads it five times"]
 fn tpch_has_its_answers_at_five_shard_counts() {
     let (answers, tables) = (answers(), tpch::generate(0.01).expect("rows"));
     assert_eq!((tpch::queries().count(), answers.len()), (22, 22));

@@ -1,6 +1,4 @@
 //! Scans and the workloads of YCSB, on every store that `traffic` drives.
-//!
-//! `DAYS=200 cargo test -p shardlab --lib scans` tries more bad days.
 
 use shardlab::LABS;
 use shardlab::base::Rng;

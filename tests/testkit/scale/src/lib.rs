@@ -8,7 +8,7 @@
 //!
 //! `SHARDLAB_TEST_SEED=7` restricts sweeps to one seed, to replay a failure.
 //!
-//! This crate has no dependencies, so foundation crates can use it without building the runtime.
+//! This crate is separate from the test kit so that foundation crates need not build the runtime.
 
 use std::num::NonZero;
 use std::ops::RangeInclusive;
@@ -65,11 +65,6 @@ fn replayed_seed() -> Option<u64> {
 /// Whether a single seed is being replayed. Coverage assertions do not apply to a single seed.
 pub fn is_replay() -> bool {
     replayed_seed().is_some()
-}
-
-/// Whether the scale is `full` or larger.
-pub fn is_full() -> bool {
-    Scale::from_env() != Scale::Quick
 }
 
 /// Whether the scale is larger than `full`.

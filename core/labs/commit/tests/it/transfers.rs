@@ -218,8 +218,6 @@ fn each_anomaly_across_shards_is_named() {
     // A saga that is taken back unseen leaves no trace.
     let unseen = "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 500ms pay 5 from 1 to 3";
     assert_eq!(anomaly(&format!("{bank}, {unseen}")), None);
-    let hints = Session::open(LABS, "transfers 3 shards\nexpect serializable\n").diagnostics();
-    assert!(hints[0].message.ends_with("Here there is serializable-transfers."), "{hints:?}");
 }
 
 #[test]

@@ -151,6 +151,7 @@ fn visits(run: Run) -> Store {
 }
 
 #[test]
+#[ignore = "full tier: the estimate needs 100,000 operations"]
 fn writers_at_the_same_time_and_not_failures_make_versions() {
     let robots = visits(Run { visits: 100_000, robots: 600, failures: false });
     let failures = visits(Run { visits: 4_000, robots: 0, failures: true });

@@ -234,6 +234,7 @@ fn within(versions: u64, trials: u64) -> f64 {
 }
 
 #[test]
+#[ignore = "full tier: the estimates need 84,000 trials"]
 fn the_store_is_as_stale_as_the_paper_says() {
     let ssd = Ways::Model { write: SSD, rest: SSD };
     let disk = Ways::Model { write: DISK_WRITE, rest: SSD };

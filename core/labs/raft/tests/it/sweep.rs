@@ -46,7 +46,7 @@ fn day(seed: u64) -> String {
 
 #[test]
 fn whatever_the_seed_nothing_wrong_is_answered() {
-    let seeds = scale::seeds(8, 1..=400);
+    let seeds = scale::seeds(12, 1..=400);
     let [elections, truncated, installed, repeated, operations] = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &day(seed));
         assert_eq!(session.diagnostics(), []);

@@ -145,7 +145,8 @@ fn came(day: &Day) -> Came {
 
 #[test]
 fn in_any_weather_what_is_promised_holds() {
-    let all = scale::par_map(&scale::seeds(12, 1..=160), |seed| {
+    // Runs are cheap, and a lying disk is too rare for a sample to include one.
+    let all = scale::par_map(&scale::seeds(160, 1..=160), |seed| {
         let day = Day::of(*seed);
         let came = came(&day);
         (day, came)

@@ -122,6 +122,7 @@ fn both_keys_of_a_pair_are_counted_and_pairs_that_are_rolled_back_prove_nothing(
 }
 
 #[test]
+#[ignore = "full tier: commits 15,000 transactions"]
 fn a_shard_that_has_seen_many_pairs_moves_over_a_slow_wire() {
     for (way, versions) in [("stop-copy", ""), ("on-demand", ", versions 1s"), ("catch-up", "")] {
         let verdicts = judged(&format!(

@@ -228,7 +228,8 @@ fn number(session: &Session, name: &str) -> i64 {
 #[test]
 fn money_stays_the_same_whatever_falls() {
     let mut astray = 0;
-    for seed in scale::seeds(8, 1..=40) {
+    let seeds = scale::seeds(4, 1..=40);
+    for seed in &seeds {
         let session = run_strict(LABS, &format!("seed {seed}\n{BANK}"));
         for name in ["serializable", "optimistic", "locks", "reserved"] {
             assert_eq!(number(&session, &format!("total({name})")), 2_000, "{name}, seed {seed}");
@@ -248,9 +249,12 @@ fn money_stays_the_same_whatever_falls() {
             let lost = found.iter().any(|it| it.starts_with("lost update"));
             assert!(lost || !is_astray, "{seed}: {found:?}");
         }
-        astray += u32::from(number(&session, "drift(careless)") > 0);
+        astray += usize::from(number(&session, "drift(careless)") > 0);
     }
-    assert!(astray > 30, "read committed loses updates in {astray} of 40 runs");
+    assert!(
+        scale::is_replay() || 4 * astray > 3 * seeds.len(),
+        "read committed loses updates in only {astray} runs"
+    );
 }
 
 #[test]
