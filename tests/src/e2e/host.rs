@@ -78,12 +78,18 @@ pub(super) fn every_lab_plays(visit: &mut Visit<'_>) -> Result<(), String> {
 }
 
 pub(super) fn tells_what_is_wrong(visit: &mut Visit<'_>) -> Result<(), String> {
+    // WebKit ends the stream without an error when the connection drops.
+    let dropped = if visit.window.engine == Engine::WebKit {
+        "incomplete or damaged"
+    } else {
+        "could not be loaded"
+    };
     let cases = [
         ("gone", "wasm", "could not be loaded"),
         ("gone", "js", "could not be loaded"),
         ("cut", "wasm", "incomplete or damaged"),
         ("other", "js", "different builds"),
-        ("dropped", "wasm", "could not be loaded"),
+        ("dropped", "wasm", dropped),
         ("late", "js", "No data received"),
     ];
     let link = link_of(RING);

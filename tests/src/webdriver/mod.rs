@@ -51,15 +51,19 @@ const RESTS: &str =
 /// Scrolls the first element of a selector to the middle of what one sees.
 const TO_MIDDLE: &str = "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
 
-/// Watches whether a press reaches the first element of a selector. An engine may say that it has clicked although
-/// the element had moved away by then, as WebKit does while it scrolls.
+/// Records whether the next click reaches an element. Drivers report success even if a layout
+/// shift has moved it away, which is common in WebKit because it has no scroll anchoring.
 const AIM: &str = "const aim = document.querySelector(arguments[0]);
     window.pressMissed = aim !== null;
-    const see = ({ target }) => {
-        if (aim.contains(target) || target.localName === 'select' && target.contains(aim))
-            window.pressMissed = false;
+    const id = window.pressId = (window.pressId ?? 0) + 1;
+    const see = ({ type, target }) => {
+        if (id !== window.pressId) return;
+        const hit = aim.contains(target) || target.localName === 'select' && target.contains(aim);
+        if (type !== 'mouseup') window.pressMissed &&= !hit;
+        // A button that moves between press and release is not activated.
+        else if (!hit && aim.isConnected && aim.matches('button, a, summary')) window.pressMissed = true;
     };
-    for (const kind of ['pointerdown', 'mousedown', 'click', 'change'])
+    for (const kind of ['pointerdown', 'mousedown', 'mouseup', 'click', 'change'])
         addEventListener(kind, see, { capture: true, passive: true });";
 
 /// Whether the press that was watched for has gone astray; it gets a moment to arrive. Another page knows of none.
@@ -297,6 +301,11 @@ impl Window {
 
     /// Saves a picture of what the window shows.
     pub fn picture(&self, file: &Path) -> Result<(), String> {
+        if self.engine == Engine::WebKit {
+            // WebKit's driver waits for the next paint, which never comes on an idle page.
+            let script = "document.body.animate({ opacity: [1, 0.99] }, 3000)";
+            self.look("POST", "/execute/sync", &json!({ "script": script, "args": [] }))?;
+        }
         let answer = self.look("GET", "/screenshot", &Value::Null)?;
         place::write(file, decoded(&answer)?)
     }
@@ -324,9 +333,7 @@ impl Window {
         self.post("/goog/cdp/execute", &json!({ "cmd": command, "params": parameters }))
     }
 
-    /// True unless the page answers scripts, its timers run, and yet no frame is drawn for so long, or no
-    /// picture can be had of it: then it is the engine that has stopped, and nothing that the page does for a
-    /// screen can go on.
+    /// False if the page runs timers but renders no frame in time, which means that the browser hung.
     #[must_use]
     pub fn draws(&self, within: Duration) -> bool {
         let script = "const [within, done] = arguments;
@@ -334,9 +341,7 @@ impl Window {
              setTimeout(() => done('stopped'), within);";
         let body = json!({ "script": script, "args": [within.as_millis() as u64] });
         match self.look("POST", "/execute/async", &body) {
-            Ok(answer) => {
-                answer == "drawn" && self.look("GET", "/screenshot", &Value::Null).is_ok()
-            }
+            Ok(answer) => answer == "drawn",
             Err(_) => true,
         }
     }
