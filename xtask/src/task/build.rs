@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use xtask::shell::{self, cargo, command, root, run, target_dir};
 use xtask::tools::{self, Tool};
 
-use super::post_build::{attribute, replace_once};
+use super::post_build::replace_once;
 use super::{WASM_TARGET, WEB_PACKAGES};
 
 const DEFAULT_PORT: u16 = 8080;
@@ -76,11 +76,7 @@ pub(crate) fn package() -> Result<PathBuf> {
     // The package has hand-written types and entry points, which locate the wasm file.
     let mut bind = wasm_bindgen("wasm-release/shardlab_js.wasm", &dist)?;
     run(bind.args(["--omit-default-module-path", "--out-name", "glue"]))?;
-    let page = shell::read(&root().join("static/index.html"))?;
-    let mut optimize = command("wasm-opt");
-    optimize.arg(format!("-O{}", attribute(&page, "data-wasm-opt")?));
-    optimize.args(attribute(&page, "data-wasm-opt-params")?.split_whitespace());
-    run(optimize.args(["glue_bg.wasm", "-o", "engine.wasm"]).current_dir(&dist))?;
+    run(command("wasm-opt").args(["-Oz", "glue_bg.wasm", "-o", "engine.wasm"]).current_dir(&dist))?;
     fs::remove_file(dist.join("glue_bg.wasm"))?;
 
     let licenses = ["LICENSE-MIT", "LICENSE-APACHE"].map(|name| root().join(name));

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -88,12 +88,6 @@ fn short_hash(content: impl AsRef<[u8]>) -> String {
 pub(super) fn replace_once(text: &str, from: &str, to: &str) -> Result<String> {
     ensure!(text.contains(from), "expected `{from}` in the built file");
     Ok(text.replacen(from, to, 1))
-}
-
-/// The value of the first attribute with this name.
-pub(super) fn attribute<'a>(html: &'a str, name: &str) -> Result<&'a str> {
-    let value = html.split_once(&format!("{name}=\"")).and_then(|(_, rest)| rest.split('"').next());
-    value.with_context(|| format!("the page has no `{name}` attribute"))
 }
 
 #[cfg(test)]
