@@ -55,20 +55,28 @@ const TO_MIDDLE: &str = "document.querySelector(arguments[0])?.scrollIntoView({ 
 /// shift has moved it away, which is common in WebKit because it has no scroll anchoring.
 const AIM: &str = "const aim = document.querySelector(arguments[0]);
     window.pressMissed = aim !== null;
-    const id = window.pressId = (window.pressId ?? 0) + 1;
-    const see = ({ type, target }) => {
+    const id = window.pressId = (window.pressId || 0) + 1;
+    const see = event => {
+        const { type, target } = event;
         if (id !== window.pressId) return;
         const hit = aim.contains(target) || target.localName === 'select' && target.contains(aim);
         if (type !== 'mouseup') window.pressMissed &&= !hit;
         // A button that moves between press and release is not activated.
         else if (!hit && aim.isConnected && aim.matches('button, a, summary')) window.pressMissed = true;
+        // A stray click must not activate the control that has moved under the pointer.
+        if (type === 'click' && window.pressMissed) {
+            event.preventDefault();
+            event.stopPropagation();
+        }
     };
     for (const kind of ['pointerdown', 'mousedown', 'mouseup', 'click', 'change'])
-        addEventListener(kind, see, { capture: true, passive: true });";
+        addEventListener(kind, see, { capture: true });";
 
 /// Whether the press that was watched for has gone astray; it gets a moment to arrive. Another page knows of none.
 const MISSED: &str = "for (let turn = 0; turn < 20 && window.pressMissed; turn++)
         await new Promise(go => setTimeout(go, 50));
+    // Disarms the listeners.
+    window.pressId++;
     return window.pressMissed === true;";
 
 /// The key under which WebDriver hands out elements.
