@@ -3,7 +3,7 @@
 use shardlab_base::Time;
 use shardlab_lab_commit::{Process, fact};
 use shardlab_runtime::session::Session;
-use shardlab_testkit::{events, metric, metric_millionths, run, scale, violations};
+use shardlab_testkit::{events, metric, metric_millionths, run, violations};
 
 use crate::LABS;
 use crate::transfers::{one, wrong};
@@ -62,9 +62,7 @@ fn crash_everywhere(how: &str, laws: &str) {
     moments.sort_unstable();
     moments.dedup();
     let mut outcomes = [0, 0];
-    // Replication multiplies the crash points, so the quick scale samples them.
-    let step = if how.contains("replicas") { scale::step(7, 1) } else { 1 };
-    for (node, at) in moments.iter().step_by(step) {
+    for (node, at) in &moments {
         let is_replica = how.contains("replicas") && *node != "c";
         for back in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
             let restart = back.map(|at| format!("at {at}us restart {node}\n")).unwrap_or_default();
