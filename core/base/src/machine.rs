@@ -240,55 +240,56 @@ impl<'a, M: Machine> Turn<'a, M> {
         Self { id, now, wall: now, landed: 0, rng, out: Out::Outer(take) }
     }
 
-    fn say(&mut self, effect: Effect<M>) {
+    /// Emits any effect.
+    pub fn emit(&mut self, effect: Effect<M>) {
         self.out.take(effect);
     }
 
     /// Says that a message should go.
     #[inline]
     pub fn send(&mut self, to: NodeId, message: M::Message) {
-        self.say(Effect::Send { to, message });
+        self.emit(Effect::Send { to, message });
     }
 
     /// Says that an alarm should go off.
     pub fn arm(&mut self, timer: M::Timer, after: Span) {
-        self.say(Effect::Arm { timer, after });
+        self.emit(Effect::Arm { timer, after });
     }
 
     /// Says that an alarm should not go off.
     pub fn disarm(&mut self, timer: M::Timer) {
-        self.say(Effect::Disarm(timer));
+        self.emit(Effect::Disarm(timer));
     }
 
     /// Says that so many bytes should be read from the disk, and an alarm go off when they are there.
     pub fn fetch(&mut self, timer: M::Timer, bytes: u64) {
-        self.say(Effect::Fetch { timer, bytes });
+        self.emit(Effect::Fetch { timer, bytes });
     }
 
     /// Says that something should be on the disk before anything that is said later leaves.
     pub fn save(&mut self, write: M::Write) {
-        self.say(Effect::Save(write));
+        self.emit(Effect::Save(write));
     }
 
     /// Says that what is said later leaves only after all that was saved before, in this turn or in
     /// an earlier one, is on the disk. It writes nothing itself.
     pub fn fence(&mut self) {
-        self.say(Effect::Fence);
+        self.emit(Effect::Fence);
     }
 
     /// Answers a request.
     pub fn reply(&mut self, id: RequestId, reply: M::Reply) {
-        self.say(Effect::Reply { id, reply });
+        self.emit(Effect::Reply { id, reply });
     }
 
     /// Lets something be seen.
     pub fn note(&mut self, note: impl Into<M::Note>) {
-        self.say(Effect::Note(note.into()));
+        self.emit(Effect::Note(note.into()));
     }
 
     /// Stops the process.
     pub fn halt(&mut self) {
-        self.say(Effect::Halt);
+        self.emit(Effect::Halt);
     }
 
     /// Runs a machine inside this one: what it says comes out in this one's words.

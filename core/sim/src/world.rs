@@ -343,6 +343,10 @@ impl<M: Machine> World<M> {
         let kind = Kind::Requested { id, request: Box::new(request.clone()) };
         let cause = self.trace.write(out, self.now, node, NO_CAUSE, kind);
         match self.power(node) {
+            Power::Up | Power::Paused if self.has_queued_request(node) => {
+                let order = Pending::Order { node, id, request: Box::new(request), cause };
+                self.queue.put(self.now, order);
+            }
             Power::Up => self.turn(node, cause, Input::Request { id, request }, out),
             Power::Paused => {
                 let order = Pending::Order { node, id, request: Box::new(request), cause };
@@ -351,6 +355,12 @@ impl<M: Machine> World<M> {
             Power::Down => {}
         }
         id
+    }
+
+    /// Whether a node has just resumed with buffered requests, which a new one must not overtake.
+    fn has_queued_request(&self, node: NodeId) -> bool {
+        let is_request = |it: &Pending<M>| matches!(it, Pending::Order { .. }) && it.node() == node;
+        self.due() == Some(self.now) && self.queue.iter().any(|(_, pending)| is_request(pending))
     }
 
     /// Writes down a note that comes from outside any machine.

@@ -20,7 +20,8 @@ pub const TRANSACTION_LOST: &str =
 pub struct ClientStatus {
     /// The client has sent BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
     pub(super) in_block: bool,
-    /// The latest block set a savepoint. If an error skipped its COMMIT, ROLLBACK TO resumes that block.
+    /// Some block set a savepoint. An error may have skipped its COMMIT and every later BEGIN, so
+    /// ROLLBACK TO is assumed to resume it.
     has_savepoint: bool,
 }
 
@@ -28,9 +29,7 @@ impl ClientStatus {
     /// Accounts for one more statement sent.
     pub(super) fn advance(&mut self, statement: &Statement) {
         match statement {
-            Statement::Control(Control::Begin(_)) if !self.in_block => {
-                *self = Self { in_block: true, has_savepoint: false };
-            }
+            Statement::Control(Control::Begin(_)) => self.in_block = true,
             Statement::Control(Control::Mark(_)) => self.has_savepoint |= self.in_block,
             Statement::Control(Control::Back(_)) => self.in_block |= self.has_savepoint,
             _ if ends_block(statement) => self.in_block = false,

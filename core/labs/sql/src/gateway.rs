@@ -231,7 +231,9 @@ impl Gateway {
             return gate(is_free, Gate::Shut);
         }
         let plain = |way: &Way| way.wish.within.is_none();
-        if self.ways.len() >= SIDE_BY_SIDE || self.ways.iter().any(plain) {
+        // Lock waiters take no slot, or they could keep the lock holder from ever finishing.
+        let running = self.ways.iter().filter(|way| !way.waits).count();
+        if running >= SIDE_BY_SIDE || self.ways.iter().any(plain) {
             return Gate::Shut;
         }
         // Whether a lock is free is not certain while a transaction commits. That matters to those who do not wait for

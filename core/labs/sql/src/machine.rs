@@ -7,7 +7,8 @@ use super::spec::Hedge;
 use super::{Message, Note, Request, Timer};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
-use shardlab_base::machine::{Input, Machine, Turn};
+use alloc::vec::Vec;
+use shardlab_base::machine::{Effect, Input, Machine, Turn};
 use shardlab_base::{NodeId, Rng, Span, Watch};
 use shardlab_runtime::client::{Noted, Reply};
 use shardlab_sql::shard::{Open, Request as Wanted};
@@ -86,6 +87,27 @@ impl Setting {
     }
 }
 
+/// Runs a gateway step and saves only its last snapshot, at the position of its first save.
+///
+/// A second save would be issued only after the first had landed. By then a later step may have
+/// saved a commit decision, which the stale snapshot would overwrite.
+fn with_single_save(turn: &mut Turn<'_, Process>, step: impl FnOnce(&mut Turn<'_, Process>)) {
+    let mut effects = Vec::new();
+    let mut first_save = None;
+    let mut buffer = |effect| match (&effect, first_save) {
+        (Effect::Save(_), Some(position)) => effects[position] = effect,
+        (Effect::Save(_), None) => {
+            first_save = Some(effects.len());
+            effects.push(effect);
+        }
+        _ => effects.push(effect),
+    };
+    step(&mut Turn::passing(turn.id, turn.now, turn.rng, &mut buffer));
+    for effect in effects {
+        turn.emit(effect);
+    }
+}
+
 impl Machine for Process {
     type Config = Config;
     type Durable = Held;
@@ -125,12 +147,14 @@ impl Machine for Process {
     fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
         match (self, input) {
             (Self::Gateway(it), Input::Request { request: Request::Run(deed, status), .. }) => {
-                it.run(&deed, status, turn);
+                with_single_save(turn, |turn| it.run(&deed, status, turn));
             }
             (Self::Gateway(it), Input::Message { from, message: Message::Tell(told) }) => {
-                it.hear(from, &told, turn);
+                with_single_save(turn, |turn| it.hear(from, &told, turn));
             }
-            (Self::Gateway(it), Input::Timer(timer)) => it.ring(timer, turn),
+            (Self::Gateway(it), Input::Timer(timer)) => {
+                with_single_save(turn, |turn| it.ring(timer, turn))
+            }
             (Self::Shard(it), Input::Message { from, message: Message::Ask(asked) }) => {
                 it.ask(from, &asked, turn);
             }

@@ -37,8 +37,12 @@ struct Bank {
 
 impl Bank {
     fn run(events: &str) -> Self {
+        Self::run_on("sql 4 shards", events)
+    }
+
+    fn run_on(cluster: &str, events: &str) -> Self {
         let scenario = format!(
-            r#"sql 4 shards
+            r#"{cluster}
             at 100ms admin: run "{ACCOUNTS}"
             {events}
             at 20s auditor: run "select v from a order by id"
@@ -305,4 +309,52 @@ fn random_transfers_preserve_the_total_across_gateway_crashes() {
         assert_eq!(total, 400, "{}", bank.scenario);
         assert_ne!(balances, UNCHANGED, "no transfer committed:\n{}", bank.scenario);
     }
+}
+
+#[test]
+fn a_stale_snapshot_does_not_overwrite_a_commit_decision() {
+    let events = format!(
+        r#"disk gateway sync 500ms
+        at 11s ann: run "update a set v = v where id = 3; begin"
+        at 11510ms bob: run "begin; {DEBIT}; {CREDIT}; commit"
+        at 11800ms crash n2
+        at 13500ms restart gateway
+        at 14s restart n2"#
+    );
+    assert_eq!(Bank::run_on("sql 4 shards, timeout 5s", &events).balances(), TRANSFERRED);
+}
+
+#[test]
+fn commit_does_not_overtake_statements_buffered_during_a_pause() {
+    let bank = Bank::run(&format!(
+        r#"at 1s ann: run "begin; {DEBIT}"
+        at 2s pause gateway
+        at 3s ann: run "{CREDIT}"
+        at 4s resume gateway
+        at 4s ann: run "commit""#
+    ));
+    assert_eq!(bank.balances(), TRANSFERRED);
+}
+
+#[test]
+fn a_rejected_begin_does_not_hide_the_block_that_a_savepoint_resumes() {
+    let bank = Bank::run(&format!(
+        r#"at 1s ann: run "begin; {DEBIT}; savepoint s; select 1/0; commit"
+        at 2s ann: run "begin; select 1; commit"
+        at 3s ann: run "rollback to s"
+        at 4s crash gateway
+        at 5s restart gateway
+        at 6s ann: run "{CREDIT}; commit""#
+    ));
+    assert_eq!(bank.balances(), UNCHANGED);
+}
+
+#[test]
+fn many_lock_waiters_do_not_block_the_lock_holder() {
+    let mut events = LOCK.to_owned();
+    for client in 0..64 {
+        let at = 2000 + 10 * client;
+        write!(events, "\nat {at}ms p{client}: run \"begin; {DEBIT}; {CREDIT}; commit\"").unwrap();
+    }
+    assert_eq!(Bank::run(&events).balances(), "-1820 2020 100 100");
 }
