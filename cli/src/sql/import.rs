@@ -31,7 +31,7 @@ fn holds(kind: Type, cell: &Value) -> bool {
 
 /// Loads a text with a header. A table that is not there is created, with the types that its values have.
 pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> Outcome<Reply> {
-    let known = cluster.gateway().catalog().tables.get(&table.to_owned()).cloned();
+    let known = cluster.gateway().catalog().tables.get(table).cloned();
     let dialect = cluster.gateway().settings.dialect;
     let (mut names, mut kinds) = (Vec::new(), Vec::new());
     csv::read(text, &mut |cells| {

@@ -89,7 +89,7 @@ impl Machine for Process {
         match write {
             Write::Line(line) => disk.books.read(&line),
             Write::Raft(write) => {
-                write.settle(disk.log.get_or_insert_with(|| raft::Durable::blank().into()))
+                write.settle(disk.log.get_or_insert_with(|| raft::Durable::blank().into()));
             }
         }
     }

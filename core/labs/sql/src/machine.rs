@@ -153,7 +153,7 @@ impl Machine for Process {
                 with_single_save(turn, |turn| it.hear(from, &told, turn));
             }
             (Self::Gateway(it), Input::Timer(timer)) => {
-                with_single_save(turn, |turn| it.ring(timer, turn))
+                with_single_save(turn, |turn| it.ring(timer, turn));
             }
             (Self::Shard(it), Input::Message { from, message: Message::Ask(asked) }) => {
                 it.ask(from, &asked, turn);

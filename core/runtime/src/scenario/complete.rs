@@ -143,13 +143,13 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         ["bug"] => offer(&Vec::from_iter(labs.bugs())),
         _ if !required.is_empty() => offer(&required),
         [_, .., "reads"] | [_, .., "reads", "by"] if let Some(lab) = lab => {
-            offer(lab.info.read_modes)
+            offer(lab.info.read_modes);
         }
         [_, .., "no"] if let Some(lab) = lab => offer(lab.info.negatable_options),
         _ if let Some(lab) = lab
             && !lab.info.options.is_empty() =>
         {
-            offer(lab.info.options)
+            offer(lab.info.options);
         }
         ["traffic", ..] | ["at" | "after", _, "traffic", ..] => {
             offer(TRAFFIC_OPTIONS);
@@ -164,7 +164,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             names(&mut words);
         }
         [.., "by"] if head.iter().any(|word| word.ends_with(':')) => {
-            offer(&Vec::from_iter(labs.keywords(|lab| lab.operation_modes)))
+            offer(&Vec::from_iter(labs.keywords(|lab| lab.operation_modes)));
         }
         [.., client] if client.ends_with(':') => offer(OPERATIONS),
         ["when"] => {

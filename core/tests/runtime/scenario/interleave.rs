@@ -25,7 +25,7 @@ fn each_order_comes_once() {
 fn any_order_can_be_drawn() {
     let all = Interleavings::of(LABS, TEXT).expect("two sessions");
     let mut counts: std::collections::BTreeMap<String, u32> = Default::default();
-    (0..2_000).for_each(|at| *counts.of(all.text(at, true)) += 1);
+    (0..2_000).for_each(|at| *counts.entry(all.text(at, true)).or_default() += 1);
     assert_eq!(counts.len(), 10);
     assert!(counts.values().all(|count| (120..300).contains(count)), "{counts:?}");
 }

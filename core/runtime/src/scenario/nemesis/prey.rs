@@ -36,7 +36,7 @@ impl Prey {
     pub(super) fn of(scenario: &Scenario) -> Self {
         let most = scenario.asked().map(|cluster| cluster.head.nodes).max().unwrap_or(0);
         let known =
-            |calamity: &&str| scenario.asked().any(|it| it.kind.lab().faults.contains(&calamity));
+            |calamity: &&str| scenario.asked().any(|it| it.kind.lab().faults.contains(calamity));
         let mut prey = Self {
             nodes: (1..=most).map(|number| format!("n{number}")).collect(),
             own: OF_SOME.iter().copied().filter(known).collect(),
@@ -72,7 +72,7 @@ impl Prey {
     pub(super) fn knows(&self, calamity: &str) -> bool {
         match calamity {
             "join" | "leave" => self.grows,
-            _ => !OF_SOME.contains(&calamity) || self.own.contains(&calamity),
+            _ => !OF_SOME.contains(calamity) || self.own.contains(&calamity),
         }
     }
 }
