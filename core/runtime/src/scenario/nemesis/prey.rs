@@ -72,7 +72,7 @@ impl Prey {
     pub(super) fn knows(&self, calamity: &str) -> bool {
         match calamity {
             "join" | "leave" => self.grows,
-            _ => !OF_SOME.contains(calamity) || self.own.contains(&calamity),
+            _ => !OF_SOME.contains(&calamity) || self.own.contains(&calamity),
         }
     }
 }
