@@ -37,7 +37,7 @@ fn across(varied: &str) -> &'static str {
 fn plot(members: &[Member], names: &[String], varied: &str, course: Curve) -> Plot {
     let Curve(word, title, unit, scale) = course;
     let mut order: Vec<&Member> = members.iter().filter(|member| member.amount.is_some()).collect();
-    crate::layout::survey::order(&mut order, |one, other| one.amount < other.amount);
+    order.sort_by(|a, b| a.amount.unwrap_or_default().total_cmp(&b.amount.unwrap_or_default()));
     let line = |(color, name): (usize, &String)| {
         let point = |member: &&Member| {
             let value = member.figure(word, name).map(|figure| figure.1 * scale);

@@ -3,7 +3,6 @@
 use shardlab_view::prelude::*;
 
 use crate::layout::beside::{Figure, keep_sure};
-use crate::layout::survey::order;
 use crate::player::Player;
 use crate::player::fact::Session;
 use crate::widgets::button::Button;
@@ -73,7 +72,7 @@ pub fn reaches<'m>(
         let values =
             seeds.iter().filter_map(|seed| Some((seed.figure(&figure.word, name)?.1, seed)));
         let mut values: Vec<(f64, &Member)> = values.collect();
-        order(&mut values, |one, other| one.0 < other.0);
+        values.sort_by(|a, b| a.0.total_cmp(&b.0));
         Some([*values.first()?, values[values.len() / 2], *values.last()?])
     };
     names.iter().map(over).collect()

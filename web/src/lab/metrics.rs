@@ -8,7 +8,6 @@ use crate::layout::chart::Band;
 use crate::layout::places::{self, PLACES};
 use crate::layout::point::short;
 use crate::layout::series::{Rise, area, steps};
-use crate::layout::survey::order;
 use crate::layout::timeline::Scale;
 use crate::layout::unit;
 use crate::layout::yardstick::{ANSWERS, READS, Yardstick};
@@ -301,7 +300,7 @@ fn coursed(session: &Session) -> Vec<(&'static str, Option<String>)> {
     for word in words {
         let mut of: Vec<usize> =
             found.iter().filter(|(known, _)| *known == word).map(|(_, party)| *party).collect();
-        order(&mut of, |one, other| one < other);
+        of.sort_unstable();
         let name = |party: usize| clusters.get(party).filter(|_| several).map(|it| it.name.clone());
         names.extend(of.into_iter().map(|party| (word, name(party))));
     }

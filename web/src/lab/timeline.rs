@@ -9,7 +9,6 @@ use web_sys::WheelEvent;
 
 use super::metrics::{Course, courses};
 use crate::layout::point::short;
-use crate::layout::survey::order;
 use crate::layout::timeline::{Crowd, Scale, crowds, fitting, ticks};
 use crate::layout::unit;
 use crate::player::fact::{Lanes, MarkFact, OperationBar, Outcome, SeriesFact, Session};
@@ -366,7 +365,7 @@ fn decided(verdicts: &[(MarkFact, Outcome)], scale: Scale) -> Vec<Decided> {
     let mut signs: Vec<Decided> = Vec::new();
     // They come as the text has them.
     let mut verdicts: Vec<_> = verdicts.iter().filter(|(mark, _)| scale.holds(mark.at.0)).collect();
-    order(&mut verdicts, |one, other| one.0.at < other.0.at);
+    verdicts.sort_by_key(|(mark, _)| mark.at);
     for (mark, outcome) in verdicts {
         let (at, outcome) = (mark.at.0, *outcome);
         let x = scale.x(at).min(scale.width - SIGN);

@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 
 use super::curve;
 use super::point::short;
-use super::survey;
 use super::timeline::step;
 use super::unit;
 
@@ -344,7 +343,7 @@ pub fn path(points: &[(f64, Option<f64>)], across: Axis, up: Axis) -> String {
 #[must_use]
 pub fn apart(wanted: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
     let mut order: Vec<usize> = (0..wanted.len()).collect();
-    survey::order(&mut order, |one, other| wanted[*one] < wanted[*other]);
+    order.sort_by(|a, b| wanted[*a].total_cmp(&wanted[*b]));
     let mut places = wanted.to_vec();
     let mut least = low;
     for at in &order {

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::survey::order;
 use super::timeline::Scale;
 
 /// One operation, as it is drawn.
@@ -133,7 +132,7 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
         (x, end.max(x + WIDTH_MIN))
     };
     let mut clients: Vec<&str> = bars.iter().map(|bar| bar.client.as_str()).collect();
-    order(&mut clients, |one, other| natural(one) < natural(other));
+    clients.sort_by(|a, b| natural(a).cmp(&natural(b)));
     clients.dedup();
     let mut places = vec![
         Place { x: 0.0, width: 0.0, y: 0.0, letters: 0, ends: false, point: None };
@@ -182,7 +181,7 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
         lanes += ends.len();
     }
     let mut ordered: Vec<usize> = (0..bars.len()).filter(|at| bars[*at].number.is_some()).collect();
-    order(&mut ordered, |one, other| bars[*one].number < bars[*other].number);
+    ordered.sort_by_key(|at| bars[*at].number);
     let mut moment = 0;
     for at in ordered {
         // Each takes effect as early as the order lets it, which is never after its return.

@@ -1,7 +1,6 @@
 //! The load of nodes in the order of their load: how even a placement is, at one look.
 
 use super::chart::{Line, Measure, Plot};
-use super::survey::order;
 
 /// The keys of one placement's nodes.
 pub struct Placement {
@@ -32,7 +31,7 @@ pub fn plot(placements: &[Placement]) -> Option<Plot> {
         let mean = sum(placement) / placement.keys.len().max(1) as f64;
         let over = |keys: u32| f64::from(keys) / mean.max(f64::MIN_POSITIVE);
         let mut keys = placement.keys.clone();
-        order(&mut keys, |one, other| one > other);
+        keys.sort_by(|a, b| b.cmp(a));
         let points = (1..).zip(&keys).map(|(at, keys)| (f64::from(at), Some(over(*keys))));
         lines.push(Line { name: placement.name.clone(), color, points: points.collect() });
         if let Some(bound) = placement.bound {

@@ -1,6 +1,5 @@
 //! The scenarios that come with the page: by theme, by what somebody looks for, and as paths that lead on.
 
-use crate::layout::survey::order;
 use crate::url;
 
 /// What a card says about a scenario, taken from its own text.
@@ -284,7 +283,7 @@ pub fn themes() -> Vec<(&'static str, Vec<&'static Header>)> {
     for (_, list) in &mut themes {
         let rank = |name: &str| FIRST.iter().position(|first| *first == name);
         let place = |header: &&Header| rank(header.name).unwrap_or(FIRST.len());
-        order(list, |one, other| place(one) < place(other));
+        list.sort_by_key(place);
     }
     themes.retain(|theme| !theme.1.is_empty());
     themes

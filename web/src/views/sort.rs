@@ -2,8 +2,6 @@
 
 use shardlab_view::prelude::*;
 
-use crate::layout::survey::order;
-
 /// The column by which rows are sorted, and whether the largest comes first. At first they are as they were given.
 #[derive(Clone, Copy)]
 pub struct Sort(RwSignal<Option<(usize, bool)>>);
@@ -20,8 +18,8 @@ impl Sort {
         let mut places: Vec<usize> = (0..count).collect();
         if let Some((column, down)) = self.0.get() {
             let sign = if down { -1.0 } else { 1.0 };
-            order(&mut places, |one, other| {
-                sign * value(column, *one) < sign * value(column, *other)
+            places.sort_by(|one, other| {
+                (sign * value(column, *one)).total_cmp(&(sign * value(column, *other)))
             });
         }
         places

@@ -6,7 +6,6 @@ use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{MessageEvent, Worker};
 
 use crate::export;
-use crate::layout::survey::order;
 use crate::player::Player;
 use crate::player::fact::{Edit, csv};
 use crate::views::chart::Tables;
@@ -145,11 +144,11 @@ impl Comparison {
         let (column, down) = self.sort.get();
         let mut rows = self.rows.get();
         if column != usize::MAX {
-            order(&mut rows, |one, other| {
+            rows.sort_by(|one, other| {
                 let (one, other) = if down { (other, one) } else { (one, other) };
                 match (one.values.get(column), other.values.get(column)) {
-                    (Some(one), Some(other)) => one < other,
-                    _ => one.name < other.name,
+                    (Some(one), Some(other)) => one.total_cmp(other),
+                    _ => one.name.cmp(&other.name),
                 }
             });
         }

@@ -229,7 +229,7 @@ fn streams(fact: &SurveyFact, plan: &Plan, center: Point) -> View {
         plan.marks.get(index).map(|frame| frame.center())
     };
     let mut pairs: Vec<_> = fact.pairs.iter().collect();
-    sheet::order(&mut pairs, |one, other| one.2 > other.2);
+    pairs.sort_by_key(|pair| std::cmp::Reverse(pair.2));
     pairs.truncate(60);
     let crowded = pairs.len() > LABELS_MAX * 3;
     pairs

@@ -7,7 +7,7 @@ use web_sys::{FocusEvent, KeyboardEvent};
 use super::Desk;
 use super::plan::{Picture, Plan};
 use crate::layout::point::short;
-use crate::layout::{survey as sheet, unit};
+use crate::layout::unit;
 use shardlab::labs::placement;
 use shardlab::labs::placement::screen::{DotFact, SurveyFact};
 
@@ -18,9 +18,9 @@ const KEYS_MAX: usize = 300;
 fn row(desk: Desk, cluster: usize, written: bool) -> Vec<DotFact> {
     let mut row =
         desk.player.read(|session| placement::screen::dots(session.site(cluster), KEYS_MAX));
-    sheet::order(&mut row, |one, other| match written {
-        true => one.key < other.key,
-        false => one.position < other.position,
+    row.sort_by(|one, other| match written {
+        true => one.key.cmp(&other.key),
+        false => one.position.cmp(&other.position),
     });
     row
 }

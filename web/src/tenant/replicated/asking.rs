@@ -3,7 +3,6 @@
 use shardlab_view::prelude::*;
 
 use crate::layout::chord::Chord;
-use crate::layout::survey::order;
 use crate::player::Player;
 use crate::tenant::ring::plan::Plan;
 use shardlab::labs::raft;
@@ -28,7 +27,7 @@ pub fn Asking(
                 });
                 drawn.collect()
             });
-            order(&mut lines, |one, other| one < other);
+            lines.sort_unstable();
             lines.dedup();
             lines
         })

@@ -7,7 +7,6 @@ use super::flights::MARKS_MAX;
 use super::plan::Plan;
 use crate::layout::chord::{Chord, progress};
 use crate::layout::point::{Frame, Point, short};
-use crate::layout::survey::order;
 use crate::paint::glow::{Painter, Stroke};
 use crate::player::Player;
 use crate::player::fact::{Form, NodeId, PathFact, Session};
@@ -107,7 +106,7 @@ impl Traffic {
             let (mut arrived, seen) = arrivals(player, last.get_value());
             last.set_value(seen);
             // Many on one link are one line.
-            order(&mut arrived, |one, other| (one.0, one.1) < (other.0, other.1));
+            arrived.sort_by_key(|it| (it.0, it.1));
             arrived.dedup_by_key(|it| (it.0, it.1));
             Self { now, paths: player.read(Session::paths), arrived }
         })
