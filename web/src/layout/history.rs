@@ -132,7 +132,7 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
         (x, end.max(x + WIDTH_MIN))
     };
     let mut clients: Vec<&str> = bars.iter().map(|bar| bar.client.as_str()).collect();
-    clients.sort_by(|a, b| natural(a).cmp(&natural(b)));
+    clients.sort_by_key(|name| natural(name));
     clients.dedup();
     let mut places = vec![
         Place { x: 0.0, width: 0.0, y: 0.0, letters: 0, ends: false, point: None };
