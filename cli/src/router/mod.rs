@@ -60,25 +60,25 @@ pub struct Route {
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=100))]
     clients: u32,
     /// Total operations per second.
-    #[arg(long, default_value_t = 100.0)]
+    #[arg(long, default_value_t = 100.0, value_parser = parse_amount)]
     rate: f64,
     /// Number of keys.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1000))]
     keys: u32,
     /// Duration in seconds.
-    #[arg(long, default_value_t = 10.0)]
+    #[arg(long, default_value_t = 10.0, value_parser = parse_amount)]
     seconds: f64,
     /// Mean latency between nodes, in milliseconds.
-    #[arg(long, default_value_t = 5.0)]
+    #[arg(long, default_value_t = 5.0, value_parser = parse_amount)]
     latency: f64,
     /// Percentage of messages between nodes to drop.
-    #[arg(long, default_value_t = 0.0)]
+    #[arg(long, default_value_t = 0.0, value_parser = parse_amount)]
     loss: f64,
     /// Seconds between network partitions; 0 disables them.
-    #[arg(long, default_value_t = 4.0)]
+    #[arg(long, default_value_t = 4.0, value_parser = parse_amount)]
     cuts: f64,
     /// Seconds between shard moves, for nodes with `--shards`; 0 disables them.
-    #[arg(long, default_value_t = 0.0)]
+    #[arg(long, default_value_t = 0.0, value_parser = parse_amount)]
     moves: f64,
     /// Random seed of the router and clients.
     #[arg(long, default_value_t = 1)]
@@ -290,4 +290,13 @@ fn judge(clients: Clients, wire: &Wire) -> Result<bool, RouterError> {
     println!("{} messages, {} of them lost or cut off", wire.sent, wire.lost);
     println!("{verdict}");
     Ok(verdict == Verdict::Linearizable)
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("expected a number from 0 to 1000000")]
+struct InvalidAmount;
+
+/// Rejects values that `Duration::from_secs_f64` would panic on.
+fn parse_amount(text: &str) -> std::result::Result<f64, InvalidAmount> {
+    text.parse().ok().filter(|amount| (0.0..=1e6).contains(amount)).ok_or(InvalidAmount)
 }
