@@ -1,10 +1,12 @@
 //! Replays the published Hermitage listings, if they are available.
 
+use shardlab_testkit::report_skipped;
+
 #[test]
 fn every_published_listing_of_hermitage_is_replayed() {
     let folder = harness::place::root().join("../shared/outside/hermitage");
     match folder.is_dir() {
         true => assert!(shardlab_cli::isolation::hermitage::isolation(&folder).unwrap()),
-        false => eprintln!("skipped: the files of Hermitage are not here"),
+        false => report_skipped("../shared/outside/hermitage is missing"),
     }
 }

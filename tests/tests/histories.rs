@@ -2,6 +2,7 @@
 
 use harness::check::Known;
 use harness::vector::Asked;
+use shardlab_testkit::report_skipped;
 
 fn all_right(known: &[Known]) {
     let failures: Vec<String> = known
@@ -24,6 +25,6 @@ fn our_own_histories_get_their_verdicts() {
 fn the_histories_of_others_get_their_verdicts() {
     match Known::outside() {
         Some(known) => all_right(&known),
-        None => eprintln!("skipped: the histories of others are not here"),
+        None => report_skipped("../shared/outside/histories is missing"),
     }
 }

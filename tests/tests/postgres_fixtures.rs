@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use harness::place;
 use harness::postgres::Server;
+use shardlab_testkit::report_skipped;
 
 /// Ends the answer to a statement.
 const END: &str = "~~";
@@ -54,7 +55,7 @@ fn a_server_gives_the_answers_that_are_written_down() {
     let server = match Server::start("sql") {
         Ok(server) => server,
         Err(why) => {
-            eprintln!("skipped: there is no PostgreSQL server here ({why})");
+            report_skipped(format!("PostgreSQL is not available ({why})"));
             return;
         }
     };

@@ -8,6 +8,7 @@ use shardlab::isolation::{
     Answer, Busy, Change, Engine, Failure, Filter, KeySet, Level, Point, Statement, Step,
     TransactionId,
 };
+use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 
 /// The rows at the start.
@@ -300,7 +301,7 @@ fn interleavings_have_the_answers_of_a_server() {
     let server = match Server::start("postgres") {
         Ok(server) => server,
         Err(why) => {
-            eprintln!("skipped: there is no PostgreSQL server here ({why})");
+            report_skipped(format!("PostgreSQL is not available ({why})"));
             return;
         }
     };

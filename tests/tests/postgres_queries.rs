@@ -3,6 +3,7 @@
 use harness::postgres::{Client, Server};
 use shardlab::sql::spread::JoinStrategy;
 use shardlab::sql::{Cluster, Dialect, Value};
+use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::random::Question;
 use shardlab_testkit_sql::typed::{SHARDINGS, Statements, TABLES};
@@ -60,7 +61,7 @@ fn reshard(cluster: &mut Cluster, made: &mut Statements) -> String {
 fn postgresql_says_the_same() {
     let server = match Server::start("typed") {
         Ok(server) => server,
-        Err(why) => return eprintln!("skipped: there is no PostgreSQL server here ({why})"),
+        Err(why) => return report_skipped(format!("PostgreSQL is not available ({why})")),
     };
     let mut client = Client::open(&server);
     client.ask(

@@ -6,6 +6,7 @@ use harness::postgres::{Client, Server, heard};
 use shardlab::base::Rng;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Problem, Progress, Reply, Settings, Spread};
+use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::concurrent::{
     ALL, ALL_CHILDREN, CHILDREN, RULES, TABLE, linked, statement, with_global_indexes,
@@ -179,7 +180,7 @@ fn compare(name: &str, is_linked: bool) {
     let server = match Server::start(name) {
         Ok(server) => server,
         Err(why) => {
-            eprintln!("skipped: there is no PostgreSQL server here ({why})");
+            report_skipped(format!("PostgreSQL is not available ({why})"));
             return;
         }
     };

@@ -6,6 +6,7 @@ use shardlab::base::Rng;
 use shardlab::sql::spread::JoinStrategy;
 use shardlab::sql::{Cluster, Dialect, Settings, Spread};
 use shardlab_cli::sql::slt;
+use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{random, reply};
 
@@ -40,7 +41,7 @@ fn records_come_out_as_they_should() {
 #[ignore = "full tier: needs SQLite"]
 fn sqlite_says_the_same() {
     if Oracle::new().is_none() {
-        eprintln!("skipped: python3 has no SQLite of 3.39 or later here");
+        report_skipped("python3 has no SQLite of 3.39 or later");
         return;
     }
     let mut wrong = 0;
@@ -104,7 +105,7 @@ fn sqlite_says_the_same() {
 fn global_indexes_follow_changes_as_sqlite_s_own_do() {
     for seed in scale::seeds(2, 0..=7) {
         let Some(mut sqlite) = Oracle::new() else {
-            return eprintln!("skipped: python3 has no SQLite here");
+            return report_skipped("python3 has no SQLite");
         };
         let mut ours =
             Cluster::new(Settings { shards: 5, dialect: Dialect::Sqlite, ..Settings::default() });

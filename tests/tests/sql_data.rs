@@ -4,6 +4,7 @@ use harness::place;
 use shardlab::sql::Dialect;
 use shardlab_cli::sql::tpch::{self, Key};
 use shardlab_cli::sql::{exported, import::import};
+use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 const ANSWERS: &str = "tests/golden/tpch.json";
@@ -17,7 +18,7 @@ fn answers() -> Vec<Vec<String>> {
 #[ignore = "full tier: needs DuckDB"]
 fn duckdb_gives_the_answers_that_are_written_down() {
     if !tpch::duckdb::is_there() {
-        return eprintln!("skipped: python3 has no duckdb here");
+        return report_skipped("python3 has no duckdb");
     }
     let theirs =
         tpch::duckdb::answers(&tpch::generate(0.01).expect("rows")).expect("DuckDB answers");

@@ -5,6 +5,7 @@ use shardlab::base::Rng;
 use shardlab::sql::Value;
 use shardlab::sql::shard::{Product, Rule};
 use shardlab::sql::value::Type;
+use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply};
 
 /// The shard on which the row of each key lands. It must be found again there.
@@ -49,7 +50,7 @@ fn published_keys_land_on_their_shards() {
 fn a_server_hashes_keys_alike() {
     let server = match Server::start("placement") {
         Ok(server) => server,
-        Err(why) => return eprintln!("skipped: there is no PostgreSQL server here ({why})"),
+        Err(why) => return report_skipped(format!("PostgreSQL is not available ({why})")),
     };
     let (mut client, mut rng) = (Client::open(&server), Rng::derive(16, 7));
     let kinds = [

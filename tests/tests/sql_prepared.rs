@@ -4,6 +4,7 @@ use harness::postgres::{Client, Server};
 use shardlab::base::Rng;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Outcome, Progress, Reply};
+use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{cluster, rows};
 
@@ -72,7 +73,7 @@ fn plays_come_out_as_written() {
 fn a_server_plays_them_alike() {
     let server = match Server::start("prepared") {
         Ok(server) => server,
-        Err(why) => return eprintln!("skipped: there is no PostgreSQL server here ({why})"),
+        Err(why) => return report_skipped(format!("PostgreSQL is not available ({why})")),
     };
     let mut clients = [(); 4].map(|()| Client::open(&server));
     for play in PLAYS {

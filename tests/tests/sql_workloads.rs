@@ -3,6 +3,7 @@
 use clap::ValueEnum;
 use harness::postgres::{Client, Server};
 use shardlab_cli::sql::workload::{Name, Workload, run};
+use shardlab_testkit::report_skipped;
 
 fn wish(name: Name, scale: u64, transactions: u64) -> Workload {
     Workload {
@@ -22,7 +23,7 @@ fn wish(name: Name, scale: u64, transactions: u64) -> Workload {
 fn a_server_answers_each_statement_alike() {
     match Server::start("workloads") {
         Ok(server) => run_all(Some(Client::open(&server))),
-        Err(why) => eprintln!("skipped: PostgreSQL is not available ({why})"),
+        Err(why) => report_skipped(format!("PostgreSQL is not available ({why})")),
     }
 }
 

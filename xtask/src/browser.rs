@@ -122,7 +122,8 @@ impl Browser {
 fn find_system_chrome() -> Option<(PathBuf, PathBuf)> {
     let chosen = std::env::var("CHROME_BIN").unwrap_or_default();
     let macos = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
-    let names = [&chosen, "chromium", "chromium-browser", "google-chrome", macos];
+    // Chrome comes first: Ubuntu's AppArmor policy allows its sandbox.
+    let names = [&chosen, "google-chrome", "chromium", "chromium-browser", macos];
     which("chromedriver").zip(names.iter().find_map(which))
 }
 

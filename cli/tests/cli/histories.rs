@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use serde_json::Value;
 use shardlab_cli::fs;
+use shardlab_test_scale::report_skipped;
 
 fn judged(kind: &str, text: &str, budget: u64) -> Value {
     serde_json::from_str(&oracle::judge(kind, text.as_bytes(), budget)).expect("an answer")
@@ -135,7 +136,7 @@ fn what_is_no_history_ends_with_two_and_its_place() {
 fn the_transactions_of_others_get_their_verdicts() {
     let folder = crate::root().join("../shared/outside/histories/elle");
     if !folder.is_dir() {
-        return eprintln!("skipped: the histories of others are not here");
+        return report_skipped("../shared/outside/histories is missing");
     }
     for (file, wanted) in [
         ("list-append__g0-cycle", &["G0"][..]),

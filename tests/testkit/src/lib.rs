@@ -8,7 +8,7 @@ pub mod files;
 
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::session::{EventFact, Session};
-pub use shardlab_test_scale as scale;
+pub use shardlab_test_scale::{self as scale, report_skipped};
 
 /// Opens a scenario, which may have warnings but no errors.
 #[track_caller]

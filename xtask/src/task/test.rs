@@ -133,6 +133,7 @@ impl Runner<'_> {
         if self.options.full {
             tools::install_target(WASM_TARGET)?;
             clippy(format!("{WEB_PACKAGES} --all-targets --target {WASM_TARGET}"))?;
+            shell::run(&mut cargo("check --locked --manifest-path tests/peers/Cargo.toml"))?;
         }
         Ok(())
     }

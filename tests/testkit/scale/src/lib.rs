@@ -10,6 +10,8 @@
 //!
 //! This crate is separate from the test kit so that foundation crates need not build the runtime.
 
+use std::fmt::Display;
+use std::io::{self, Write as _};
 use std::num::NonZero;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -55,6 +57,13 @@ impl Scale {
             Self::Full { multiple } => (first..first + len * multiple).collect(),
         }
     }
+}
+
+/// Reports that the current test skipped a check because its oracle or data is missing.
+pub fn report_skipped(reason: impl Display) {
+    let test = thread::current();
+    // libtest captures `println!` and discards it when the test passes.
+    let _ = writeln!(io::stdout(), "\nnote: skipped {}: {reason}", test.name().unwrap_or("a test"));
 }
 
 fn replayed_seed() -> Option<u64> {
