@@ -23,8 +23,21 @@ fn duckdb_gives_the_answers_that_are_written_down() {
     let theirs =
         tpch::duckdb::answers(&tpch::generate(0.01).expect("rows")).expect("DuckDB answers");
     let theirs: Vec<Vec<String>> = theirs.into_iter().map(|(_, rows)| rows).collect();
-    let json = serde_json::to_string_pretty(&theirs).expect("strings serialize") + "\n";
-    crate::assert_recorded(&place::root().join(ANSWERS), &json);
+    if round_doubles(&theirs) != round_doubles(&answers()) {
+        let json = serde_json::to_string_pretty(&theirs).expect("strings serialize") + "\n";
+        crate::assert_recorded(&place::root().join(ANSWERS), &json);
+    }
+}
+
+/// Rounds to 13 digits, because the last bit of an average differs between DuckDB builds.
+/// Decimals, which have at most six places here, stay exact.
+fn round_doubles(answers: &[Vec<String>]) -> Vec<Vec<String>> {
+    let cell = |cell: &str| match (cell.split_once('.'), cell.parse::<f64>()) {
+        (Some((_, places)), Ok(value)) if places.len() > 6 => format!("{value:.12e}"),
+        _ => cell.to_owned(),
+    };
+    let row = |row: &String| row.split('|').map(cell).collect::<Vec<_>>().join("|");
+    answers.iter().map(|rows| rows.iter().map(row).collect()).collect()
 }
 
 #[test]
