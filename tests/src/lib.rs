@@ -7,6 +7,7 @@ pub mod look;
 pub mod noise;
 pub mod place;
 pub mod postgres;
+pub mod previews;
 pub mod scenario;
 pub mod site;
 pub mod sqlite;

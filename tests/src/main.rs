@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use harness::{bench, e2e, look};
+use harness::{bench, e2e, look, previews};
 
 /// Browser tests, screenshots and benchmarks. Usually run through `cargo xtask`.
 ///
@@ -20,6 +20,13 @@ enum Task {
     Package { dist: PathBuf },
     /// Take screenshots of the page, narrow and wide, light and dark.
     Look(look::Look),
+    /// Record the missing and stale gallery previews from a built page.
+    Previews {
+        dist: PathBuf,
+        /// Also record the previews that are up to date.
+        #[arg(long)]
+        all: bool,
+    },
     /// Run browser and simulated-time benchmarks.
     Bench {
         #[arg(required = true)]
@@ -36,6 +43,7 @@ fn main() -> ExitCode {
         Task::Vectors(options) => e2e::vectors::run(&options),
         Task::Package { dist } => e2e::package::run(&dist),
         Task::Look(options) => look::look(&options).map(|()| true),
+        Task::Previews { dist, all } => previews::update(&dist, all).map(|()| true),
         Task::Bench { names, dist } => {
             names.iter().try_fold(true, |passed, name| Ok(bench::run(name, &dist)? && passed))
         }

@@ -1,9 +1,11 @@
 //! A small web server for one folder, under a path of its own, as any static host would serve it.
 
 use std::collections::{BTreeSet, HashMap};
-use std::io::{BufRead, BufReader, Write};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -35,8 +37,46 @@ struct State {
     stop: AtomicBool,
     off: AtomicBool,
     renewed: AtomicBool,
-    /// Files as they go over the line, if they are packed for it.
-    packed: HashMap<PathBuf, Vec<u8>>,
+    /// Precompressed response bodies.
+    compressed: HashMap<PathBuf, (Encoding, Vec<u8>)>,
+}
+
+/// An HTTP content encoding.
+#[derive(Debug, Clone, Copy)]
+pub enum Encoding {
+    /// gzip at level 9.
+    Gzip,
+    /// Brotli at quality 11. Uses Node's encoder, which spares test builds a large crate.
+    Brotli,
+}
+
+impl Encoding {
+    fn header(self) -> &'static str {
+        match self {
+            Self::Gzip => "Content-Encoding: gzip\r\n",
+            Self::Brotli => "Content-Encoding: br\r\n",
+        }
+    }
+
+    fn compress(self, file: &Path) -> io::Result<Vec<u8>> {
+        let mut input = File::open(file)?;
+        match self {
+            Self::Gzip => {
+                let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+                io::copy(&mut input, &mut encoder)?;
+                encoder.finish()
+            }
+            Self::Brotli => {
+                let script = "process.stdin.pipe(zlib.createBrotliCompress()).pipe(process.stdout)";
+                let output = Command::new("node").args(["-e", script]).stdin(input).output();
+                let output = output.map_err(|error| io::Error::other(format!("node: {error}")))?;
+                if !output.status.success() {
+                    return Err(io::Error::other(String::from_utf8_lossy(&output.stderr)));
+                }
+                Ok(output.stdout)
+            }
+        }
+    }
 }
 
 /// Serves a folder until dropped.
@@ -53,15 +93,16 @@ impl Site {
         Self::start(dist, State::default())
     }
 
-    /// The same with all files packed, as hosts send them: for who counts bytes.
-    pub fn packed(dist: &Path) -> Result<Self, String> {
-        let mut files = HashMap::new();
+    /// Like [`Self::open`], with every file compressed ahead of time.
+    pub fn compressed(dist: &Path, encoding: Encoding) -> Result<Self, String> {
+        let mut compressed = HashMap::new();
         for file in place::files(dist) {
-            let content = std::fs::read(&file);
-            let content = content.map_err(|error| format!("{}: {error}", file.display()))?;
-            files.insert(file, packed(&content)?);
+            let body = encoding.compress(&file);
+            let body =
+                body.map_err(|error| format!("cannot compress {}: {error}", file.display()))?;
+            compressed.insert(file, (encoding, body));
         }
-        Self::start(dist, State { packed: files, ..State::default() })
+        Self::start(dist, State { compressed, ..State::default() })
     }
 
     fn start(dist: &Path, state: State) -> Result<Self, String> {
@@ -139,8 +180,10 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
         None => ("404 Not Found", "text/plain; charset=utf-8", b"not found".as_slice()),
     };
     let mut more = "";
-    if let Some(packed) = found.as_ref().and_then(|(_, file)| state.packed.get(file)) {
-        (body, more) = (packed.as_slice(), "Content-Encoding: gzip\r\n");
+    if let Some((encoding, compressed)) =
+        found.as_ref().and_then(|(_, file)| state.compressed.get(file))
+    {
+        (body, more) = (compressed.as_slice(), encoding.header());
     }
     match fault {
         Some(Fault::Cut) => body = &body[..body.len() / 2],
@@ -160,13 +203,6 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
         std::thread::sleep(LATE);
     }
     drop(begun.and_then(|()| stream.write_all(other)));
-}
-
-/// Bytes as a host sends them.
-fn packed(content: &[u8]) -> Result<Vec<u8>, String> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
-    encoder.write_all(content).map_err(|error| error.to_string())?;
-    encoder.finish().map_err(|error| error.to_string())
 }
 
 /// What may be wrong with a file.

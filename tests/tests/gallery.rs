@@ -67,6 +67,15 @@ fn assert_described(name: &str, session: &Session) {
 }
 
 #[test]
+fn previews_are_up_to_date() {
+    let outdated = harness::previews::outdated().expect("the gallery is readable");
+    assert!(
+        outdated.is_empty(),
+        "run `cargo xtask previews` and commit static/previews; missing or stale: {outdated:?}"
+    );
+}
+
+#[test]
 fn pinned_bugs_are_described() {
     for lab in DIRECTORIES {
         let directory = files::root().join("core/labs").join(lab);

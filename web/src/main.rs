@@ -1,8 +1,9 @@
-//! Entry point of the wasm module.
+//! Entry point of the wasm module, which both the page and its web workers load.
 
 fn main() {
-    // Web workers load the same module for its exports, and have no window.
     if web_sys::window().is_some() {
         shardlab_web::start();
+    } else {
+        shardlab_web::worker::set_panic_hook();
     }
 }

@@ -28,7 +28,8 @@ pub struct Browser {
     pub engine: Engine,
     /// Path of the WebDriver server.
     pub driver: PathBuf,
-    binary: PathBuf,
+    /// Path of the browser.
+    pub binary: PathBuf,
 }
 
 impl Engine {

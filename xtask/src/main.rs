@@ -39,6 +39,12 @@ enum Task {
         #[arg(allow_hyphen_values = true)]
         args: Vec<String>,
     },
+    /// Record the missing and stale gallery previews in `static/previews`.
+    Previews {
+        /// Record all of them, as needed after a change to the stage's markup or to verdict wording.
+        #[arg(long)]
+        all: bool,
+    },
     /// Install the tools for `serve`, `build` and `test` ahead of time.
     Setup {
         /// Also install the tools for `test --full`.
@@ -58,6 +64,7 @@ fn main() -> Result<()> {
         Task::Test(options) => test::run(&options),
         Task::Bench(options) => bench::run(&options),
         Task::Look { args } => task::look(&args),
+        Task::Previews { all } => task::previews(all),
         Task::Setup { full } => task::setup(full),
         Task::PostBuild => post_build::run(&PathBuf::from(std::env::var("TRUNK_STAGING_DIR")?)),
     }

@@ -17,7 +17,9 @@ use crate::shell::{self, cargo, command, root, run, stdout, tool_dir, which};
 pub enum Tool {
     /// Bundles and serves the page.
     Trunk,
-    /// Generates JavaScript bindings and runs wasm tests.
+    /// Runs the browser tests and builds the JavaScript package.
+    WasmPack,
+    /// Generates JavaScript bindings for Trunk and wasm-pack.
     WasmBindgen,
     /// Optimizes release builds.
     WasmOpt,
@@ -53,6 +55,7 @@ impl Tool {
     fn package(self) -> &'static str {
         match self {
             Self::Trunk => "trunk",
+            Self::WasmPack => "wasm-pack",
             Self::WasmBindgen => "wasm-bindgen-cli",
             Self::WasmOpt => "binaryen",
             Self::Geckodriver => "geckodriver",
@@ -62,6 +65,7 @@ impl Tool {
     fn programs(self) -> &'static [&'static str] {
         match self {
             Self::Trunk => &["trunk"],
+            Self::WasmPack => &["wasm-pack"],
             Self::WasmBindgen => &["wasm-bindgen", "wasm-bindgen-test-runner"],
             Self::WasmOpt => &["wasm-opt"],
             Self::Geckodriver => &["geckodriver"],
@@ -71,6 +75,7 @@ impl Tool {
     fn version(self) -> Result<String> {
         Ok(match self {
             Self::Trunk => "0.21.14".to_owned(),
+            Self::WasmPack => "0.14.0".to_owned(),
             Self::WasmOpt => "121".to_owned(),
             Self::Geckodriver => "0.37.1".to_owned(),
             Self::WasmBindgen => {
@@ -103,6 +108,10 @@ impl Tool {
         };
         let (repository, asset) = match self {
             Self::Trunk => ("trunk-rs/trunk", format!("v{version}/trunk-{triple}")),
+            Self::WasmPack => {
+                let triple = triple.replace("-gnu", "-musl");
+                ("wasm-bindgen/wasm-pack", format!("v{version}/wasm-pack-v{version}-{triple}"))
+            }
             Self::WasmBindgen => {
                 ("wasm-bindgen/wasm-bindgen", format!("{version}/wasm-bindgen-{version}-{triple}"))
             }
@@ -144,7 +153,7 @@ impl Tool {
                 return Ok(prefix.join("node_modules/.bin"));
             }
             Self::Trunk => "--locked --no-default-features --features rustls",
-            Self::Geckodriver => "--locked",
+            Self::WasmPack | Self::Geckodriver => "--locked",
             // Not `--locked`: the published lockfile names yanked crates. The default feature is
             // TLS for remote WebDriver servers, which is slow to compile.
             Self::WasmBindgen => "--no-default-features",
@@ -279,6 +288,7 @@ mod tests {
     fn release_urls_use_each_projects_platform_names() {
         for (tool, os, arch, asset) in [
             (Tool::Trunk, "macos", "aarch64", "v1/trunk-aarch64-apple-darwin"),
+            (Tool::WasmPack, "linux", "aarch64", "v1/wasm-pack-v1-aarch64-unknown-linux-musl"),
             (Tool::WasmOpt, "macos", "aarch64", "version_1/binaryen-version_1-arm64-macos"),
             (Tool::WasmOpt, "linux", "aarch64", "version_1/binaryen-version_1-aarch64-linux"),
             (Tool::Geckodriver, "linux", "x86_64", "v1/geckodriver-v1-linux64"),

@@ -1,7 +1,7 @@
 //! How a message is drawn: by what it is for, not by which protocol it belongs to.
 
 /// What a message is for. A protocol says it of each of its messages; a screen has a shape for each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Form {
     /// A client asks for something.
     Ask,

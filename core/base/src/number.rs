@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 
 /// A measured number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Number {
     /// In millionths of its unit.
     pub millionths: i64,
@@ -13,7 +13,7 @@ pub struct Number {
 }
 
 /// How a number reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Reading {
     /// `1,204`
     Count,

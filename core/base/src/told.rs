@@ -3,7 +3,7 @@
 use alloc::string::String;
 
 /// Which lane of the timeline an event belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Lane {
     /// What was done to the world.
     Fault,

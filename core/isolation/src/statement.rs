@@ -90,7 +90,7 @@ impl Filter {
 }
 
 /// What becomes of a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Change {
     /// It is this.
     To(Value),
@@ -110,7 +110,7 @@ impl Change {
 }
 
 /// What to do about a row that somebody else holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum Busy {
     /// Wait until it is free.

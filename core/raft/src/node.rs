@@ -25,7 +25,7 @@ use shardlab_base::{NodeId, Span, Time};
 use smallvec::SmallVec;
 
 /// What a node is at the moment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum Role {
     /// It follows a leader, or waits for one.

@@ -20,7 +20,7 @@ use slot::{Held, Pending, Slot, TraceWriter};
 pub use work::{Load, WorkChange};
 
 /// Whether a node runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum Power {
     /// It runs.

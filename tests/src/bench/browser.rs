@@ -111,19 +111,27 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     Ok(quick & small & line(what, &format!("{more:.0} MB"), "20 MB at most", more <= 20.0))
 }
 
-/// Starts a worker, and keeps what it says.
+/// Starts a worker and defines `run`, which sends a request and collects the timed responses.
 const WORKER: &str = "
     const engine = document.querySelector('link[rel=engine]');
     const { module, worker: script } = engine.dataset;
     const worker = new Worker(script, { type: 'module' });
-    const heard = [];
-    let wake = () => {};
-    worker.onmessage = ({ data }) => { heard.push(data); wake(); };
-    const until = async (done) => {
-        while (!heard.some(done)) await new Promise((go) => (wake = go));
-    };
-    worker.postMessage({ load: { module, wasm: engine.href } });
-    await until((data) => data.ready);";
+    const run = (request, isLast) => new Promise((resolve, reject) => {
+        const responses = [];
+        let previous = performance.now();
+        worker.onmessage = ({ data }) => {
+            if (data.Err) return reject(new Error(data.Err));
+            const now = performance.now();
+            responses.push({ response: data.Ok, took: now - previous });
+            previous = now;
+            if (isLast(data.Ok)) resolve(responses);
+        };
+        worker.postMessage(request);
+    });
+    const isDone = (response) => response === 'Done';
+    worker.postMessage({ module, wasm: engine.href });
+    // An empty job keeps the module's load time out of the measurements.
+    await run({ Sweep: { scenario: '', files: [], seeds: { start: 0, end: 0 } } }, isDone);";
 
 /// A million keys under every strategy, beside the page: what its worker says of itself.
 const SURVEY: &str = "
@@ -131,21 +139,18 @@ const SURVEY: &str = "
     let best = null;
     for (let job = 1; job <= rounds; job += 1) {
         const began = performance.now();
-        worker.postMessage({ job, table: { text, at: 0, files: [] } });
-        await until((data) => data.job === job && (data.end || data.error));
+        const responses = await run({ Compare: { scenario: text, at_micros: 0, files: [] } }, isDone);
         const all = performance.now() - began;
-        const mine = heard.filter((data) => data.job === job);
-        const error = mine.find((data) => data.error);
-        if (error) return { error: error.error };
-        const rows = mine.filter((data) => data.row)
-            .map((data) => [data.row[1], data.took, data.row[2][2]]);
+        const rows = responses.filter(({ response }) => response.Row)
+            .map(({ response: { Row }, took }) => [Row.strategy, took, Row.cells[2]]);
         let [keys, placed] = [0, 0];
-        for (const { prepared, took } of mine.filter((data) => data.prepared)) {
-            const now = Math.min(prepared[2], rows.length);
+        for (const { response, took } of responses) {
+            const now = response.Placing?.finished ?? response.Total;
+            if (now === undefined) break;
             if (now > placed) rows[placed][1] += took; else keys += took;
             placed = now;
         }
-        if (!best || all < best.all) best = { all, keys, rows, told: mine.length };
+        if (!best || all < best.all) best = { all, keys, rows, told: responses.length };
     }
     worker.terminate();
     return best;";
@@ -162,9 +167,6 @@ pub(super) fn survey(dist: &Path) -> Result<bool, String> {
     let found =
         window.run_async(&format!("{WORKER}{SURVEY}"), &[text.into(), SURVEY_ROUNDS.into()])?;
     let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
-    if let Some(error) = found["error"].as_str() {
-        return Err(error.to_owned());
-    }
     println!("survey in Chromium's worker: the same keys; and the lookup is timed");
     println!(
         "  {:<42} {:>13.1} ms",
@@ -201,15 +203,15 @@ const JUDGE: &str = "
         lines.push({ type: 'invoke', f: 'txn', process: at % 10, value: asked }, { type: 'ok', f: 'txn', process: at % 10, value });
     }
     const bytes = new TextEncoder().encode(lines.map((it) => JSON.stringify(it)).join('\\n'));
-    worker.postMessage({ job: 1, trial: { kind: 'elle-append', bytes } });
-    await until((data) => data.story || data.wrong || data.error);
-    return heard.at(-1);";
+    const responses = await run({ History: { format: 'elle-append', bytes } }, (it) => !it.Progress);
+    const { Checked, Invalid } = responses.at(-1).response;
+    return Invalid ?? { took: Checked.elapsed_ms, holds: Checked.story.holds, reason: Checked.story.reason };";
 
 /// Judges 100,000 transactions in the worker of the release page.
 pub(super) fn judge(dist: &Path) -> Result<bool, String> {
     let (_site, window) = release_page(dist)?;
     let found = window.run_async(&format!("{WORKER}{JUDGE}"), &[100_000.into()])?;
-    let took = found["took"].as_f64().filter(|_| found["story"]["holds"] == true);
+    let took = found["took"].as_f64().filter(|_| found["holds"] == true);
     let took = took.ok_or_else(|| format!("a serial history came to: {found:.300}"))?;
     let what = "  100,000 read and judged in the worker";
     Ok(line(what, &format!("{took:.0} ms"), "5000 ms at most", took <= 5_000.0))

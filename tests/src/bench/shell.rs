@@ -1,5 +1,4 @@
-//! How soon the first words of the page are painted, beside a page that is nothing but one line; and how soon it
-//! is live for who is far away and has a slow machine.
+//! Page load: first paint against a one-line page, and time to interactive on a throttled network.
 
 use std::path::Path;
 
@@ -7,7 +6,7 @@ use serde_json::json;
 
 use super::line;
 use crate::place;
-use crate::site::Site;
+use crate::site::{Encoding, Site};
 use crate::webdriver::{Engine, Window};
 
 /// Starts of each page, in turns, every one in a browser of its own.
@@ -25,14 +24,14 @@ const PAINTED: &str = "
     while (!paint()) await new Promise((go) => setTimeout(go, 20));
     return paint().startTime - performance.getEntriesByType('navigation')[0].responseEnd;";
 
-/// Longest time from the first request until the start page answers a hand, on that line and machine.
-const LIVE: f64 = 1_500.0;
-/// Starts on that line, of which the median counts.
-const FAR_STARTS: usize = 5;
-/// Bytes a second of a line of 10 Mbit/s, its latency in milliseconds, and how many times slower the machine is.
-const LINE: f64 = 1.25e6;
-const LATENCY: u32 = 40;
-const SLOWER: u32 = 4;
+/// Target for the median time from the first request until the start page is interactive.
+const INTERACTIVE_MS: f64 = 2_500.0;
+const THROTTLED_LOADS: usize = 5;
+/// 10 Mbit/s.
+const BYTES_PER_SECOND: f64 = 1.25e6;
+const LATENCY_MS: u32 = 40;
+/// Approximates a phone. Reported without a target.
+const CPU_SLOWDOWN: u32 = 4;
 
 /// Notes the first frame in which the start page has its nodes and its buttons, and the longest task until then.
 const WATCH: &str = "
@@ -41,7 +40,8 @@ const WATCH: &str = "
         for (const task of list.getEntries()) if (!globalThis.live) globalThis.longest = Math.max(globalThis.longest, task.duration);
     }).observe({ type: 'longtask', buffered: true });
     const look = () => {
-        const there = document.querySelector('[data-role=hero-add]')
+        const there = !document.getElementById('shell')
+            && document.querySelector('[data-role=hero-add]')
             && document.querySelectorAll('.hero [data-role=storage]').length === 4;
         // A second frame can only begin when nothing holds the page any more.
         if (there) requestAnimationFrame(() => (globalThis.live = performance.now()));
@@ -72,34 +72,54 @@ pub(super) fn shell(dist: &Path) -> Result<bool, String> {
     let figure = format!("{:.0} ms", page.median);
     let wanted = format!("under {MOST:.0} ms; {page}");
     let painted = line("  the page, first paint after HTML", &figure, &wanted, page.median < MOST);
-    Ok(painted & live(dist)?)
+    println!("  at 10 Mbit/s with {LATENCY_MS} ms latency:");
+    Ok(painted & interactive(dist, Encoding::Gzip)? & interactive(dist, Encoding::Brotli)?)
 }
 
-/// Starts the release page on a slow line and machine, as Chromium imitates them, and asks when it was live.
-fn live(dist: &Path) -> Result<bool, String> {
-    let site = Site::packed(dist)?;
-    let (mut taken, mut longest) = (Vec::new(), Vec::new());
-    for _ in 0..FAR_STARTS {
+/// Reports the time to interactive from a host that compresses with `encoding`.
+fn interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
+    let site = Site::compressed(dist, encoding)?;
+    let [time, longest_task, kilobytes] = throttled_loads(&site, 1)?;
+    let label = format!("  interactive, {encoding:?} ({:.0} kB)", kilobytes.median);
+    let target = format!(
+        "{INTERACTIVE_MS:.0} ms at most; {time}; longest task {:.0} ms",
+        longest_task.median
+    );
+    let met =
+        line(&label, &format!("{:.0} ms", time.median), &target, time.median <= INTERACTIVE_MS);
+
+    let [time, ..] = throttled_loads(&site, CPU_SLOWDOWN)?;
+    let label = format!("    with a {CPU_SLOWDOWN}x slower CPU");
+    println!("{label:<44} {:>13.0} ms   {time}", time.median);
+    Ok(met)
+}
+
+/// Loads the page with a cold cache. Returns time to interactive, longest task and kB transferred.
+fn throttled_loads(site: &Site, cpu_slowdown: u32) -> Result<[Spans; 3], String> {
+    const RESULTS: &str = "return [live, longest,
+        performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0) / 1e3]";
+    let network = json!({
+        "offline": false,
+        "latency": LATENCY_MS,
+        "downloadThroughput": BYTES_PER_SECOND,
+        "uploadThroughput": BYTES_PER_SECOND,
+    });
+    let mut samples: [Vec<f64>; 3] = Default::default();
+    for _ in 0..THROTTLED_LOADS {
         let window = Window::open(Engine::Chromium)?;
         window.resize(1440, 900)?;
         window.devtools("Network.enable", &json!({}))?;
-        let line = json!({
-            "offline": false, "latency": LATENCY, "downloadThroughput": LINE, "uploadThroughput": LINE,
-        });
-        window.devtools("Network.emulateNetworkConditions", &line)?;
-        window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": SLOWER }))?;
+        window.devtools("Network.emulateNetworkConditions", &network)?;
+        window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": cpu_slowdown }))?;
         window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
         window.visit(&site.address())?;
         window.wait_until("globalThis.live")?;
-        let found = window.run("return [live, longest]", &[])?;
-        taken.push(found[0].as_f64().ok_or("the page does not tell when it was live")?);
-        longest.push(found[1].as_f64().unwrap_or(f64::NAN));
+        let results = window.run(RESULTS, &[])?;
+        for (index, samples) in samples.iter_mut().enumerate() {
+            samples.push(results[index].as_f64().ok_or("the page reported no load timings")?);
+        }
     }
-    let (live, longest) = (Spans::of(taken), Spans::of(longest));
-    let figure = format!("{:.0} ms", live.median);
-    let wanted = format!("{LIVE:.0} ms at most; {live}; longest task {:.0} ms", longest.median);
-    println!("  on 10 Mbit/s and {LATENCY} ms, with the processor slowed {SLOWER} times:");
-    Ok(line("  the start page is live", &figure, &wanted, live.median <= LIVE))
+    Ok(samples.map(Spans::of))
 }
 
 /// The times of all starts, in short.

@@ -25,15 +25,19 @@ traffic  c: 5000/s, 80% get 20% put
 const WATCH: &str = "
     window.frames_taken = []; window.frames_at = [];
     const ask = window.requestAnimationFrame.bind(window);
-    window.requestAnimationFrame = (call) => ask((at) => {
-        const began = performance.now();
-        call(at);
-        const took = performance.now() - began;
+    const record = (at, took) => {
         const last = window.frames_at.length - 1;
         // Several callbacks of one frame count together.
         if (window.frames_at[last] === at) window.frames_taken[last] += took;
         else { window.frames_at.push(at); window.frames_taken.push(took); }
-    });";
+    };
+    window.requestAnimationFrame = (call) => {
+        let began;
+        const id = ask((at) => { began = performance.now(); call(at); });
+        // Leptos renders in microtasks, which run between the two callbacks.
+        ask((at) => began && record(at, performance.now() - began));
+        return id;
+    };";
 
 /// Frames of six seconds: their rate, how long they took (median, p99, longest), and in the sparsest
 /// of them what is on the stage. The canvas of the crowd says itself how many dots it has painted.

@@ -24,11 +24,22 @@ pub(super) fn card_opens(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.open("")?;
     visit.window.find(".card")?;
     visit.window.run("document.querySelector('.card').scrollIntoView({ block: 'center' })", &[])?;
-    visit.window.find(".card [data-role='storage']")?;
+    visit.window.find(".card .card-measured strong")?;
+    // Nodes are positioned by inline styles, which must survive the Content-Security-Policy.
+    visit.window.wait_until(
+        "getComputedStyle(document.querySelector('.card .node')).transform !== 'none'",
+    )?;
     visit.window.click(".card-link")?;
     Lab(visit).await_open()?;
     visit.window.back()?;
     visit.window.find(".card").map(drop)
+}
+
+pub(super) fn cards_work_without_previews(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.open_bad("gone", "json", "")?;
+    visit.window.find(".previews-failed")?;
+    visit.window.click(".card-link")?;
+    Lab(visit).await_open()
 }
 
 pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {

@@ -127,7 +127,9 @@ pub(super) fn starts_without_a_connection(visit: &mut Visit<'_>) -> Result<(), S
     let offline = visit.window.visit(&format!("{}?x#{link}", visit.address)).and_then(|()| {
         let lab = Lab(visit);
         lab.await_open()?;
-        lab.until_text_has("Four nodes")
+        lab.until_text_has("Four nodes")?;
+        lab.0.window.click(".wordmark")?;
+        lab.0.window.find(".card-measured strong").map(drop)
     });
     // Another build comes with the next visit, whole.
     visit.window.run_async(ask, &[renew.into()])?;

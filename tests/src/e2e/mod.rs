@@ -38,6 +38,7 @@ const TIMED: &str = "who asks for less motion sees steps";
 /// Flows that `cargo xtask test` runs in Chromium.
 const MAIN_FLOWS: &[Flow] = &[
     ("the page starts in a folder of a host", shell::starts),
+    ("the static start page matches the mounted one", shell::static_page_matches_the_mounted_one),
     ("the start page runs and its buttons work", gallery::hero_works),
     ("a card of the gallery opens in the lab and back", gallery::card_opens),
     ("every lab opens and plays", host::every_lab_plays),
@@ -62,6 +63,8 @@ const MAIN_FLOWS: &[Flow] = &[
 const OTHER_FLOWS: &[Flow] = &[
     ("the page starts each time", host::starts_each_time),
     ("an engine that does not come is told in words", shell::tells_when_its_engine_stays_away),
+    ("links of the static start page work while loading", shell::links_work_while_loading),
+    ("gallery cards work without previews", gallery::cards_work_without_previews),
     ("themes of the gallery are gone to, and the judge is found", gallery::themes_lead_on),
     ("the gallery is searched, and a path leads on", choose::is_led),
     ("a table of one's own gets its shard key", choose::chooses_a_key),

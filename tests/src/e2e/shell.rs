@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use serde_json::Value;
+
 use super::{Visit, ensure};
 
 pub(super) fn starts(visit: &mut Visit<'_>) -> Result<(), String> {
@@ -17,6 +19,44 @@ pub(super) fn starts(visit: &mut Visit<'_>) -> Result<(), String> {
     ensure(visit.window.draws(Duration::from_secs(5)), "no frame is drawn")?;
     visit.window.run("window.requestAnimationFrame = () => 0", &[])?;
     ensure(!visit.window.draws(Duration::from_millis(300)), "a frame was drawn that was not")
+}
+
+/// Returns the texts, links and positions that the static and the mounted start page share.
+const LANDMARKS: &str = "
+    const all = selector => [...document.querySelectorAll(selector)]
+        .filter(element => element.getBoundingClientRect().width > 0);
+    const content = all('.header a, h1, .hero-claim, .hero-asked a, .hero .node-name')
+        .map(element => [element.textContent.trim(), element.getAttribute('href')]);
+    const fixed = all('.header a, h1, .hero-claim, .hero-stage');
+    const positions = fixed.map(element => element.getBoundingClientRect()).flatMap(box => [box.x, box.y]);
+    return { content, positions }";
+
+pub(super) fn static_page_matches_the_mounted_one(visit: &mut Visit<'_>) -> Result<(), String> {
+    const MAX_SHIFT_PX: f64 = 3.0;
+    for width in [390, 1440] {
+        visit.window.resize(width, 900)?;
+        visit.open_bad("gone", "wasm", "")?;
+        let before = visit.window.run(LANDMARKS, &[])?;
+        visit.open("")?;
+        visit.window.find(".hero [data-role=storage]")?;
+        let after = visit.window.run(LANDMARKS, &[])?;
+        let [old, new] = [&before, &after].map(|page| {
+            page["positions"].as_array().into_iter().flatten().filter_map(Value::as_f64)
+        });
+        let in_place = old.zip(new).all(|(old, new)| (old - new).abs() <= MAX_SHIFT_PX);
+        ensure(
+            in_place && before["content"] == after["content"],
+            format!("at width {width}, index.html shows\n{before}\nbut the app shows\n{after}"),
+        )?;
+    }
+    Ok(())
+}
+
+pub(super) fn links_work_while_loading(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.open_bad("stalled", "wasm", "")?;
+    visit.window.click("#shell .header-tools a")?;
+    visit.is_said("No data received")?;
+    visit.window.find(".choose").map(drop)
 }
 
 pub(super) fn tells_when_its_engine_stays_away(visit: &mut Visit<'_>) -> Result<(), String> {

@@ -1,6 +1,6 @@
 //! The engine as a JavaScript package: a text goes in, a report comes out.
 //!
-//! The page exports the same functions, so that its worker and its tests use them too. `js/` has what makes a
+//! The page exports the same functions, so that its tests use them too. `js/` has what makes a
 //! package of them: the entries, the types, and what is told to its readers.
 
 pub mod report;
@@ -8,9 +8,7 @@ pub mod report;
 use js_sys::{RangeError, TypeError};
 use serde::Serialize;
 use shardlab::LABS;
-use shardlab::session::source::Files;
 use shardlab::session::{Session, with_seed};
-use std::rc::Rc;
 use wasm_bindgen::prelude::*;
 
 use report::{Parsed, Report, SeedReport};
@@ -20,10 +18,7 @@ const SEEDS_MAX: u32 = 100_000;
 
 /// A session that knows its whole run.
 fn complete(text: &str) -> Session {
-    to_its_end(Session::open(LABS, text))
-}
-
-fn to_its_end(mut session: Session) -> Session {
+    let mut session = Session::open(LABS, text);
     session.run_through();
     session
 }
@@ -68,19 +63,6 @@ pub fn parse(text: &JsValue) -> Result<JsValue, JsValue> {
 /// When it is no text or no range of seeds, or the reports cannot be given to JavaScript.
 #[wasm_bindgen]
 pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
-    sweep_with(text, from, to, &Rc::default())
-}
-
-/// The same of a text that reads keys from files.
-///
-/// # Errors
-/// As of [`sweep`].
-pub fn sweep_with(
-    text: &JsValue,
-    from: f64,
-    to: f64,
-    files: &Rc<Files>,
-) -> Result<JsValue, JsValue> {
     let text = words(text)?;
     let is_seed =
         |number: f64| number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
@@ -90,12 +72,7 @@ pub fn sweep_with(
         return Err(RangeError::new(&told).into());
     }
     let reports: Vec<SeedReport> = (from as u64..to as u64)
-        .map(|seed| {
-            SeedReport::of(
-                seed,
-                &to_its_end(Session::open_with(LABS, &with_seed(&text, seed), files.clone())),
-            )
-        })
+        .map(|seed| SeedReport::of(seed, &complete(&with_seed(&text, seed))))
         .collect();
     to_js(&reports)
 }

@@ -63,12 +63,18 @@ pub struct Report {
 #[derive(Clone, Debug, Serialize)]
 pub struct SeedReport {
     seed: u64,
-    holds: bool,
-    failed: Vec<String>,
-    broken: Vec<String>,
-    undecided: u32,
-    untested: Vec<String>,
-    truncated: Option<String>,
+    /// Whether every expectation held.
+    pub holds: bool,
+    /// The failed expectations, each with the measured value.
+    pub failed: Vec<String>,
+    /// The failed expectations as written in the scenario.
+    pub broken: Vec<String>,
+    /// The number of undecided expectations.
+    pub undecided: u32,
+    /// Expectations about invariants that the run never exercised.
+    pub untested: Vec<String>,
+    /// The reason why the run stopped early.
+    pub truncated: Option<String>,
     diagnostics: Vec<Diagnostic>,
     hash: String,
 }

@@ -51,9 +51,9 @@ enum Benchmark {
     /// Queries on a million rows against SQLite (CPU time, median of nine); TPC-H against DuckDB
     /// and the sqllogictest corpus, if available.
     Sql,
-    /// Browser only: frame rate and longest task, with up to 1,000 nodes or messages.
+    /// Browser only: frame rate with 50 nodes and 1,000 messages; longest task with 1,000 nodes.
     Stage,
-    /// Browser only: first paint, and time to interactive at 10 Mbit/s with a 4x slower CPU.
+    /// Browser only: first paint, and time to interactive at 10 Mbit/s with gzip and Brotli (needs Node).
     Shell,
 }
 

@@ -1,4 +1,4 @@
-//! Builds the page with Trunk, and the JavaScript package with wasm-bindgen.
+//! Builds the page with Trunk, and the JavaScript package with wasm-pack.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -9,12 +9,12 @@ use anyhow::{Context, Result, ensure};
 use xtask::shell::{self, cargo, command, root, run, target_dir};
 use xtask::tools::{self, Tool};
 
+use super::WASM_TARGET;
 use super::post_build::replace_once;
-use super::{WASM_TARGET, WEB_PACKAGES};
 
 const DEFAULT_PORT: u16 = 8080;
 
-pub(super) fn install_wasm_tools() -> Result<()> {
+fn install_wasm_tools() -> Result<()> {
     tools::install_target(WASM_TARGET)?;
     Tool::WasmBindgen.install()
 }
@@ -30,6 +30,15 @@ fn trunk(subcommand: &str, dist: &Path) -> Result<Command> {
         trunk.env("NO_COLOR", "true");
     }
     Ok(trunk)
+}
+
+/// A wasm-pack command; `args` is split at whitespace.
+pub(super) fn wasm_pack(args: &str) -> Result<Command> {
+    install_wasm_tools()?;
+    Tool::WasmPack.install()?;
+    let mut wasm_pack = command("wasm-pack");
+    wasm_pack.args(args.split_whitespace());
+    Ok(wasm_pack)
 }
 
 pub(crate) fn serve(port: Option<u16>) -> Result<()> {
@@ -67,17 +76,16 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
 
 /// Builds the JavaScript package and returns its directory.
 pub(crate) fn package() -> Result<PathBuf> {
-    install_wasm_tools()?;
     Tool::WasmOpt.install()?;
-    let mut build = cargo(&format!("build {WEB_PACKAGES} --lib --profile wasm-release --target"));
-    run(remap_paths(build.arg(WASM_TARGET)))?;
-
     let dist = root().join("dist-package");
-    // The package has hand-written types and entry points, which locate the wasm file.
-    let mut bind = wasm_bindgen("wasm-release/shardlab_js.wasm", &dist)?;
-    run(bind.args(["--omit-default-module-path", "--out-name", "glue"]))?;
-    run(command("wasm-opt").args(["-Oz", "glue_bg.wasm", "-o", "engine.wasm"]).current_dir(&dist))?;
-    fs::remove_file(dist.join("glue_bg.wasm"))?;
+    shell::recreate_dir(&dist)?;
+    let mut build = wasm_pack("build web/package --target web --profile wasm-release")?;
+    // web/package/js has the manifest, precise types, and entry points for Node and browsers.
+    build.args(["--no-pack", "--no-typescript", "--out-name", "glue", "--out-dir"]).arg(&dist);
+    run(remap_paths(&mut build))?;
+    fs::rename(dist.join("glue_bg.wasm"), dist.join("engine.wasm"))?;
+    // wasm-pack's .gitignore would make `npm pack` omit every file.
+    fs::remove_file(dist.join(".gitignore"))?;
 
     let licenses = ["LICENSE-MIT", "LICENSE-APACHE"].map(|name| root().join(name));
     for file in shell::files(&root().join("web/package/js"))?.iter().chain(&licenses) {
@@ -93,18 +101,14 @@ pub(crate) fn package() -> Result<PathBuf> {
 /// Builds the module that checks test vectors and histories in a browser.
 pub(super) fn oracle() -> Result<PathBuf> {
     install_wasm_tools()?;
-    run(cargo(&format!("build {WEB_PACKAGES} -p oracle --lib --target")).arg(WASM_TARGET))?;
+    // Selecting the page too makes Cargo resolve the same features and reuse its build.
+    run(cargo("build -p shardlab-web -p oracle --lib --target").arg(WASM_TARGET))?;
     let dist = target_dir().join("xtask/oracle");
-    run(&mut wasm_bindgen("debug/oracle.wasm", &dist)?)?;
-    Ok(dist)
-}
-
-fn wasm_bindgen(artifact: &str, out_dir: &Path) -> Result<Command> {
-    shell::recreate_dir(out_dir)?;
+    shell::recreate_dir(&dist)?;
     let mut bind = command("wasm-bindgen");
-    bind.arg(target_dir().join(WASM_TARGET).join(artifact));
-    bind.args(["--target", "web", "--no-typescript", "--out-dir"]).arg(out_dir);
-    Ok(bind)
+    bind.arg(target_dir().join(WASM_TARGET).join("debug/oracle.wasm"));
+    run(bind.args(["--target", "web", "--no-typescript", "--out-dir"]).arg(&dist))?;
+    Ok(dist)
 }
 
 /// Cargo's directory of dependency sources, if a compiler flag can name it.

@@ -16,8 +16,6 @@ use xtask::tools::{self, NpmPackage, Tool};
 const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// This target has no `std`, so any dependency on it fails to compile.
 const NO_STD_TARGET: &str = "wasm32v1-none";
-/// Always selected together, so that Cargo resolves the page's features and reuses its build.
-const WEB_PACKAGES: &str = "-p shardlab-web -p shardlab-js -p shardlab-view";
 
 /// Builds `harness`, the binary in `tests/` for tasks that need the engine.
 fn harness(subcommand: &str) -> Result<Command> {
@@ -46,9 +44,16 @@ pub(crate) fn look(args: &[String]) -> Result<()> {
     run(look.args(args))
 }
 
+pub(crate) fn previews(all: bool) -> Result<()> {
+    Engine::Chromium.install()?;
+    run(harness("previews")?.arg(build::dev_page()?).args(all.then_some("--all")))
+}
+
 pub(crate) fn setup(full: bool) -> Result<()> {
     [WASM_TARGET, NO_STD_TARGET].into_iter().try_for_each(tools::install_target)?;
-    [Tool::Trunk, Tool::WasmBindgen, Tool::WasmOpt].into_iter().try_for_each(Tool::install)?;
+    for tool in [Tool::Trunk, Tool::WasmPack, Tool::WasmBindgen, Tool::WasmOpt] {
+        tool.install()?;
+    }
     Engine::Chromium.install()?;
     let mut missing = vec![NpmPackage::AXE.install().err()];
     if full {
@@ -58,6 +63,9 @@ pub(crate) fn setup(full: bool) -> Result<()> {
     for error in missing.into_iter().flatten() {
         eprintln!("warning: some tests will be skipped: {error:#}");
     }
-    println!("To run `trunk` directly, add {} to PATH.", tool_dir().join("bin").display());
+    println!(
+        "To run `trunk` or `wasm-pack` directly, add {} to PATH.",
+        tool_dir().join("bin").display()
+    );
     Ok(())
 }

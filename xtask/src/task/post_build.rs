@@ -1,5 +1,6 @@
 //! Trunk's post-build hook. Adds everything that depends on the built files: the download size
-//! for the progress bar, the Content-Security-Policy and the service worker's file list.
+//! for the progress bar, the Content-Security-Policy and the service worker's file list. Also
+//! adds the files that the module loads: the web worker and the gallery previews.
 
 use std::fs;
 use std::path::Path;
@@ -19,6 +20,9 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     let worker = shell::read(&root().join("static/worker.js"))?;
     let worker_url = format!("./worker-{}.js", short_hash(&worker));
     shell::write(&dist.join(&worker_url), worker)?;
+    let previews = bundle_previews()?;
+    let previews_url = format!("./previews-{}.json", short_hash(&previews));
+    shell::write(&dist.join(&previews_url), previews)?;
 
     let (mut urls, mut wasm_bytes, mut fingerprint) = (Vec::new(), 0, html.clone());
     for file in shell::files(dist)?.iter().filter(|file| **file != index) {
@@ -33,8 +37,9 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     let build = short_hash(fingerprint);
 
     let link = r#"<link rel="engine""#;
-    let data =
-        format!(r#"data-bytes="{wasm_bytes}" data-worker="{worker_url}" data-build="{build}""#);
+    let data = format!(
+        r#"data-bytes="{wasm_bytes}" data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build}""#
+    );
     let html = replace_once(&html, link, &format!("{link} {data}"))?;
     let meta =
         format!(r#"<meta http-equiv="Content-Security-Policy" content="{}" />"#, policy(&html));
@@ -43,6 +48,17 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     let constants = format!("const BUILD = \"{build}\";\nconst FILES = {};\n", json!(urls));
     let service_worker = shell::read(&root().join("static/offline.js"))?;
     shell::write(&dist.join("offline.js"), constants + &service_worker)
+}
+
+/// Joins the per-lab JSON Lines files into one JSON array.
+fn bundle_previews() -> Result<String> {
+    let mut records = Vec::new();
+    for file in shell::files(&root().join("static/previews"))? {
+        if file.extension().is_some_and(|extension| extension == "jsonl") {
+            records.extend(shell::read(&file)?.lines().map(str::to_owned));
+        }
+    }
+    Ok(format!("[{}]", records.join(",")))
 }
 
 /// Allows only same-origin files and the page's own inline scripts and styles.

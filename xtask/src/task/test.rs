@@ -8,10 +8,10 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use xtask::browser::{Browser, Engine};
-use xtask::shell::{self, cargo, target_dir};
+use xtask::shell::{self, cargo, root, target_dir};
 use xtask::tools;
 
-use super::{NO_STD_TARGET, WASM_TARGET, WEB_PACKAGES, build, harness, value_name};
+use super::{NO_STD_TARGET, WASM_TARGET, build, harness, value_name};
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -44,7 +44,7 @@ enum Part {
     NoStd,
     /// Native tests of the whole workspace.
     Native,
-    /// wasm-bindgen tests in a browser.
+    /// `wasm-pack test` in a headless browser.
     Wasm,
     /// End-to-end flows through the page.
     E2e,
@@ -132,7 +132,7 @@ impl Runner<'_> {
         clippy("--workspace --all-targets".to_owned())?;
         if self.options.full {
             tools::install_target(WASM_TARGET)?;
-            clippy(format!("{WEB_PACKAGES} --all-targets --target {WASM_TARGET}"))?;
+            clippy(format!("-p shardlab-web --all-targets --target {WASM_TARGET}"))?;
             shell::run(&mut cargo("check --locked --manifest-path tests/peers/Cargo.toml"))?;
         }
         Ok(())
@@ -147,24 +147,25 @@ impl Runner<'_> {
     }
 
     fn wasm(&mut self) -> Result<()> {
-        build::install_wasm_tools()?;
         let mut result = Ok(());
         for browser in self.browsers()? {
-            let driver_variable = match browser.engine {
-                Engine::Chromium => "CHROMEDRIVER",
-                Engine::Firefox => "GECKODRIVER",
-                // wasm-bindgen-test-runner cannot drive WebKitGTK.
+            let (flags, options) = match browser.engine {
+                Engine::Chromium => ("--chrome --chromedriver", "goog:chromeOptions"),
+                Engine::Firefox => ("--firefox --geckodriver", "moz:firefoxOptions"),
+                // wasm-pack cannot drive WebKitGTK.
                 Engine::WebKit => continue,
             };
-            let capabilities = target_dir().join("xtask/webdriver.json");
-            shell::write(&capabilities, browser.capabilities().to_string())?;
-            let mut test = cargo(&format!("test {WEB_PACKAGES} --test * --no-fail-fast"));
-            test.args(["--target", WASM_TARGET])
-                .env_remove("GECKODRIVER")
-                .env(driver_variable, &browser.driver)
-                .env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", capabilities)
-                .env("WASM_BINDGEN_USE_BROWSER", "1")
-                .env("WASM_BINDGEN_TEST_TIMEOUT", "600");
+            // The driver would not find a browser in the tool cache or in CHROME_BIN.
+            let mut capabilities: serde_json::Value =
+                shell::read(&root().join("web/webdriver.json"))?.parse()?;
+            capabilities[options]["binary"] = browser.binary.to_string_lossy().into();
+            let file = target_dir().join("xtask/webdriver.json");
+            shell::write(&file, capabilities.to_string())?;
+
+            let mut test = build::wasm_pack(&format!("test --headless {flags}"))?;
+            test.arg(&browser.driver).arg("web").env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", file);
+            // An inherited GECKODRIVER would take precedence over `--chrome`.
+            test.env_remove("GECKODRIVER");
             result = result.and(self.run_tests(&mut test));
         }
         result

@@ -63,7 +63,7 @@ pub struct Hop {
 }
 
 /// How one transaction depends on another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Dependence {
     /// It has replaced what the other one wrote.
     Replaced,
@@ -78,7 +78,7 @@ pub enum Dependence {
 }
 
 /// One dependency: the second transaction comes after the first one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Link {
     /// The place of the first one.
     pub from: u32,

@@ -11,6 +11,7 @@ use super::{Process, tell};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::many;
 use shardlab_base::{NodeId, NodeTable, Span};
 use shardlab_runtime::lab::View;
@@ -64,7 +65,7 @@ pub fn on_disk(config: &Config, Disk { books, log }: &Disk) -> Option<String> {
 }
 
 /// Accounts on several shards, at a moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BankFact {
     /// Its name in the text.
     pub name: String,
@@ -91,7 +92,7 @@ pub struct BankFact {
 }
 
 /// A node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeFact {
     /// Its name.
     pub name: String,
@@ -102,7 +103,7 @@ pub struct NodeFact {
 }
 
 /// A shard.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardFact {
     /// Its node, or its replicas.
     pub nodes: Vec<NodeFact>,
@@ -113,7 +114,7 @@ pub struct ShardFact {
 }
 
 /// An account.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AccountFact {
     /// Its number, from 1.
     pub number: u32,

@@ -64,6 +64,7 @@ pub mod snapshot;
 pub mod spec;
 pub mod tell;
 mod two_phase;
+pub mod view_model;
 pub mod waiting;
 pub mod words;
 

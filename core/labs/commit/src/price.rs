@@ -4,6 +4,7 @@ use super::Process;
 use super::ledger::Ledger;
 use super::spec::{Protocol, Spec};
 use alloc::string::String;
+use serde::Serialize;
 use shardlab_base::Span;
 use shardlab_base::number::{Number, part};
 use shardlab_runtime::lab::View;
@@ -18,7 +19,7 @@ pub const SPANNER: [(u32, [u64; 2]); 5] = [
 ];
 
 /// The price in one bank.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Price {
     /// Its name, or that of its protocol.
     pub name: String,

@@ -7,10 +7,11 @@ use super::tell;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::{NodeId, NodeTable, Span, Time};
 
 /// How a transfer stands for its client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum State {
     /// It is on its way.
     Open,
@@ -23,7 +24,7 @@ pub enum State {
 }
 
 /// A transfer, from when it was wanted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TransferFact {
     /// Its name.
     pub name: String,
@@ -42,7 +43,7 @@ pub struct TransferFact {
 }
 
 /// What a shard did for a transfer.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LaneFact {
     /// The name of the node.
     pub name: String,

@@ -4,9 +4,10 @@ use super::Process;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
 use shardlab_base::number::many;
-use shardlab_base::{NodeId, NodeTable};
 use shardlab_runtime::lab::View;
 
 /// What a machine says about itself: labels with their values.
@@ -35,7 +36,7 @@ pub fn on_disk(
 }
 
 /// Nodes that make ids of one kind, and the index that the ids are put into.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct IdsFact {
     /// Their name in the text.
     pub name: String,
@@ -53,8 +54,8 @@ pub struct IdsFact {
     pub refused: u64,
     /// Asks that had to wait.
     pub waits: u64,
-    /// The last ids of each node, as they are written.
-    pub last: Vec<(NodeId, String)>,
+    /// Each node's name and its most recent ID.
+    pub last: Vec<(String, String)>,
     /// How many entries a page of the index holds.
     pub page: u32,
     /// How full the leaves of the index are from first to last, in thousandths: evenly picked, at most
@@ -79,7 +80,7 @@ pub fn makers(view: View<'_, Process>) -> Option<IdsFact> {
     let last = site.nodes().filter_map(|node| {
         let maker = site.machine(node)?;
         let (_, _, id) = maker.given();
-        Some((node, maker.kind().text(id?)))
+        Some((site.table().name(node), maker.kind().text(id?)))
     });
     let leaf_count = ids.leaves.leaves();
     let step = (leaf_count as usize).div_ceil(LEAVES_MAX).max(1);

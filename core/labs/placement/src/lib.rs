@@ -16,6 +16,7 @@ pub mod screen;
 pub mod spec;
 pub mod survey;
 pub mod tell;
+pub mod view_model;
 pub mod words;
 
 pub use message::{Message, Note, Request, Timer, Write};

@@ -7,6 +7,7 @@ use super::survey::Survey;
 use super::tell::change_text;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::NodeId;
 use shardlab_base::hash::{Family, Fold};
 use shardlab_base::number::{Number, Reading};
@@ -17,7 +18,7 @@ use shardlab_placement::{Placed, Placement};
 use shardlab_runtime::lab::Site;
 
 /// A node of a survey.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HoldingFact {
     /// Its name.
     pub name: String,
@@ -32,7 +33,7 @@ pub struct HoldingFact {
 }
 
 /// A range of keys.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RangeFact {
     /// The first key that belongs to it.
     pub start: String,
@@ -43,7 +44,7 @@ pub struct RangeFact {
 }
 
 /// A key on paper.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DotFact {
     /// Its text.
     pub key: String,
@@ -56,7 +57,7 @@ pub struct DotFact {
 }
 
 /// A survey at a moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SurveyFact {
     /// The name of the cluster in the text.
     pub name: String,
@@ -97,7 +98,7 @@ pub struct SurveyFact {
 }
 
 /// One row of the table of all surveys.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RowFact {
     /// The name of the survey.
     pub name: String,

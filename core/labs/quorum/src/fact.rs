@@ -8,6 +8,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::many;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_quorum::{Context, Tree};
@@ -62,7 +63,7 @@ pub fn signs(process: &Process) -> Vec<String> {
 }
 
 /// What one node has of a key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CopyFact {
     /// The node.
     pub node: NodeId,
@@ -81,7 +82,7 @@ pub struct CopyFact {
 }
 
 /// A key on all nodes of a store: its homes first, in the order of the preference list.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KeyCopies {
     /// The key.
     pub key: String,
@@ -94,7 +95,7 @@ pub struct KeyCopies {
 }
 
 /// Hints that one node keeps for another.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HintFact {
     /// Who keeps them.
     pub keeper: NodeId,
@@ -105,7 +106,7 @@ pub struct HintFact {
 }
 
 /// Two nodes whose hash trees of what they share differ.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TreeFact {
     /// One of them.
     pub one: String,

@@ -47,6 +47,7 @@ pub mod reach;
 pub mod record;
 pub mod spec;
 pub mod tell;
+pub mod view_model;
 pub mod words;
 
 pub use machine::{Config, Durable, Process};

@@ -7,6 +7,7 @@ use super::{Config, Process};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::many;
 use shardlab_base::text::direction::isolated;
 use shardlab_base::{NodeId, NodeTable, Role, Span, Time};
@@ -55,7 +56,7 @@ pub fn waits(site: Site<'_, Process>, wish: &Wish) -> Option<String> {
 }
 
 /// One replica of a store.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ReplicaFact {
     /// Its number in this run.
     pub id: NodeId,
@@ -148,7 +149,7 @@ impl ReplicaFact {
 }
 
 /// How a replica belongs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Belongs {
     /// It votes.
     Voter,
@@ -162,7 +163,7 @@ pub enum Belongs {
 pub const CELLS_MAX: usize = 64;
 
 /// The kinds of entries in a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum EntryKind {
     /// An operation of a client.
     Command,
@@ -173,7 +174,7 @@ pub enum EntryKind {
 }
 
 /// One entry of a log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CellFact {
     /// Its place.
     pub index: u64,
@@ -188,7 +189,7 @@ pub struct CellFact {
 }
 
 /// What a leader knows of another node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ProgressFact {
     /// Which.
     pub node: NodeId,
@@ -205,7 +206,7 @@ pub struct ProgressFact {
 }
 
 /// A client of a replicated store.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClientFact {
     /// Its number in this run.
     pub id: NodeId,
@@ -223,20 +224,6 @@ pub fn clients(site: Site<'_, Process>) -> impl Iterator<Item = ClientFact> {
         }
         Process::Replica(_) => None,
     })
-}
-
-/// All replicas of several stores, in the order of their numbers.
-pub fn all<'w>(sites: impl Iterator<Item = Site<'w, Process>>) -> Vec<ReplicaFact> {
-    let mut all: Vec<ReplicaFact> = sites.flat_map(replicas).collect();
-    all.sort_by_key(|it| it.id);
-    all
-}
-
-/// All clients of several stores, in the order of their numbers.
-pub fn all_clients<'w>(sites: impl Iterator<Item = Site<'w, Process>>) -> Vec<ClientFact> {
-    let mut all: Vec<ClientFact> = sites.flat_map(clients).collect();
-    all.sort_by_key(|it| it.id);
-    all
 }
 
 /// All replicas of a store, also those that are down.

@@ -24,6 +24,7 @@ pub mod spec;
 pub mod stale;
 pub mod story;
 pub mod tell;
+pub mod view_model;
 pub mod words;
 
 pub use machine::{Config, Process};

@@ -44,6 +44,7 @@ mod scan;
 pub mod spec;
 pub mod storage;
 pub mod tell;
+pub mod view_model;
 pub mod words;
 
 pub use machine::{Config, Disk, Durable, Process};

@@ -10,6 +10,7 @@ use super::{Config, Process, Shards};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::many;
 use shardlab_base::{NodeId, NodeTable, Role as NodeRole, Span, Time};
 use shardlab_raft::Role;
@@ -59,7 +60,7 @@ pub fn on_disk(config: &Config, durable: &Durable<Shards>) -> Option<String> {
 }
 
 /// What a group has to do with a shard at a moment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Stand {
     /// It serves it.
     Served,
@@ -70,7 +71,7 @@ pub enum Stand {
 }
 
 /// A shard at a group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Tile {
     /// Its name.
     pub shard: String,
@@ -87,7 +88,7 @@ pub struct Tile {
 }
 
 /// What a move is at.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Phase {
     /// Nothing has come, and the old owner serves.
     Waiting,
@@ -124,7 +125,7 @@ fn part(one: &Move) -> u64 {
 }
 
 /// A region at a moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RegionFact {
     /// Its first key, and the first one behind it; empty if nothing lies there.
     pub keys: (String, String),
@@ -137,7 +138,7 @@ pub struct RegionFact {
 }
 
 /// A group at a moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GroupFact {
     /// Its name.
     pub name: String,
@@ -152,7 +153,7 @@ pub struct GroupFact {
 }
 
 /// A replica on a machine.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ReplicaFact {
     /// The name of its group.
     pub group: String,
@@ -161,7 +162,7 @@ pub struct ReplicaFact {
 }
 
 /// A machine at a moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MachineFact {
     /// Its name.
     pub name: String,
@@ -176,7 +177,7 @@ pub struct MachineFact {
 }
 
 /// A shard that moved, or is to move.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MoveFact {
     /// Its name.
     pub shard: String,
@@ -211,7 +212,7 @@ pub struct MoveFact {
 }
 
 /// Whether a move is under way.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Moving {
     /// The copy goes on, or is to begin.
     Goes,
@@ -224,7 +225,7 @@ pub enum Moving {
 }
 
 /// A configuration, and what came of it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ConfigurationFact {
     /// Its number.
     pub number: u32,
@@ -237,7 +238,7 @@ pub struct ConfigurationFact {
 }
 
 /// A store at a moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StoreFact {
     /// Its name in the text.
     pub name: String,

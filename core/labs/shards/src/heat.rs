@@ -14,6 +14,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use serde::Serialize;
 use shardlab_base::{Span, Time};
 use shardlab_runtime::lab::View;
 
@@ -21,7 +22,7 @@ use shardlab_runtime::lab::View;
 pub const STRETCH: Span = Span::millis(250);
 
 /// What was done with a shard or a key in a stretch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Count {
     /// Reads that its group carried out.
     pub reads: u32,
@@ -142,7 +143,7 @@ impl<K: Ord + Clone> Heat<K> {
 }
 
 /// A shard or a key, or several that lie side by side, over time.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
     /// What it is called.
     pub name: String,
@@ -155,7 +156,7 @@ pub struct Row {
 }
 
 /// All shards over time.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Map {
     /// When its first stretch begins.
     pub from: Time,

@@ -54,6 +54,7 @@ pub mod spec;
 pub mod store;
 pub mod stream;
 pub mod tell;
+pub mod view_model;
 pub mod way;
 pub mod whereabouts;
 pub mod words;

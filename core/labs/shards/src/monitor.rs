@@ -7,6 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::{Number, even, part};
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::Index;
@@ -57,7 +58,7 @@ const P99: usize = 3;
 const HOT: usize = 5;
 
 /// What the gauges showed for a second.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Reading {
     /// Their values.
     pub values: [i64; GAUGES.len()],

@@ -21,6 +21,7 @@ use super::data::{Data, Ending, is_next};
 use super::stream::Stream;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_storage::Item;
 
 /// A piece has about so many bytes at most, so that nothing else waits long behind it.
@@ -220,7 +221,7 @@ impl Migrate for AtomicSlot {
 }
 
 /// Which way.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[repr(u8)]
 pub enum Way {
     /// Stop, copy, serve.

@@ -3,6 +3,7 @@
 use super::way::Slot;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use serde::Serialize;
 use shardlab_base::Span;
 
 /// What a statement cost.
@@ -28,7 +29,7 @@ impl Hash for Cost {
 }
 
 /// The part of a shard, or of a stage of the plan.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct Share {
     /// The place of the shard among all, or the number of the stage.
     pub at: u32,

@@ -2,11 +2,11 @@
 
 use super::Process;
 use super::machine::{Config, Held};
-use super::measure::Ended;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::many;
 use shardlab_base::{NodeId, NodeTable, Role};
 use shardlab_runtime::lab::View;
@@ -49,7 +49,7 @@ pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
 }
 
 /// A gateway with its shards, at a moment.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SqlFact {
     /// Its name in the text.
     pub name: String,
@@ -65,12 +65,10 @@ pub struct SqlFact {
     pub busy: (usize, usize),
     /// Those who are in a transaction, in words: whom each waits for.
     pub open: Vec<String>,
-    /// The last statements, the newest last.
-    pub ended: Vec<Ended>,
 }
 
 /// A shard.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardFact {
     /// The name of the node in the run.
     pub name: String,
@@ -81,7 +79,7 @@ pub struct ShardFact {
 }
 
 /// A table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TableFact {
     /// Its name.
     pub name: String,
@@ -196,6 +194,5 @@ pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
         tables,
         busy: machine.map_or((0, 0), |it| it.busy()),
         open: machine.map_or_else(Vec::new, |it| it.sessions().iter().map(open).collect()),
-        ended: view.counts()?.ended.clone(),
     })
 }

@@ -46,6 +46,7 @@ pub mod shard;
 pub mod show;
 pub mod spec;
 pub mod tell;
+pub mod view_model;
 mod way;
 pub mod words;
 

@@ -23,13 +23,6 @@ pub struct Ended {
     pub outcome: Rc<Outcome>,
 }
 
-/// It is the same if it is the same event of the same run.
-impl PartialEq for Ended {
-    fn eq(&self, other: &Self) -> bool {
-        self.seq == other.seq && Rc::ptr_eq(&self.outcome, &other.outcome)
-    }
-}
-
 /// The numbers of one gateway with its shards.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {

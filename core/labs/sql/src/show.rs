@@ -6,6 +6,7 @@ use super::tell;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::{Span, Time};
 use shardlab_sql::spread::{JoinStrategy, Note as Plan};
 use shardlab_sql::{Dialect, Value, csv};
@@ -16,7 +17,7 @@ use super::measure::Ended;
 const ROWS: usize = 50;
 
 /// What became of a statement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Fate {
     /// It was answered.
     Answered,
@@ -28,8 +29,19 @@ pub enum Fate {
     Unanswered,
 }
 
+impl Fate {
+    pub(crate) fn of(result: &Came) -> Self {
+        match result {
+            Came::Done(_) => Self::Answered,
+            Came::Part(..) => Self::Partial,
+            Came::Refused(_) => Self::Refused,
+            Came::Silent(_) | Came::Open(_) => Self::Unanswered,
+        }
+    }
+}
+
 /// A statement that has ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StatementFact {
     /// The event that tells it, and when that was.
     pub event: (u32, Time),
@@ -41,6 +53,8 @@ pub struct StatementFact {
     pub fate: Fate,
     /// The same in words. Of a mistake, with its place in the statement.
     pub said: String,
+    /// Whether it is a read-only query that can be run again.
+    pub is_repeatable: bool,
     /// How long it took.
     pub took: Span,
     /// The columns of the answer, each with whether it holds numbers.
@@ -56,7 +70,7 @@ pub struct StatementFact {
 }
 
 /// A step of a plan.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PlanLine {
     /// How deep it stands.
     pub depth: usize,
@@ -73,7 +87,7 @@ pub struct PlanLine {
 }
 
 /// A shard's part of a statement.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LaneFact {
     /// Its name.
     pub name: String,
@@ -113,11 +127,9 @@ impl StatementFact {
     #[must_use]
     pub fn of(ended: &Ended) -> Self {
         let outcome = &*ended.outcome;
-        let (fate, silent): (Fate, &[u32]) = match &outcome.came {
-            Came::Done(_) => (Fate::Answered, &[]),
-            Came::Part(_, silent) => (Fate::Partial, silent),
-            Came::Refused(_) => (Fate::Refused, &[]),
-            Came::Silent(shards) | Came::Open(shards) => (Fate::Unanswered, shards),
+        let silent: &[u32] = match &outcome.came {
+            Came::Done(_) | Came::Refused(_) => &[],
+            Came::Part(_, shards) | Came::Silent(shards) | Came::Open(shards) => shards,
         };
         let said = match &outcome.came {
             Came::Refused(problem) => problem.shown(&outcome.text),
@@ -153,7 +165,8 @@ impl StatementFact {
             event: (ended.seq, ended.at),
             person: String::from(&*outcome.person),
             text: String::from(&*outcome.text),
-            fate,
+            fate: Fate::of(&outcome.came),
+            is_repeatable: ended.is_repeatable(),
             said,
             took: outcome.took,
             columns,

@@ -7,6 +7,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeTable, Time};
 use shardlab_runtime::lab::{Measure, View};
@@ -50,7 +51,7 @@ pub fn on_disk(_: &Rc<Config>, held: &Held) -> Option<String> {
 pub type Share = (u64, u64);
 
 /// An engine at a moment.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct EngineFact {
     /// Its name in the text.
     pub name: String,
@@ -73,7 +74,7 @@ pub struct EngineFact {
 }
 
 /// What an engine is made of.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub enum Shape {
     /// Sorted runs in levels.
     Lsm(LsmFact),
@@ -82,7 +83,7 @@ pub enum Shape {
 }
 
 /// An LSM at a moment.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LsmFact {
     /// How full the memtable is.
     pub memtable: Share,
@@ -97,7 +98,7 @@ pub struct LsmFact {
 }
 
 /// A level of an LSM.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelFact {
     /// Its runs, the newest one first: the bytes of each table, and whether it is being merged.
     pub runs: Vec<Vec<(u64, bool)>>,
@@ -106,7 +107,7 @@ pub struct LevelFact {
 }
 
 /// Where a page is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum PageState {
     /// On the disk only.
     Cold,
@@ -117,7 +118,7 @@ pub enum PageState {
 }
 
 /// A B-tree at a moment.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct BtreeFact {
     /// The pages from the top down, each level in the order of its keys: how full each is in thousandths, and where it
     /// is.

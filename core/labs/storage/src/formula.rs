@@ -5,6 +5,7 @@
 //! A B-tree writes a page for a changed entry, at worst, and here a copy of it into the journal. Its pages are two thirds
 //! full, if keys come by chance (ln 2, Yao 1978).
 
+use serde::Serialize;
 use shardlab_base::number::part;
 use shardlab_storage::disk::lsm::Compaction;
 use shardlab_storage::disk::{Engine, Setting};
@@ -13,7 +14,7 @@ use shardlab_storage::disk::{Engine, Setting};
 pub type Span = (i64, i64);
 
 /// What is expected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Expected {
     /// Of write amplification.
     pub write: Span,

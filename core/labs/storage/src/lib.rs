@@ -29,6 +29,7 @@ pub mod measure;
 pub mod message;
 pub mod spec;
 pub mod tell;
+pub mod view_model;
 pub mod words;
 
 pub use machine::Process;

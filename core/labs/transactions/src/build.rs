@@ -11,6 +11,7 @@ use super::{Process, Request, Spec, level, load, words};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::text::{Chapter, Entry};
@@ -103,7 +104,7 @@ impl Setup for Spec {
 
     fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {
         let step = step::read(word, reader)?;
-        Ok((Vec::new(), Deed { session: Rc::default(), step }))
+        Ok((Vec::new(), Deed { session: Arc::default(), step }))
     }
 
     fn doer(deed: &Deed) -> Option<&str> {

@@ -14,6 +14,7 @@ use super::load::{Deal, INSERTS_MAX, Load};
 use super::message::{Ask, Asked, End, Heard, Met, Note, Said, Timer, Tried};
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::machine::Turn;
 use shardlab_base::{NodeId, Span, Time};
@@ -29,7 +30,7 @@ pub struct Config {
     /// What they do.
     pub load: Load,
     /// The rows.
-    pub rows: Rc<[Rc<str>]>,
+    pub rows: Rc<[Arc<str>]>,
 }
 
 /// Who hears nothing for so long gives a try up.

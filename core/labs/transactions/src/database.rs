@@ -9,6 +9,7 @@ use super::spec::{NAMED_MAX, ROWS_MAX};
 use super::step::{Deed, Rows, Snapshot, Step};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Turn;
@@ -21,7 +22,7 @@ use shardlab_isolation::{ReadOnly, Timestamp, Touch, TransactionId};
 /// Somebody at a terminal.
 #[derive(Clone, Debug)]
 struct Session {
-    name: Rc<str>,
+    name: Arc<str>,
     transaction: Option<TransactionId>,
     /// Its last transaction, which has ended.
     last: Option<TransactionId>,
@@ -42,12 +43,12 @@ pub struct Database {
     pub(super) level: Level,
     pub(super) engine: Engine,
     /// The names of rows: a row's key is the place of its name.
-    names: Vec<Rc<str>>,
+    names: Vec<Arc<str>>,
     /// The names of savepoints, each in the place that is its label.
-    points: Vec<Rc<str>>,
+    points: Vec<Arc<str>>,
     sessions: Vec<Session>,
     /// The sessions of transactions.
-    owners: BTreeMap<TransactionId, Rc<str>>,
+    owners: BTreeMap<TransactionId, Arc<str>>,
     /// Clients that ask over the network, by their node and their number there.
     pub(super) served: BTreeMap<(NodeId, u32), Served>,
     /// The clients of the transactions that the engine still knows.
@@ -70,7 +71,7 @@ impl Database {
     /// Opens a database with what is on the disk.
     pub(super) fn boot(setting: &Setting, held: &Held, turn: Out<'_, '_>) -> Self {
         let kept = held.rows.iter().map(|(name, value)| (name.clone(), *value));
-        let rows: Vec<(Rc<str>, i64)> =
+        let rows: Vec<(Arc<str>, i64)> =
             if held.ran { kept.collect() } else { setting.rows.iter().cloned().collect() };
         let mut engine = Engine::new((0..).zip(&rows).map(|(key, (_, value))| (key, *value)));
         engine.keep_statements();
@@ -85,7 +86,7 @@ impl Database {
             let rows = rows.iter().map(|(name, value)| (name.clone(), Some(*value)));
             turn.save(Write::Rows(Kept(rows.collect())));
         }
-        let names: Vec<Rc<str>> = rows.into_iter().map(|(name, _)| name).collect();
+        let names: Vec<Arc<str>> = rows.into_iter().map(|(name, _)| name).collect();
         let Setting { book, level, early, confirms, .. } = *setting;
         let (sessions, owners, served) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         let (ran, story) = (held.ran, setting.is_busy.then(Story::default));
@@ -117,23 +118,23 @@ impl Database {
     }
 
     /// The committed rows.
-    pub fn rows(&self) -> impl Iterator<Item = (&Rc<str>, i64)> {
+    pub fn rows(&self) -> impl Iterator<Item = (&Arc<str>, i64)> {
         let rows = self.engine.rows().into_iter();
         rows.filter_map(|(key, value)| Some((self.names.get(usize::try_from(key).ok()?)?, value)))
     }
 
     /// The sessions, each with what it waits for if it does.
-    pub fn sessions(&self) -> impl Iterator<Item = (&Rc<str>, bool, Option<&Step>)> {
+    pub fn sessions(&self) -> impl Iterator<Item = (&Arc<str>, bool, Option<&Step>)> {
         self.sessions.iter().map(|it| (&it.name, it.transaction.is_some(), it.waits.as_ref()))
     }
 
-    pub(super) fn name(&self, key: Key) -> Rc<str> {
+    pub(super) fn name(&self, key: Key) -> Arc<str> {
         let name = usize::try_from(key).ok().and_then(|at| self.names.get(at));
         name.cloned().unwrap_or_default()
     }
 
     /// The key of a row; nothing if there are too many names.
-    pub(super) fn key(&mut self, name: &Rc<str>) -> Option<Key> {
+    pub(super) fn key(&mut self, name: &Arc<str>) -> Option<Key> {
         if let Some(at) = self.names.iter().position(|known| known == name) {
             return Some(at as Key);
         }
@@ -198,7 +199,7 @@ impl Database {
         Some(point(at as Label))
     }
 
-    fn session(&mut self, name: &Rc<str>) -> usize {
+    fn session(&mut self, name: &Arc<str>) -> usize {
         if let Some(at) = self.sessions.iter().position(|session| session.name == *name) {
             return at;
         }
@@ -209,7 +210,7 @@ impl Database {
     }
 
     /// The session of a transaction.
-    pub(super) fn of(&self, id: TransactionId) -> Rc<str> {
+    pub(super) fn of(&self, id: TransactionId) -> Arc<str> {
         self.owners.get(&id).cloned().unwrap_or_else(|| "a client".into())
     }
 
@@ -255,7 +256,7 @@ impl Database {
     }
 
     /// Somebody connects who has never been connected before.
-    pub(super) fn greet(&mut self, name: &Rc<str>) {
+    pub(super) fn greet(&mut self, name: &Arc<str>) {
         let at = self.session(name);
         self.sessions[at].gone = false;
     }
@@ -430,7 +431,7 @@ impl Database {
             written.into_iter().map(|(key, value)| (self.name(key), value)).collect();
         if self.story.is_some() {
             // Beside clients, versions are not told, but what the session has left is.
-            let left = |(name, value): &(Rc<str>, _)| (name.clone(), *value);
+            let left = |(name, value): &(Arc<str>, _)| (name.clone(), *value);
             let left = kept.iter().map(left);
             wrote.extend(left.map(|(row, value)| Written { row, version: 0, value }));
         }

@@ -10,17 +10,18 @@ use super::step::{Rows, Step};
 use super::verdict::looked_for;
 use super::{Dependence, Link};
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::number::many;
 use shardlab_isolation::{Filter, Holding, Key, Mode, On, Statement, TransactionId};
 
 /// A lock that a session holds or waits for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LockFact {
     /// The session.
-    pub session: Rc<str>,
+    pub session: Arc<str>,
     /// A row, or a gap.
     pub on: String,
     /// `shared`, `update` or `exclusive`.

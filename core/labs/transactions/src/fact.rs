@@ -11,15 +11,16 @@ use super::message::{Came, Met};
 use super::step::Step;
 use super::verdict::Finding;
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_check::isolation::weakest;
 pub use shardlab_raft::Role;
 use shardlab_runtime::lab::{Site, View};
 
-fn listed<'r>(rows: impl Iterator<Item = (&'r Rc<str>, i64)>) -> String {
+fn listed<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
     let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
     if rows.is_empty() { String::from("no row") } else { rows.join(", ") }
 }
@@ -73,14 +74,14 @@ pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
 }
 
 /// A database, as far as it has come.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DatabaseFact {
     /// Its name in the text.
     pub name: String,
     /// Whose rules hold, and the level: `mysql repeatable-read`.
     pub rules: (&'static str, &'static str),
     /// The sessions, in the order in which they came.
-    pub sessions: Vec<Rc<str>>,
+    pub sessions: Vec<Arc<str>>,
     /// The steps, in the order in which they were tried.
     pub steps: Vec<StepFact>,
     /// The transactions.
@@ -103,11 +104,11 @@ pub struct DatabaseFact {
     pub locks: Vec<LockFact>,
     /// The session with the oldest snapshot, and the first step whose commit that does not see. Versions that were replaced before
     /// this step can be collected.
-    pub watermark: Option<(Rc<str>, u32)>,
+    pub watermark: Option<(Arc<str>, u32)>,
 }
 
 /// One of several machines that hold the same database.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MachineFact {
     /// Its name.
     pub name: String,
@@ -135,7 +136,7 @@ fn machines(site: Site<'_, Process>) -> Vec<MachineFact> {
 }
 
 /// A transaction, from step to step.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SpanFact {
     /// The place of its session.
     pub session: usize,
@@ -150,7 +151,7 @@ pub struct SpanFact {
 }
 
 /// One step.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct StepFact {
     /// The place of its session.
     pub session: usize,
@@ -165,7 +166,7 @@ pub struct StepFact {
     /// What came of it so far.
     pub came: Came,
     /// Whom it waited for.
-    pub waited: Vec<Rc<str>>,
+    pub waited: Vec<Arc<str>>,
     /// The step with which it went on, if it waited.
     pub until: Option<u32>,
     /// The versions of rows that it read, by the places of the rows, and of the versions there.
@@ -179,16 +180,16 @@ pub struct StepFact {
 }
 
 /// The versions of a row.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ChainFact {
     /// Its name.
-    pub name: Rc<str>,
+    pub name: Arc<str>,
     /// The versions, the first one first.
     pub versions: Vec<VersionFact>,
 }
 
 /// One version of a row.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct VersionFact {
     /// What it holds; nothing if the row was deleted.
     pub value: Option<i64>,
@@ -209,8 +210,8 @@ pub struct VersionFact {
 pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
     let (spec, counts) = (view.spec.kind.get::<Process>()?, view.counts()?);
     let (history, verdict) = (&counts.history, &counts.verdict);
-    let mut sessions: Vec<Rc<str>> = Vec::new();
-    let mut place = |name: &Rc<str>| {
+    let mut sessions: Vec<Arc<str>> = Vec::new();
+    let mut place = |name: &Arc<str>| {
         sessions.iter().position(|known| known == name).unwrap_or_else(|| {
             sessions.push(name.clone());
             sessions.len() - 1
@@ -273,13 +274,7 @@ pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
     })
 }
 
-/// The exponent of the zipf by which the clients of a database choose rows, in thousandths, if its text names one.
-#[must_use]
-pub fn zipf(view: View<'_, Process>) -> Option<u32> {
-    view.spec.kind.get::<Process>()?.load?.zipf
-}
-
-fn watermark(database: &Database, history: &History) -> Option<(Rc<str>, u32)> {
+fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
     let (holder, above) = database.engine.watermark()?;
     let first = above.iter().filter_map(|id| history.numbered(id.0)?.until).min();
     Some((database.of(holder), first.unwrap_or(history.steps.len() as u32)))
@@ -347,10 +342,10 @@ impl Chains {
 }
 
 /// One step in several databases.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LineFact {
     /// The session.
-    pub session: Rc<str>,
+    pub session: Arc<str>,
     /// What was to be done.
     pub step: Step,
     /// Its place among the steps of each database; nothing where it was not tried.

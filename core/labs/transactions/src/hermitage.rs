@@ -110,7 +110,11 @@ pub struct Cell {
 }
 
 /// Computes a cell; `run` plays a scenario to its end.
-pub fn cell(level: Level, column: usize, run: fn(&str) -> Option<DatabaseFact>) -> Option<Cell> {
+pub fn cell(
+    level: Level,
+    column: usize,
+    run: impl Fn(&str) -> Option<DatabaseFact>,
+) -> Option<Cell> {
     let anomaly = *ANOMALIES.get(column)?;
     let mut shown = None;
     for (_, steps) in CASES.iter().filter(|(of, _)| *of == anomaly) {

@@ -3,12 +3,14 @@
 use super::message::{Back, Came, Note, Outcome, Written};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::Time;
 use shardlab_isolation::{Level, VersionId};
 
 /// What has become of a transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Fate {
     /// It goes on.
     Open,
@@ -22,7 +24,7 @@ pub enum Fate {
 #[derive(Clone, Debug)]
 pub struct Transaction {
     /// The session.
-    pub session: Rc<str>,
+    pub session: Arc<str>,
     /// The how manieth of its session it is, from one.
     pub turn: u32,
     /// Its number since the database was opened, and how often that was.
@@ -47,7 +49,7 @@ pub struct Done {
     /// The place of the last step that was tried when it was through; nothing while it waits.
     pub until: Option<u32>,
     /// Whom it waited for, one after the other.
-    pub waited: Vec<Rc<str>>,
+    pub waited: Vec<Arc<str>>,
     /// The number of the event that tells it.
     pub seq: u32,
     /// What came of it, with all that it saw and wrote.
@@ -58,7 +60,7 @@ pub struct Done {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Version {
     /// The row.
-    pub row: Rc<str>,
+    pub row: Arc<str>,
     /// How often the database had been opened, and the number of the version since: once for each time.
     numbers: Vec<(u32, VersionId)>,
     /// What it holds; nothing if the row was deleted.
@@ -81,7 +83,7 @@ pub struct History {
     /// The versions of all rows, in the order in which they were written.
     pub versions: Vec<Version>,
     /// Rows that did not hold what was committed when the database was opened again.
-    pub lost: Vec<Rc<str>>,
+    pub lost: Vec<Arc<str>>,
     /// Rows that had been deleted when the database was opened for that time, by the places of their last versions.
     gone: Vec<(u32, usize)>,
     /// How often the database was opened.
@@ -126,7 +128,7 @@ impl History {
     }
 
     /// What clients do by themselves is too much to keep: of each row the version that is there holds what they left.
-    fn keep(&mut self, rows: &[(Rc<str>, Option<i64>)]) {
+    fn keep(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
         for (row, value) in rows {
             if let Some(last) = self.committed(row) {
                 let known = &mut self.versions[last].value;
@@ -147,7 +149,7 @@ impl History {
     fn take_back(&mut self, back: &Back) {
         let now = self.last();
         for version in &mut self.versions {
-            let is_it = |(row, number): &(Rc<str>, VersionId)| {
+            let is_it = |(row, number): &(Arc<str>, VersionId)| {
                 *row == version.row && version.numbers.contains(&(self.epoch, *number))
             };
             if back.versions.iter().any(is_it) {

@@ -53,6 +53,7 @@ pub mod step;
 pub mod tell;
 mod terminals;
 pub mod verdict;
+pub mod view_model;
 pub mod watch;
 pub mod words;
 

@@ -3,13 +3,14 @@
 use super::message::Outcome;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::hash::Fold;
 use shardlab_raft::app::App;
 use shardlab_raft::{Index, entry::Payload};
 
 /// What a transaction has left: its rows, each with what it holds now.
-pub type Left = Vec<(Rc<str>, Option<i64>)>;
+pub type Left = Vec<(Arc<str>, Option<i64>)>;
 
 /// A transaction that is committed once this stands in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -24,9 +25,9 @@ pub struct Commit {
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     /// The rows.
-    pub rows: BTreeMap<Rc<str>, i64>,
+    pub rows: BTreeMap<Arc<str>, i64>,
     /// The last step of each session that has committed something: who asks again is told the same.
-    pub steps: BTreeMap<Rc<str>, u32>,
+    pub steps: BTreeMap<Arc<str>, u32>,
     /// Somebody has opened the database before.
     pub ran: bool,
 }
@@ -49,7 +50,7 @@ impl Payload for Rows {
     }
 
     fn state_digest(table: &Rc<Table>) -> u64 {
-        let rows: Vec<(&Rc<str>, &i64)> = table.rows.iter().collect();
+        let rows: Vec<(&Arc<str>, &i64)> = table.rows.iter().collect();
         Fold::of(&rows)
     }
 }

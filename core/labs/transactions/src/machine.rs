@@ -10,6 +10,7 @@ use super::{Message, Note, Request, Timer};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Effect, Input, Machine, Turn};
 use shardlab_base::{NodeId, Rng};
@@ -55,7 +56,7 @@ pub struct Setting {
     /// The mistake: commits are told before they are on the disk.
     pub early: bool,
     /// The rows that a new database has.
-    pub rows: Rc<[(Rc<str>, i64)]>,
+    pub rows: Rc<[(Arc<str>, i64)]>,
     /// Clients work on it by themselves: too much happens to keep all that transactions see.
     pub is_busy: bool,
     /// Who has only read commits through the log, too: the machine might lead no more.
@@ -70,7 +71,7 @@ pub struct Setting {
 #[derive(Clone, Debug, Default)]
 pub struct Held {
     /// The committed rows.
-    pub rows: BTreeMap<Rc<str>, i64>,
+    pub rows: BTreeMap<Arc<str>, i64>,
     /// It has run before, or its disk was wiped: it is no new database.
     pub ran: bool,
     /// What a machine keeps that shares a log with others. It has no rows beside that.
@@ -79,7 +80,7 @@ pub struct Held {
 
 /// What a transaction leaves on the disk.
 #[derive(Clone, Debug)]
-pub struct Kept(pub(super) Vec<(Rc<str>, Option<i64>)>);
+pub struct Kept(pub(super) Vec<(Arc<str>, Option<i64>)>);
 
 /// What goes to a disk.
 #[derive(Clone, Debug)]

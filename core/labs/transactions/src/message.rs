@@ -4,8 +4,10 @@ use super::log::{Commit, Rows};
 use super::step::{Deed, Step};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use serde::Serialize;
 use shardlab_base::Form;
 use shardlab_base::hash::tagged;
 use shardlab_base::{NodeId, Span};
@@ -24,7 +26,7 @@ pub enum Message {
     /// Somebody has typed the next step of a session.
     Type(Rc<Typed>),
     /// The step of that number of a session is through: its terminal shows what came of it.
-    Answered(Rc<str>, u32),
+    Answered(Arc<str>, u32),
     /// To terminals: who leads, if that is known.
     Elsewhere(Option<NodeId>),
 }
@@ -35,7 +37,7 @@ tagged!(Message { 0 Ask(a), 1 Tell(a), 2 Raft(a), 3 Type(a), 4 Answered(a, b), 5
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Typed {
     /// The session.
-    pub session: Rc<str>,
+    pub session: Arc<str>,
     /// The how manieth of its steps it is.
     pub number: u32,
     /// What is to be done.
@@ -59,17 +61,17 @@ pub struct Asked {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ask {
     /// What a row holds; it may be locked with that.
-    Read(Rc<str>, bool),
+    Read(Arc<str>, bool),
     /// A row is to change.
-    Write(Rc<str>, Change),
+    Write(Arc<str>, Change),
     /// The end of the transaction, which has made the sum of all rows so much larger if nothing got lost.
     Commit(i64),
     /// So many rows from one on, in the order of the table.
-    Scan(Rc<str>, u32),
+    Scan(Arc<str>, u32),
     /// The least value of all rows.
     Least,
     /// A row is to be added.
-    Insert(Rc<str>, i64),
+    Insert(Arc<str>, i64),
 }
 
 tagged!(Ask { 0 Read(a, b), 1 Write(a, b), 2 Commit(a), 3 Scan(a, b), 4 Least, 5 Insert(a, b) });
@@ -207,16 +209,16 @@ tagged!(Note { 0 Opened(a), 1 Did(a), 2 Kept(a), 3 Tried(a), 4 TookBack(a), 5 Ra
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Back {
     /// The session.
-    pub session: Rc<str>,
+    pub session: Arc<str>,
     /// The rows, each with the number of the version.
-    pub versions: Vec<(Rc<str>, VersionId)>,
+    pub versions: Vec<(Arc<str>, VersionId)>,
 }
 
 /// What a client's transaction has left behind.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Left {
     /// The rows that it has written, as they are now.
-    pub rows: Vec<(Rc<str>, Option<i64>)>,
+    pub rows: Vec<(Arc<str>, Option<i64>)>,
     /// So much larger it was to make the sum of all rows.
     pub by: i64,
     /// What happened in the database since the last one.
@@ -260,7 +262,7 @@ pub struct Tried {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Written {
     /// The row.
-    pub row: Rc<str>,
+    pub row: Arc<str>,
     /// The number of the version, since the database was opened.
     pub version: VersionId,
     /// What it holds; nothing if the row was deleted.
@@ -271,7 +273,7 @@ pub struct Written {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Outcome {
     /// The session.
-    pub session: Rc<str>,
+    pub session: Arc<str>,
     /// Its transaction, by its number since the database was opened; nothing if it has none.
     pub transaction: Option<u32>,
     /// The level of the transaction, if it began with this step.
@@ -283,7 +285,7 @@ pub struct Outcome {
     /// The database has ended the transaction by itself.
     pub ends: bool,
     /// The versions that it saw while it looked for its rows, whether they fitted or not; nothing if it did not look.
-    pub seen: Option<Vec<(Rc<str>, VersionId)>>,
+    pub seen: Option<Vec<(Arc<str>, VersionId)>>,
     /// The versions that it wrote.
     pub wrote: Vec<Written>,
     /// The conflict for which it was refused.
@@ -291,12 +293,12 @@ pub struct Outcome {
 }
 
 /// The conflict for which a step was refused.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Met {
     /// Which two statements met on which row; nothing if there was no conflict.
-    pub text: Option<Rc<str>>,
+    pub text: Option<Arc<str>>,
     /// Of a deadlock: the sessions, each with the row on which it waits for the next.
-    pub cycle: Vec<(Rc<str>, Rc<str>)>,
+    pub cycle: Vec<(Arc<str>, Arc<str>)>,
 }
 
 /// It follows from the steps, which are in the digest of a trace.
@@ -305,16 +307,16 @@ impl Hash for Met {
 }
 
 /// A row as a session saw it.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct Row {
     /// Its name.
-    pub name: Rc<str>,
+    pub name: Arc<str>,
     /// What it holds.
     pub value: i64,
 }
 
 /// What came of a step, so far.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Came {
     /// The transaction has begun.
     Begun,
@@ -323,7 +325,7 @@ pub enum Came {
     /// So many rows were changed.
     Changed(u32),
     /// It waits for the end of that session's transaction.
-    Waits(Rc<str>),
+    Waits(Arc<str>),
     /// It failed.
     Failed(Trouble),
     /// The transaction has ended; false if nothing of it was kept.
@@ -335,10 +337,10 @@ pub enum Came {
 tagged!(Came { 0 Begun, 1 Rows(a), 2 Changed(a), 3 Waits(a), 4 Failed(a), 5 Ended(a), 6 Marked });
 
 /// Why a step failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Trouble {
     /// That session has changed the row since the snapshot was taken.
-    Updated(Rc<str>),
+    Updated(Arc<str>),
     /// With these reads and writes among others, no order of transactions explains what all have seen.
     Dependencies,
     /// It waited for whom waits for it.
@@ -346,7 +348,7 @@ pub enum Trouble {
     /// There is a row of that name.
     Exists,
     /// That session holds the row, and it was not to wait.
-    Locked(Rc<str>),
+    Locked(Arc<str>),
     /// There is no savepoint of that name.
     NoSavepoint,
     /// The transaction has failed before, and has to be ended.
@@ -362,9 +364,9 @@ pub enum Trouble {
     /// The database was off meanwhile: the session has to connect anew.
     Gone,
     /// Wound-wait: the older transaction of that session needed its lock.
-    Wounded(Rc<str>),
+    Wounded(Arc<str>),
     /// Wait-die: it would have had to wait for the older transaction of that session.
-    Died(Rc<str>),
+    Died(Arc<str>),
     /// The transaction is read-only.
     ReadOnly,
     /// The snapshot is below the watermark, or in the future.

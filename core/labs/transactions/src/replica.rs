@@ -20,6 +20,7 @@ use super::message::{Asked, Came, Heard, Message, Met, Note, Outcome, Said, Time
 use super::step::Deed;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Embeds;
@@ -59,7 +60,7 @@ struct Open {
     /// What is told once an entry is committed.
     held: VecDeque<(Index, Effect<Process>)>,
     /// The step of each session that came last, and whether it was answered.
-    steps: BTreeMap<Rc<str>, (NodeId, u32, bool)>,
+    steps: BTreeMap<Arc<str>, (NodeId, u32, bool)>,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;

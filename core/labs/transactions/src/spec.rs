@@ -3,8 +3,8 @@
 use super::level::{self, BOOKS, Book};
 use super::load::{CLIENTS_MAX, Load};
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::Span;
 use shardlab_base::text::Entry;
@@ -29,7 +29,7 @@ pub struct Spec {
     /// The level of a transaction that names none.
     pub level: Level,
     /// The rows at the start.
-    pub rows: Vec<(Rc<str>, i64)>,
+    pub rows: Vec<(Arc<str>, i64)>,
     /// What clients do by themselves.
     pub load: Option<Load>,
     /// So many machines hold it.
@@ -180,7 +180,7 @@ impl Spec {
             return reader.refuse(format!("A database has at most {ROWS_MAX} rows here."));
         }
         for at in 1..=count {
-            let name: Rc<str> = format!("r{at}").into();
+            let name: Arc<str> = format!("r{at}").into();
             if self.rows.iter().any(|(other, _)| *other == name) {
                 return reader.refuse(format!("There is a row {name} already."));
             }
@@ -194,7 +194,7 @@ impl Spec {
 const KEPT: [&str; 5] = ["all", "value", "where", "for", "nothing"];
 
 /// Reads the name of a row.
-pub fn name(reader: &mut Reader<'_, '_>) -> Read<Rc<str>> {
+pub fn name(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
     let name = reader.text("the name of a row, such as x")?;
     if KEPT.contains(&name) {
         return reader.refuse(format!("A row cannot be called {name}."));

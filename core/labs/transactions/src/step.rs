@@ -13,21 +13,22 @@
 use super::level;
 use super::spec::{name, number};
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::hash::tagged;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_isolation::{Busy, Change};
 
 /// Which rows a step is about.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Rows {
     /// All.
     All,
     /// Those of these names.
-    Named(Vec<Rc<str>>),
+    Named(Vec<Arc<str>>),
     /// Those that hold that value.
     Value(i64),
     /// Those whose value leaves no rest when it is divided by that number.
@@ -37,7 +38,7 @@ pub enum Rows {
 tagged!(Rows { 0 All, 1 Named(a), 2 Value(a), 3 Multiple(a) });
 
 /// Which snapshot a read-only transaction asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Snapshot {
     /// The usual one.
     Now,
@@ -52,7 +53,7 @@ pub enum Snapshot {
 tagged!(Snapshot { 0 Now, 1 Deferrable, 2 AtCommit(a), 3 AtTime(a) });
 
 /// What a session does.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Step {
     /// It begins a transaction, perhaps under a level of its own.
     Begin(Option<&'static str>),
@@ -63,7 +64,7 @@ pub enum Step {
     /// It changes rows.
     Write(Rows, Change),
     /// It adds a row.
-    Insert(Rc<str>, i64),
+    Insert(Arc<str>, i64),
     /// It deletes rows.
     Remove(Rows),
     /// It ends its transaction, and keeps what it did.
@@ -71,11 +72,11 @@ pub enum Step {
     /// It ends its transaction, and takes back what it did.
     Abort,
     /// It sets a savepoint.
-    Savepoint(Rc<str>),
+    Savepoint(Arc<str>),
     /// It takes back what it did since a savepoint.
-    RollbackTo(Rc<str>),
+    RollbackTo(Arc<str>),
     /// It forgets a savepoint, and keeps what it did since.
-    Release(Rc<str>),
+    Release(Arc<str>),
 }
 
 tagged!(Step {
@@ -96,7 +97,7 @@ tagged!(Step {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Deed {
     /// Whose.
-    pub session: Rc<str>,
+    pub session: Arc<str>,
     /// What.
     pub step: Step,
 }
@@ -151,7 +152,7 @@ fn begin(reader: &mut Reader<'_, '_>) -> Read<Step> {
 }
 
 /// Reads the name of a savepoint.
-fn point(reader: &mut Reader<'_, '_>) -> Read<Rc<str>> {
+fn point(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
     let name = reader.text("the name of a savepoint, such as a")?;
     if name.is_empty() || name.len() > 24 {
         return reader.refuse(String::from("The name of a savepoint has 1 to 24 letters."));
@@ -224,7 +225,7 @@ fn write(reader: &mut Reader<'_, '_>) -> Read<Step> {
     const SUCH: &str = "write x = 11, or write x = x + 5";
     let all = reader.accept("value");
     let (mut rows, word) = match all {
-        true => (Rows::All, Rc::from("value")),
+        true => (Rows::All, Arc::from("value")),
         false => {
             let name = name(reader)?;
             (Rows::Named(Vec::from([name.clone()])), name)

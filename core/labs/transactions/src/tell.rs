@@ -6,8 +6,8 @@ use super::spec::NAMED_MAX;
 use super::step::Step;
 use super::{Message, Note, Request, Timer};
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::number::many;
 use shardlab_base::told::{Lane, Mark, Told};
@@ -200,7 +200,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
             Told::new(Lane::Wire, "kept", String::from("a client commits without a change"))
         }
         Note::Kept(left) => {
-            let row = |(name, value): &(Rc<str>, Option<i64>)| match value {
+            let row = |(name, value): &(Arc<str>, Option<i64>)| match value {
                 Some(value) => format!("{name} = {value}"),
                 None => format!("no {name}"),
             };

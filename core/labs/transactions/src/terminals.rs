@@ -6,6 +6,7 @@ use super::step::Deed;
 use super::{Process, step::Step};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use shardlab_base::machine::Turn;
 use shardlab_base::{NodeId, Span};
 
@@ -31,7 +32,7 @@ pub struct Terminals {
     to: usize,
     /// That one has said something since it was asked.
     heard: bool,
-    all: BTreeMap<Rc<str>, Terminal>,
+    all: BTreeMap<Arc<str>, Terminal>,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
@@ -60,7 +61,7 @@ impl Terminals {
     }
 
     /// Sends the step that is to be done in a session.
-    fn send(&self, session: &Rc<str>, turn: Out<'_, '_>) {
+    fn send(&self, session: &Arc<str>, turn: Out<'_, '_>) {
         let Some(terminal) = self.all.get(session) else { return };
         if let (Some(to), Some(step)) = (self.replicas.get(self.to), terminal.line.front()) {
             let (session, number, step) = (session.clone(), terminal.number, step.clone());
@@ -91,7 +92,7 @@ impl Terminals {
     }
 
     /// A step was answered.
-    pub(super) fn answered(&mut self, session: &Rc<str>, number: u32, turn: Out<'_, '_>) {
+    pub(super) fn answered(&mut self, session: &Arc<str>, number: u32, turn: Out<'_, '_>) {
         let Some(terminal) = self.all.get_mut(session).filter(|it| it.number == number) else {
             return;
         };

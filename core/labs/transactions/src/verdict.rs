@@ -4,14 +4,15 @@ use super::history::{Fate, History};
 use super::step::{Rows, Step};
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_check::isolation::{self, Anomaly, Dependence, Link, Look, Transactions, judge_exact};
 use shardlab_check::{ABSENT, OPEN, Symbol, Symbols};
 
 /// What no order of transactions explains, by the names that people have for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Phenomenon {
     /// Two transactions have replaced each other's writes.
     DirtyWrite,
@@ -67,7 +68,7 @@ impl Phenomenon {
 }
 
 /// Something that was found.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
     /// What it is.
     pub phenomenon: Phenomenon,
@@ -121,7 +122,7 @@ pub fn judge(history: &History) -> Verdict {
         place,
     });
     let all: Vec<isolation::Transaction> = all.collect();
-    let mut meant: BTreeMap<Symbol, (Rc<str>, i64)> = BTreeMap::new();
+    let mut meant: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
     for (number, version) in (0..).zip(&history.versions) {
         let key = words.take(&version.row);
@@ -135,15 +136,15 @@ pub fn judge(history: &History) -> Verdict {
     for step in &history.steps {
         let (Some(by), Some(seen)) = (step.transaction, &step.outcome.seen) else { continue };
         let Some(rows) = looked_for(&step.outcome.step) else { continue };
-        let place = |(row, number): &(Rc<str>, u64)| {
+        let place = |(row, number): &(Arc<str>, u64)| {
             Some((words.take(row), history.seen(by, *number)? as u64))
         };
         let gone = history.unseen(by).map(|at| (&history.versions[at].row, at as u64));
-        let is_looked_for = |row: &Rc<str>| match &rows {
+        let is_looked_for = |row: &Arc<str>| match &rows {
             Rows::Named(names) => names.contains(row),
             Rows::All | Rows::Value(_) | Rows::Multiple(_) => true,
         };
-        let gone: Vec<(&Rc<str>, u64)> = gone
+        let gone: Vec<(&Arc<str>, u64)> = gone
             .filter(|(row, _)| is_looked_for(row) && !seen.iter().any(|(other, _)| other == *row))
             .collect();
         let mut seen: Vec<_> = seen.iter().filter_map(place).collect();
@@ -200,7 +201,7 @@ pub(super) fn looked_for(step: &Step) -> Option<Rows> {
 /// Whether a row of that name and value fits.
 fn fitting(
     rows: Rows,
-    meant: &BTreeMap<Symbol, (Rc<str>, i64)>,
+    meant: &BTreeMap<Symbol, (Arc<str>, i64)>,
 ) -> impl Fn(Symbol, Symbol) -> bool + '_ {
     move |key, value| {
         let (name, number) = (meant.get(&key), meant.get(&value));

@@ -15,6 +15,7 @@ use super::verdict::{Finding, Verdict, findings};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::string::ToString;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_check::isolation::{
     Fate, Level, Look, Transaction, Transactions, Version, judge_exact,
@@ -71,7 +72,7 @@ impl Ended {
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
     /// The names of rows, by their keys.
-    names: Rc<[Rc<str>]>,
+    names: Rc<[Arc<str>]>,
     /// The newest committed version of each row.
     newest: BTreeMap<Key, VersionId>,
     /// Versions that somebody has seen and committed on before their writer had ended.

@@ -7,7 +7,7 @@ use shardlab_base::NodeId;
 use shardlab_placement::{Placed, Spot, way};
 
 /// What a storage node is to its cluster's map.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Standing {
     /// It owns keys and serves them.
     Serving,
@@ -24,7 +24,7 @@ pub enum Standing {
 }
 
 /// Data on the move between two nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct StreamFact {
     /// From which node.
     pub from: NodeId,

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use shardlab_placement::column::Reach;
 
 /// A table on paper.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct TableFact {
     /// Its name.
     pub name: String,
@@ -26,7 +26,7 @@ pub struct TableFact {
 }
 
 /// Columns that lie together.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct GroupFact {
     /// Their names, without the key.
     pub columns: Vec<String>,
@@ -39,7 +39,7 @@ pub struct GroupFact {
 }
 
 /// A query.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct QueryFact {
     /// The columns that it wants.
     pub columns: Vec<String>,

@@ -5,12 +5,13 @@
 pub use crate::lab::{Standing, StreamFact};
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::Serialize;
 pub use shardlab_base::Role;
 pub use shardlab_base::told::Lane;
 use shardlab_base::{Form, NodeId, Span, Time};
 
 /// Everything about one moment.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Snapshot {
     /// The moment.
     pub now: Time,
@@ -34,7 +35,7 @@ pub struct Snapshot {
 pub const FLIGHTS_MAX: usize = 2_000;
 
 /// One cluster: nodes that hold one set of keys.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ClusterFact {
     /// Its name in the text.
     pub name: String,
@@ -67,7 +68,7 @@ pub struct ClusterFact {
 }
 
 /// One point of a ring.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PointFact {
     /// Where on the circle of 2^64 places.
     pub position: u64,
@@ -76,7 +77,7 @@ pub struct PointFact {
 }
 
 /// One node.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NodeFact {
     /// Its number in this run.
     pub id: NodeId,
@@ -121,7 +122,7 @@ pub struct NodeFact {
 pub use shardlab_sim::Power;
 
 /// One message on its way.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct FlightFact {
     /// The number of the event that sent it: its name for as long as it flies.
     pub seq: u32,
@@ -146,7 +147,7 @@ pub struct FlightFact {
 }
 
 /// Where one message on its way is, without what it says.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PathFact {
     /// Who sent it.
     pub from: NodeId,
@@ -161,7 +162,7 @@ pub struct PathFact {
 }
 
 /// One cut in the network.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CutFact {
     /// The nodes on one side; empty for "all others".
     pub left: Vec<NodeId>,
@@ -172,7 +173,7 @@ pub struct CutFact {
 }
 
 /// A caption.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CaptionFact {
     /// Since when.
     pub at: Time,
@@ -181,7 +182,7 @@ pub struct CaptionFact {
 }
 
 /// What an event is, in any tenant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum What {
     /// A message left.
     Sent(Form),
@@ -206,7 +207,7 @@ pub enum What {
 }
 
 /// One event, as a line.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct EventFact {
     /// Its number in the run.
     pub seq: u32,
@@ -229,7 +230,7 @@ pub struct EventFact {
 }
 
 /// A mark on the timeline.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MarkFact {
     /// When.
     pub at: Time,
@@ -242,7 +243,7 @@ pub struct MarkFact {
 }
 
 /// The timeline as far as the run is known.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Lanes {
     /// What was done to the world.
     pub faults: Vec<MarkFact>,
@@ -261,7 +262,7 @@ pub struct Lanes {
 }
 
 /// A term in which a replica led.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TermFact {
     /// The place of its cluster.
     pub cluster: u32,
@@ -280,7 +281,7 @@ pub struct TermFact {
 }
 
 /// Client operations in one stretch of the timeline.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct OperationBar {
     /// Ended well.
     pub good: u32,
@@ -289,7 +290,7 @@ pub struct OperationBar {
 }
 
 /// What became of an expectation.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Verdict {
     /// The expectation as it stands in the text.
     pub text: String,
@@ -314,7 +315,7 @@ pub struct Verdict {
 }
 
 /// A verdict in one word.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Outcome {
     /// The expectation holds.
     Held,
@@ -329,7 +330,7 @@ pub enum Outcome {
 }
 
 /// On what a verdict rests. Two failures on different grounds are different failures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub enum Ground {
     /// On what was measured, or judged.
     #[default]
@@ -345,7 +346,7 @@ pub enum Ground {
 }
 
 /// One measured number.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MetricFact {
     /// Its name as the text knows it: `moved(b)`.
     pub name: String,
@@ -362,7 +363,7 @@ pub struct MetricFact {
 }
 
 /// A number over time, in equal stretches from zero to the end of the run.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct SeriesFact {
     /// Its name.
     pub name: String,
@@ -377,7 +378,7 @@ pub struct SeriesFact {
 }
 
 /// How long the operations of a party's clients took, as far as the run is known.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LatencyFact {
     /// The party's place in the text.
     pub party: usize,
@@ -403,7 +404,7 @@ pub struct LatencyFact {
 }
 
 /// How the operations of a party's clients fared before a moment and after it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HalvesFact {
     /// The party's name.
     pub name: String,
@@ -414,7 +415,7 @@ pub struct HalvesFact {
 }
 
 /// How operations fared in a part of a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct HalfFact {
     /// How long the part is.
     pub span: Span,
@@ -429,7 +430,7 @@ pub struct HalfFact {
 }
 
 /// A time in which nodes were down, stood still or were cut off from others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct TroubleFact {
     /// Since when.
     pub from: Time,
@@ -438,7 +439,7 @@ pub struct TroubleFact {
 }
 
 /// What a node had to do in a stretch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct LoadCell {
     /// Messages that came to it.
     pub messages: u32,
@@ -453,7 +454,7 @@ pub struct LoadCell {
 }
 
 /// What the nodes of a party had to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LoadFact {
     /// The party's name.
     pub name: String,
@@ -464,7 +465,7 @@ pub struct LoadFact {
 }
 
 /// A key on the circle.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KeyFact {
     /// The key.
     pub key: String,
@@ -475,7 +476,7 @@ pub struct KeyFact {
 }
 
 /// Where an edit of a run's text differs from another, by what happened.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Difference {
     /// The number of the first event that differs.
     pub seq: u32,

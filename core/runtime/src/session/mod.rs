@@ -283,6 +283,12 @@ impl Session {
         self.views_of(self.timeline.front())
     }
 
+    /// The current state of one cluster, or `None` if it belongs to another lab.
+    #[must_use]
+    pub fn cluster_view<P: Lab>(&self, cluster: usize) -> Option<View<'_, P>> {
+        self.views().nth(self.of::<P>().iter().position(|index| *index == cluster)?)
+    }
+
     fn views_of<'s, P: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = View<'s, P>> {
         let Run { world, nodes, measures, .. } = run;
         self.of::<P>().into_iter().filter_map(move |at| {

@@ -63,8 +63,10 @@ fn the_last_member_stays() {
     while !session.compute(100_000) {}
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
     session.seek(session.end());
-    let voters: Vec<usize> =
-        shardlab_lab_raft::fact::all(session.sites()).iter().map(|one| one.voters.len()).collect();
+    let voters: Vec<usize> = shardlab_lab_raft::view_model::replicas(&session)
+        .iter()
+        .map(|one| one.voters.len())
+        .collect();
     assert!(voters.contains(&1) && !voters.contains(&0), "{voters:?}");
-    assert!(shardlab_lab_raft::fact::all(session.sites()).into_iter().any(|one| one.leads()));
+    assert!(shardlab_lab_raft::view_model::replicas(&session).into_iter().any(|one| one.leads()));
 }

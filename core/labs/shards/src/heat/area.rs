@@ -5,9 +5,10 @@ use crate::Process;
 use crate::configuration::Configuration;
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use serde::Serialize;
 use shardlab_base::{Span, Time};
 use shardlab_runtime::client::Note;
 use shardlab_runtime::client::tell::{note, outcome_text};
@@ -19,12 +20,12 @@ use shardlab_storage::Key;
 const BEFORE: Span = Span::seconds(30);
 
 /// Shards or keys that lie side by side.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Part {
     /// These shards.
     Shards(Range<usize>),
     /// The keys from one on, and before another.
-    Keys(Rc<str>, Option<Rc<str>>),
+    Keys(String, Option<String>),
 }
 
 impl Part {
@@ -50,7 +51,7 @@ impl Part {
 }
 
 /// Some cells. They stay the same when the map grows, and has other rows and columns.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Area {
     /// Their rows.
     pub part: Part,

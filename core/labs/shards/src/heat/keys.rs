@@ -10,10 +10,11 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use serde::Serialize;
 use shardlab_base::Time;
 
 /// Where a region begins, for as long as it does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Edge {
     /// Its place among the rows, in thousandths of a row.
     pub place: u32,
@@ -71,19 +72,19 @@ impl Map {
         part: Option<&Part>,
     ) {
         let (first, last) = match part {
-            Some(Part::Keys(first, next)) => (first.clone(), next.clone()),
-            _ => (Rc::default(), None),
+            Some(Part::Keys(first, next)) => (first.as_str(), next.as_deref()),
+            _ => ("", None),
         };
-        let is_in = |key: &str| *key >= *first && last.as_ref().is_none_or(|last| *key < **last);
+        let is_in = |key: &str| key >= first && last.is_none_or(|last| key < last);
         let mut keys = all(heat);
         keys.retain(|key| is_in(key));
         let high = keys.len().div_ceil(rows.max(1)).max(1);
         for at in (0..keys.len()).step_by(high) {
-            let from = if at == 0 { &first } else { keys[at] };
-            let next = keys.get(at + high).copied().or(last.as_ref());
+            let from = if at == 0 { first } else { keys[at] };
+            let next = keys.get(at + high).map(|key| &***key).or(last);
             self.push(
                 String::from(&**keys[at]),
-                Part::Keys(from.clone(), next.cloned()),
+                Part::Keys(from.into(), next.map(String::from)),
                 some.len(),
             );
         }

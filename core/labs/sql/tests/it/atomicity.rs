@@ -5,15 +5,14 @@
 use std::fmt::Write as _;
 
 use shardlab_base::Rng;
-use shardlab_lab_sql::Process;
 use shardlab_lab_sql::client::TRANSACTION_LOST;
-use shardlab_lab_sql::fact::sql;
 use shardlab_lab_sql::message::Came;
 use shardlab_runtime::session::Session;
 use shardlab_sql::Dialect;
 use shardlab_testkit::scale;
 
 use crate::LABS;
+use crate::cluster::completed;
 
 const ACCOUNTS: &str = "create table a (id int primary key, v int) shard by range (id) at (2, 3, 4); \
     insert into a values (1, 100), (2, 100), (3, 100), (4, 100)";
@@ -61,8 +60,8 @@ impl Bank {
 
     /// The results of a client's statements, in order of completion.
     fn results(&self, client: &str) -> Vec<String> {
-        let view = self.session.views::<Process>().next().and_then(sql).expect("a SQL cluster");
-        let own = view.ended.iter().filter(|it| &*it.outcome.person == client);
+        let statements = completed(&self.session);
+        let own = statements.iter().filter(|it| &*it.outcome.person == client);
         own.map(|it| match &it.outcome.came {
             Came::Done(reply) if reply.columns.is_empty() => reply.done.clone(),
             Came::Done(reply) => {

@@ -6,11 +6,13 @@ use std::fmt::Write as _;
 use shardlab_base::{Patience, Rng, patience};
 use shardlab_lab_sql::Process;
 use shardlab_lab_sql::client::TRANSACTION_LOST;
-use shardlab_lab_sql::fact::{SqlFact, sql};
+use shardlab_lab_sql::fact::SqlFact;
+use shardlab_lab_sql::measure::Ended;
 use shardlab_lab_sql::message::{Came, Outcome};
 use shardlab_lab_sql::order;
 use shardlab_lab_sql::rehearse::{rehearse, said};
 use shardlab_lab_sql::show::{Fate, StatementFact};
+use shardlab_lab_sql::view_model;
 use shardlab_runtime::session::Session;
 use shardlab_sql::{Cluster, Settings};
 use shardlab_testkit::{run_to_end, scale};
@@ -18,8 +20,13 @@ use shardlab_testkit_sql::concurrent;
 
 use crate::LABS;
 
-pub(crate) fn fact(session: &Session) -> SqlFact {
-    session.views::<Process>().next().and_then(sql).expect("there is a gateway")
+pub(crate) fn completed(session: &Session) -> Vec<Ended> {
+    let view = session.views::<Process>().next().expect("a SQL cluster");
+    view.counts().expect("SQL metrics").ended.clone()
+}
+
+fn fact(session: &Session) -> SqlFact {
+    view_model::cluster(session, 0).expect("there is a gateway")
 }
 
 const TABLES: &str = "create table users (id int primary key, name text, country text);\
@@ -62,7 +69,7 @@ fn the_simulated_cluster_answers_as_the_native_one() {
         let session = run_to_end(LABS, &format!("{text}end 30s\nexpect right-answers\n"));
         let mut native = Cluster::new(Settings { shards, ..Settings::default() });
         native.run(TABLES).expect("there are tables");
-        let ended = fact(&session).ended;
+        let ended = completed(&session);
         let ended = &ended[ended.len() - QUERIES.len()..];
         for (query, ended) in QUERIES.into_iter().zip(ended) {
             assert_eq!(&*ended.outcome.text, query);
@@ -113,12 +120,14 @@ fn a_screen_sees_what_each_shard_and_each_step_did() {
         at 2s ann: run \"select n, null from t where n > 100 order by n limit 60\"\n\
         at 3s ann: run \"select m from t\"\nat 4s ann: run \"select n from t where id = 5\"\nend 5s\n";
     let session = run_to_end(LABS, text);
-    let ended = fact(&session).ended;
+    let ended = completed(&session);
     let shown: Vec<StatementFact> = ended.iter().skip(2).map(StatementFact::of).collect();
     let [all, refused, one] = shown.as_slice() else { panic!("three statements: {shown:?}") };
 
     assert_eq!((all.fate, all.rows), (Fate::Answered, 60));
     assert_eq!(ended[2].cells(0), ["101", "NULL"]);
+    let last_window = view_model::result_rows(&session, ended[2].seq, 58..67);
+    assert_eq!(last_window, [["159", "NULL"], ["160", "NULL"]]);
     assert!(ended[2].csv().ends_with("159,\n160,\n"));
     let parts = all.plan.iter().flat_map(|line| &line.parts);
     assert!(parts.map(|it| (it.at, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
@@ -147,7 +156,7 @@ fn sql_of_several_lines_is_written_so_that_it_reads_the_same() {
     assert_eq!(order::checked(sql), Ok(1));
     let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", order::written("you", sql));
     let session = run_to_end(LABS, &text);
-    let ended = fact(&session).ended;
+    let ended = completed(&session);
     assert_eq!(&*ended[0].outcome.text, "select id -- the key\nfrom t\nwhere id = 'a''b'");
     // Double quotes end a text of the language, so others stand in their place.
     assert_eq!(order::checked("select \"Id\" from t"), Ok(1));
@@ -157,7 +166,7 @@ fn sql_of_several_lines_is_written_so_that_it_reads_the_same() {
 
 fn ended(session: &Session) -> Vec<String> {
     let told = |outcome: &Outcome| shardlab_lab_sql::tell::came(outcome);
-    fact(session).ended.iter().map(|it| told(&it.outcome)).collect()
+    completed(session).iter().map(|it| told(&it.outcome)).collect()
 }
 
 #[test]
@@ -178,7 +187,7 @@ fn a_change_that_has_begun_is_done_in_the_end() {
                 session.verdicts().iter().all(|it| it.holds == Some(true)),
                 "{who} at {at}: {said:?}"
             );
-            let last = fact(&session).ended.pop().expect("it is answered");
+            let last = completed(&session).pop().expect("it is answered");
             let Came::Done(reply) = &last.outcome.came else { panic!("{who} at {at}: {said:?}") };
             match reply.rows[0][0] {
                 shardlab_sql::Value::Integer(300) => whole += 1,
@@ -274,7 +283,7 @@ fn global_indexes_and_new_keys_are_right_on_bad_days() {
 
 /// What somebody's statements came to, one after the other.
 pub(crate) fn came(session: &Session, person: &str) -> Vec<String> {
-    let ended = fact(session).ended;
+    let ended = completed(session);
     let own = ended.iter().filter(|it| &*it.outcome.person == person);
     own.map(|it| match &it.outcome.came {
         Came::Done(reply) if reply.columns.is_empty() => reply.done.clone(),

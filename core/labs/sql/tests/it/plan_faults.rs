@@ -7,7 +7,7 @@ use shardlab_testkit::{run_to_end, scale};
 use shardlab_testkit_sql::{cluster, rows};
 
 use crate::LABS;
-use crate::cluster::{came, fact};
+use crate::cluster::{came, completed};
 
 const TABLES: &str = "create table u (id int primary key, c int); create table r (c int) shard by reference; \
     create table o (id int, u int, n int) shard by hash (u); create index by_id on o (id) global; \
@@ -66,7 +66,7 @@ fn told(option: &str, sql: &str, partial: &str, fault: &str) -> Outcome {
     assert!(session.verdicts().iter().all(|it| it.holds == Some(true)), "{text}");
     let after = came(&session, "bob");
     assert!(after.len() == 2 && !after.concat().contains("Silent"), "{text}{after:?}");
-    let ended = fact(&session).ended;
+    let ended = completed(&session);
     Outcome::clone(&ended.iter().find(|it| &*it.outcome.text == sql).expect("it has ended").outcome)
 }
 

@@ -2,10 +2,11 @@
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
-use shardlab_lab_transactions::fact::{DatabaseFact, database, side_by_side, zipf};
+use shardlab_lab_transactions::fact::{DatabaseFact, database, side_by_side};
 use shardlab_lab_transactions::history::Fate;
 use shardlab_lab_transactions::message::Came;
 use shardlab_lab_transactions::message::Trouble;
+use shardlab_lab_transactions::view_model::zipf_exponent;
 use shardlab_lab_transactions::{columns, explain, hermitage, level};
 use shardlab_runtime::scenario::rewrite::Edit;
 use shardlab_runtime::scenario::{Command, When, parse};
@@ -441,7 +442,7 @@ fn the_sliders_lead_from_one_row_to_a_zipf_over_many() {
         [(1, "0", 0), (200, "1.5", 1_500), (200, "0", 0)].map(|(rows, word, exponent)| {
             session.rewrite(&Edit::Option("database", "rows", rows));
             session.rewrite(&Edit::Amount("database", "zipf", word));
-            assert_eq!(session.views::<Process>().find_map(zipf), Some(exponent));
+            assert_eq!(zipf_exponent(&session), Some(exponent));
             while !session.compute(1_000) {}
             assert_eq!(number(&session, "drift"), 0, "{rows} rows");
             number(&session, "commits")

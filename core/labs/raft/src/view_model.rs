@@ -1,0 +1,48 @@
+//! Owned, serializable data for this lab's UI.
+
+use crate::read_mode::ReadMode;
+use crate::{Process, fact, story};
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_runtime::session::{EventFact, Session};
+
+pub use crate::fact::{
+    Belongs, CellFact, ClientFact, EntryKind, ProgressFact, RaftRole, ReplicaFact,
+};
+
+/// The replicas of all groups, including crashed ones, ordered by node ID.
+#[must_use]
+pub fn replicas(session: &Session) -> Vec<ReplicaFact> {
+    let mut replicas: Vec<_> = session.sites().flat_map(fact::replicas).collect();
+    replicas.sort_by_key(|replica| replica.id);
+    replicas
+}
+
+/// The clients of all groups, ordered by node ID.
+#[must_use]
+pub fn clients(session: &Session) -> Vec<ClientFact> {
+    let mut clients: Vec<_> = session.sites().flat_map(fact::clients).collect();
+    clients.sort_by_key(|client| client.id);
+    clients
+}
+
+/// The client with the given name.
+#[must_use]
+pub fn client(session: &Session, name: &str) -> Option<ClientFact> {
+    session.sites().flat_map(fact::clients).find(|client| session.name(client.id) == name)
+}
+
+/// The events that replicated, committed or overwrote a log entry.
+#[must_use]
+pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -> Vec<EventFact> {
+    session.story(|past| story::entry(past, cluster, index, term))
+}
+
+/// Each group's name and default read mode.
+#[must_use]
+pub fn read_modes(session: &Session) -> Vec<(String, ReadMode)> {
+    let stores = session.scenario().stores();
+    stores
+        .filter_map(|spec| Some((spec.name.clone(), spec.kind.get::<Process>()?.reading)))
+        .collect()
+}

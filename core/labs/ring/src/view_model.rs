@@ -1,0 +1,35 @@
+//! Owned, serializable data for this lab's UI.
+
+use crate::Process;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_runtime::lab::View;
+use shardlab_runtime::session::Session;
+
+/// The keys streamed between the nodes of one cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Transfers {
+    /// Cluster name; empty if unnamed.
+    pub cluster: String,
+    /// Node names in display order.
+    pub nodes: Vec<String>,
+    /// Source node, destination node and key count.
+    pub pairs: Vec<(String, String, u32)>,
+}
+
+/// Each cluster's transfers over the whole run, as far as it has been simulated.
+#[must_use]
+pub fn final_transfers(session: &Session) -> Vec<Transfers> {
+    session.final_views().filter_map(transfers).collect()
+}
+
+fn transfers(view: View<'_, Process>) -> Option<Transfers> {
+    let name = |node| String::from(view.site.table().get(node).map_or("", |entry| &*entry.short));
+    let streamed = view.counts()?.streamed.iter();
+    Some(Transfers {
+        cluster: view.site.name().into(),
+        nodes: view.site.nodes().map(name).collect(),
+        pairs: streamed.map(|(&(from, to), &keys)| (name(from), name(to), keys)).collect(),
+    })
+}

@@ -1,0 +1,37 @@
+//! Owned, serializable data for the lab's UI.
+//!
+//! Row and session names are `Arc<str>` throughout the lab so that view models can share them and still be `Send`.
+
+use crate::Process;
+use crate::fact::{self, DatabaseFact};
+use crate::load::Load;
+use alloc::vec::Vec;
+use shardlab_runtime::session::Session;
+
+/// The history of one database up to the current time.
+#[must_use]
+pub fn database(session: &Session, cluster: usize) -> Option<DatabaseFact> {
+    fact::database(session.cluster_view::<Process>(cluster)?)
+}
+
+/// The history of every database up to the current time.
+#[must_use]
+pub fn databases(session: &Session) -> Vec<DatabaseFact> {
+    session.views::<Process>().filter_map(fact::database).collect()
+}
+
+/// Whether any database runs a generated workload.
+#[must_use]
+pub fn has_workload(session: &Session) -> bool {
+    workloads(session).next().is_some()
+}
+
+/// The first Zipf exponent that the scenario specifies, in thousandths.
+#[must_use]
+pub fn zipf_exponent(session: &Session) -> Option<u32> {
+    workloads(session).find_map(|load| load.zipf)
+}
+
+fn workloads(session: &Session) -> impl Iterator<Item = Load> {
+    session.views::<Process>().filter_map(|view| view.spec.kind.get::<Process>()?.load)
+}

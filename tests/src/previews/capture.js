@@ -1,0 +1,122 @@
+// Runs in the page: mounts a scenario's stage and reduces it to compact, static markup.
+
+/** Stage sizes in pixels, for windows 1440 and 390 pixels wide. Drawings scale to other sizes. */
+const CARD_SIZE = [392, 207];
+const HERO_SIZES = { wide: [650, 620], narrow: [358, 390] };
+
+/** Elements that add nothing to a still. The live hero defines the hatch pattern for all cards. */
+const UNUSED = `canvas, title, defs:has(#hatch), .hidden-words, .node-halo, [class$="-reach"], .survey-ground,
+  path:not([d]), path[d=""]`;
+
+const round = (value) => Math.round(value * 10) / 10;
+
+/**
+ * Replaces a path of many ring sectors or radial ticks by a dashed circle, which looks the same
+ * and needs two small integers per mark instead of up to 18 numbers.
+ */
+function replaceWithDashes(path) {
+  const ring = path.closest("g:has(.arcs-ground, .survey-ground)")?.querySelector(".arcs-ground, .survey-ground");
+  const marks = (path.getAttribute("d") ?? "").split("M").slice(1);
+  if (!ring || marks.length < 12) return;
+  const [cx, cy] = ["cx", "cy"].map((name) => Number(ring.getAttribute(name)));
+  const polar = (command) => {
+    const [x, y] = command.match(/-?[\d.]+/g).slice(-2);
+    return { radius: Math.hypot(x - cx, y - cy), turn: (Math.atan2(y - cy, x - cx) / (2 * Math.PI) + 1) % 1 };
+  };
+  const corners = marks.map((mark) => mark.split(/[AL]/).map(polar));
+  const radii = [corners[0][0].radius, corners[0].at(-1).radius];
+  const radius = (radii[0] + radii[1]) / 2;
+  const isSector = path.matches(".arc");
+
+  // Rasterize the circumference in half pixels, then run-length encode it.
+  const cells = new Array(Math.round(4 * Math.PI * radius)).fill(false);
+  for (const mark of corners) {
+    const [from, to] = mark.map(({ turn }) => Math.round(turn * cells.length));
+    const [start, length] = isSector ? [from, (to - from + cells.length) % cells.length] : [from + cells.length - 1, 2];
+    for (let i = 0; i < length; i++) cells[(start + i) % cells.length] = true;
+  }
+  const dashes = [0];
+  for (const filled of cells) {
+    if (filled !== (dashes.length % 2 === 1)) dashes.push(0);
+    dashes[dashes.length - 1]++;
+  }
+
+  const circle = document.createElementNS(path.namespaceURI, "circle");
+  const attributes = { cx, cy, r: round(radius), pathLength: cells.length, "stroke-dasharray": dashes.join(" ") };
+  for (const [name, value] of Object.entries(attributes)) circle.setAttribute(name, value);
+  circle.classList.add(...path.classList);
+  circle.style.cssText = `${path.style.cssText} stroke-width: ${round(Math.abs(radii[0] - radii[1]))}`;
+  path.replaceWith(circle);
+}
+
+function removeInvisible(stage) {
+  // Sheets reflow, so a wider card shows more rows than this one.
+  const { bottom, height } = stage.getBoundingClientRect();
+  const invisible = (element) =>
+    element.matches(UNUSED) ||
+    getComputedStyle(element).display === "none" ||
+    element.getBoundingClientRect().top > bottom + height / 2;
+  for (const element of [...stage.querySelectorAll("*")].filter(invisible)) element.remove();
+  for (const element of [...stage.querySelectorAll("svg, g, text")].reverse()) {
+    if (!element.childElementCount && !element.textContent.trim()) element.remove();
+  }
+}
+
+/** Drops behavioral attributes that no style depends on, and renames `style`, which the CSP blocks. */
+function cleanAttributes(element, stylesheet) {
+  const style = element.style.cssText.replace(/([:;,]) /g, "$1").replace(/;$/, "");
+  for (const { name, value } of [...element.attributes]) {
+    const behavioral = /^(aria-.*|data-.*|role|tabindex|title|href|style)$/.test(name);
+    const styled = stylesheet.includes(`[${name}]`) || stylesheet.includes(`[${name}="${value}"]`);
+    if ((behavioral && !styled) || (name === "class" && !value)) element.removeAttribute(name);
+  }
+  if (style) element.dataset.style = style;
+}
+
+async function capture(scenario, [width, height], card) {
+  const parent = document.body.appendChild(document.createElement("div"));
+  parent.style.cssText = `position: fixed; top: 0; width: ${width}px; height: ${height}px; --change: 0ms`;
+  const run = wasmBindings.mountPreview(parent, scenario, card);
+  // Views measure themselves after mounting, so wait until the markup settles.
+  for (let previous; previous !== parent.innerHTML; ) {
+    previous = parent.innerHTML;
+    await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
+  }
+  const result = { trace: run.trace(), verdict: run.verdict() ?? null };
+  const stage = parent.querySelector(".stage").cloneNode(true);
+  run.free();
+  parent.replaceChildren(stage);
+
+  const drawing = stage.querySelector(".stage-drawing");
+  drawing.setAttribute("viewBox", `0 0 ${width} ${height}`);
+  for (const name of ["width", "height"]) drawing.setAttribute(name, "100%");
+  stage.querySelectorAll("path:is(.arc, .arc-ticks, .key-marks)").forEach(replaceWithDashes);
+  removeInvisible(stage);
+  parent.remove();
+  if (!stage.childElementCount) throw new Error("the stage is empty");
+  const stylesheet = document.querySelector("style").textContent;
+  for (const element of parent.querySelectorAll("*")) cleanAttributes(element, stylesheet);
+  return { ...result, stage };
+}
+
+const serialize = (element) => element.outerHTML.replace(/<!--.*?-->/g, "").replace(/><\/(path|circle|rect|line)>/g, "/>");
+
+async function captureCard(scenario) {
+  const { stage, ...result } = await capture(scenario, CARD_SIZE, true);
+  return { ...result, picture: serialize(stage) };
+}
+
+/** The hero's still must render without scripts, so its styles become rules in a style element. */
+async function captureHero(scenario) {
+  const result = { picture: "" };
+  for (const [name, size] of Object.entries(HERO_SIZES)) {
+    const { stage, trace } = await capture(scenario, size, false);
+    const drawing = stage.querySelector(".stage-drawing");
+    drawing.setAttribute("class", `shell-ring ${name}`);
+    const styles = new Set([...drawing.querySelectorAll("[data-style]")].map((element) => element.dataset.style));
+    const rules = [...styles].map((style) => `#shell [data-style="${style}"]{${style}}`).join("");
+    result.picture += serialize(drawing).replace(">", `><style>${rules}</style>`) + "\n";
+    result.trace = trace;
+  }
+  return result;
+}

@@ -1,0 +1,49 @@
+//! Embeds the gallery scenarios, sorted by file name, with the metadata for their cards.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+/// How long a run plays before one has seen it, in seconds, how many words one reads in a second, and how long one looks
+/// for what a caption speaks of.
+const PLAYED: usize = 20;
+const READ: usize = 2;
+const LOOKED: usize = 3;
+
+fn main() -> std::io::Result<()> {
+    let folder = Path::new("../../static/scenarios");
+    println!("cargo:rerun-if-changed={}", folder.display());
+    let mut files: Vec<PathBuf> = Vec::new();
+    for lab in std::fs::read_dir(folder)?.flatten().filter(|lab| lab.path().is_dir()) {
+        files.extend(std::fs::read_dir(lab.path())?.flatten().map(|file| file.path()));
+    }
+    files.retain(|file| file.extension().is_some_and(|kind| kind == "lab"));
+    files.sort_by(|a, b| a.file_name().cmp(&b.file_name()));
+    // Links identify a scenario by its file name alone.
+    for pair in files.windows(2) {
+        assert_ne!(pair[0].file_name(), pair[1].file_name(), "duplicate scenario name");
+    }
+    let mut headers = String::from("static HEADERS: &[Header] = &[\n");
+    for file in files {
+        println!("cargo:rerun-if-changed={}", file.display());
+        let name = file.file_stem().and_then(|name| name.to_str()).unwrap_or_default();
+        let text = std::fs::read_to_string(&file)?;
+        let [title, summary, tags] = ["title", "summary", "tags"].map(|word| field(&text, word));
+        let words = |text: &str| text.split_whitespace().count();
+        let captions = text.lines().filter_map(|line| line.split_once("say \""));
+        let said = captions.map(|line| words(line.1) / READ + LOOKED).sum::<usize>();
+        let seconds = PLAYED + words(summary) / READ + said;
+        // Writing to a string cannot fail.
+        let _ = writeln!(
+            headers,
+            "    Header {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, seconds: {seconds}, text: {text:?} }},"
+        );
+    }
+    let out = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();
+    std::fs::write(out.join("scenarios.rs"), format!("{headers}];\n"))
+}
+
+/// What a text says of itself behind a word.
+fn field<'t>(text: &'t str, word: &str) -> &'t str {
+    let mut rests = text.lines().filter_map(|line| line.strip_prefix(word));
+    rests.find(|rest| rest.starts_with([' ', '\t'])).map(str::trim).unwrap_or_default()
+}

@@ -1,0 +1,218 @@
+//! The root component and its router.
+//!
+//! Routes live in the URL fragment, so the page works from any folder of a static host and scenarios never reach a
+//! server. `leptos_router` matches only paths, which is why it is not used.
+
+use std::time::Duration;
+
+use leptos::either::EitherOf3;
+use leptos::ev;
+use leptos::prelude::*;
+use leptos_use_event_listener::use_event_listener;
+use leptos_use_interval_fn::use_interval_fn;
+use shardlab_runtime::session::{Session, text_of};
+use shardlab_ui::lab::{Labs, use_labs};
+use shardlab_ui::player::run::wall;
+use shardlab_ui::player::{Player, StageMode};
+use shardlab_ui::url::{self, Address};
+use shardlab_ui::widgets::notice::{Notice, Tone};
+use wasm_bindgen::JsCast;
+
+use crate::pages::choose::Choose;
+use crate::pages::gallery::Gallery;
+use crate::pages::lab::{self, Lab};
+use crate::pages::scenarios;
+use crate::panels::history::OpenHistoryImport;
+
+/// Interval between URL updates. Browsers limit the rate of history calls.
+const URL_SYNC_MS: u64 = 700;
+/// A scenario that takes longer to open is rendered in a separate task, to keep the page responsive.
+const SLOW_OPEN_MS: f64 = 25.0;
+/// Frames to wait for the gallery to grow to its previous scroll position.
+const SCROLL_RETRIES: u32 = 60;
+/// Wasm memory cannot shrink. Above this size, returning to the start page reloads it.
+const RELOAD_ABOVE_BYTES: u32 = 128 << 20;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Route {
+    Start,
+    ChooseKey,
+    Lab,
+}
+
+impl Route {
+    fn of(address: &Address) -> Self {
+        match address.link.as_str() {
+            "" => Self::Start,
+            url::CHOOSE => Self::ChooseKey,
+            _ => Self::Lab,
+        }
+    }
+}
+
+/// The application.
+#[component]
+pub fn App(
+    /// The labs to offer.
+    labs: &'static Labs,
+) -> impl IntoView {
+    provide_context(labs);
+    provide_context(OpenHistoryImport(RwSignal::new(false)));
+    // Changes only when the user navigates: history calls do not fire `hashchange`.
+    let (address, set_address) = signal(url::present());
+    let route = Memo::new(move |_| address.with(Route::of));
+    let search = RwSignal::new(String::new());
+    let gallery_scroll = StoredValue::new(None::<f64>);
+    let _ = use_event_listener(window(), ev::hashchange, move |_| {
+        let next = url::present();
+        match (route.get_untracked(), Route::of(&next)) {
+            (Route::Start, _) => gallery_scroll.set_value(window().scroll_y().ok()),
+            (Route::Lab, Route::Start) => reload_if_memory_is_large(),
+            _ => {}
+        }
+        set_address.set(next);
+    });
+    move || match route.get() {
+        Route::Start => {
+            document()
+                .set_title("Shardlab: build, run, break and measure distributed data systems");
+            let scroll = gallery_scroll.get_value();
+            if let Some(y) = scroll {
+                request_animation_frame(move || scroll_to(y, SCROLL_RETRIES));
+            }
+            EitherOf3::A(view! { <Gallery returning=scroll.is_some() search=search /> })
+        }
+        Route::ChooseKey => {
+            document().set_title("Which shard key? · Shardlab");
+            scroll_to(0.0, 0);
+            EitherOf3::B(view! { <Choose /> })
+        }
+        Route::Lab => EitherOf3::C(view! { <LabRoute address=address /> }),
+    }
+}
+
+/// Mounts a fresh lab page for each scenario that the user navigates to.
+#[component]
+fn LabRoute(address: ReadSignal<Address>) -> impl IntoView {
+    let generation = RwSignal::new(0_u32);
+    let reopen = Callback::new(move |()| generation.update(|count| *count += 1));
+    view! {
+        <For each=move || [generation.get()] key=|generation| *generation let(_)>
+            <OpenScenario address=address on_other_scenario=reopen />
+        </For>
+    }
+}
+
+/// Owns the player of one scenario and keeps it in step with the URL, in both directions.
+#[component]
+fn OpenScenario(address: ReadSignal<Address>, on_other_scenario: Callback<()>) -> impl IntoView {
+    let initial = address.get_untracked();
+    let embed = initial.embed;
+    let (text, notice) = resolve(&initial.link);
+    let started = wall();
+    let player = lab::open(use_labs(), &text, &initial);
+    let ready = RwSignal::new(wall() - started < SLOW_OPEN_MS);
+    set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
+    scroll_to(0.0, 0);
+    if !embed && initial.at.is_none() {
+        player.play();
+    }
+    Effect::new(move || {
+        player.text.track();
+        document().set_title(&format!("{} · Shardlab", player.read(Session::title)));
+    });
+
+    let synced_link = StoredValue::new(initial.link);
+    let navigate = move |address: &Address| {
+        if Route::of(address) != Route::Lab {
+            return;
+        }
+        let (text, notice) = resolve(&address.link);
+        if address.embed == embed
+            && notice.is_none()
+            && same_scenario(&player.text.read_untracked(), &text)
+        {
+            restore(player, &text, address);
+            synced_link.set_value(address.link.clone());
+        } else {
+            on_other_scenario.run(());
+        }
+    };
+    Effect::watch(move || address.get(), move |address, _, _| navigate(address), false);
+    use_interval_fn(move || write_url(&lab::address_of(player, embed), synced_link), URL_SYNC_MS);
+
+    view! {
+        <Show when=move || ready.get() fallback=|| view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }>
+            <Lab player=player told=notice.clone() embed=embed />
+        </Show>
+    }
+}
+
+/// Applies a history entry of the open scenario: its text, time and selection.
+fn restore(player: Player, text: &str, address: &Address) {
+    if player.text.get_untracked() != text {
+        player.edit(text);
+    }
+    player.pause();
+    player.seek(address.at.unwrap_or(0));
+    player.chosen.set(address.chosen.clone());
+    player.sight.set(address.sight.unwrap_or_else(|| player.read(StageMode::of)));
+}
+
+/// Writes the player's state to the URL. Only an edit of the text adds a history entry.
+fn write_url(state: &Address, synced_link: StoredValue<String>) {
+    let current = url::present();
+    // An unexpected link may be a navigation whose `hashchange` event is still pending. Skip one update.
+    if current.link != state.link && current.link != *synced_link.read_value() {
+        synced_link.set_value(current.link);
+        return;
+    }
+    if current.link != state.link && url::in_gallery(&current.link).is_none() {
+        url::push(state);
+    } else if current != *state {
+        url::replace(state);
+    }
+    synced_link.set_value(state.link.clone());
+}
+
+/// The scenario text of a link, with a notice if the link is damaged or unknown.
+fn resolve(link: &str) -> (String, Option<Notice>) {
+    if let Some(name) = url::in_gallery(link) {
+        let text = scenarios::named(name);
+        let none = || format!("The gallery has no scenario “{name}”. Its list is one step back.");
+        let notice = text.is_empty().then(|| Notice::new(Tone::Fault, none()));
+        return (text, notice);
+    }
+    match text_of(link) {
+        Ok(text) => (text, None),
+        Err((saved, words)) => {
+            let rest = if saved.trim().is_empty() {
+                "Ask whoever sent it for the text, or begin with a scenario of the gallery."
+            } else {
+                "What could be read of it stands in the script."
+            };
+            (saved, Some(Notice::new(Tone::Fault, format!("{words} {rest}"))))
+        }
+    }
+}
+
+/// Two texts count as revisions of one scenario if they share their first line.
+fn same_scenario(a: &str, b: &str) -> bool {
+    let [a, b] = [a, b].map(|text| text.lines().find(|line| !line.trim().is_empty()));
+    a == b
+}
+
+/// Scrolls to `y`, retrying on later frames while the page is too short.
+fn scroll_to(y: f64, retries: u32) {
+    window().scroll_to_with_x_and_y(0.0, y);
+    if retries > 0 && window().scroll_y().unwrap_or(y) + 1.0 < y {
+        request_animation_frame(move || scroll_to(y, retries - 1));
+    }
+}
+
+fn reload_if_memory_is_large() {
+    let memory = wasm_bindgen::memory().unchecked_into::<js_sys::WebAssembly::Memory>();
+    if memory.buffer().unchecked_into::<js_sys::ArrayBuffer>().byte_length() > RELOAD_ABOVE_BYTES {
+        let _ = window().location().reload();
+    }
+}

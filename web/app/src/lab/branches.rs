@@ -1,0 +1,147 @@
+//! Branches: what-ifs that are kept, laid beside what is shown, and where the two part.
+
+use leptos::either::EitherOf4;
+use leptos::prelude::*;
+
+use super::stage::{Halted, Stage};
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::{Compared, Comparison, Session};
+use shardlab_ui::views::event::EventList;
+use shardlab_ui::widgets::button::Button;
+
+/// A branch that is laid beside the run.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Beside {
+    /// Its place in the list.
+    pub index: u32,
+    /// Its name.
+    pub name: String,
+    /// Its text.
+    pub text: String,
+}
+
+/// The list of kept branches.
+#[component]
+pub fn Branches(
+    /// The run.
+    player: Player,
+    /// The branch that is laid beside it.
+    beside: RwSignal<Option<Beside>>,
+) -> impl IntoView {
+    let list = player.watch_slowly(Session::branches);
+    view! {
+        <div class="branches" data-role="branches">
+            <p class="quiet">"Fork this run, change something, and see where the two diverge."</p>
+            <Button label="Fork this run" icon="branch" class="small" key="B" role_name="fork"
+                on_press=move |()| player.fork() />
+            <ul>
+                {move || {
+                    list.get()
+                        .into_iter()
+                        .enumerate()
+                        .map(|(index, (name, text))| {
+                            let branch = Beside { index: index as u32, name, text };
+                            view! { <Branch player=player branch=branch beside=beside /> }
+                        })
+                        .collect_view()
+                }}
+            </ul>
+        </div>
+    }
+}
+
+/// One branch.
+#[component]
+fn Branch(player: Player, branch: Beside, beside: RwSignal<Option<Beside>>) -> impl IntoView {
+    let index = branch.index;
+    let name = branch.name.clone();
+    let shown = Memo::new(move |_| {
+        beside.with(|beside| beside.as_ref().is_some_and(|one| one.index == index))
+    });
+    let text = StoredValue::new(branch.text.clone());
+    let compare = move |()| {
+        beside.set(if shown.get_untracked() { None } else { Some(branch.clone()) });
+    };
+    let label =
+        Memo::new(move |_| if shown.get() { "Stop comparing" } else { "Compare" }.to_owned());
+    view! {
+        <li class="branch" data-branch=index>
+            <header class="panel-part-head">
+                <h3>{name}</h3>
+                <Button label="Open" class="small" role_name="branch-open" on_press=move |()| { beside.set(None); player.switch(index); } />
+                <Button label=label class="small" role_name="branch-compare" on_press=compare />
+            </header>
+            <Show when=move || shown.get()><Divergence player=player text=text.get_value() /></Show>
+        </li>
+    }
+}
+
+/// Events that are compared in one frame.
+const SLICE: u32 = 2_000;
+
+/// A comparison that is under way.
+type Search = StoredValue<Option<Comparison>, LocalStorage>;
+
+/// Compares a slice a frame, until the answer is there or the search is gone.
+fn compare_on(player: Player, search: Search, found: RwSignal<Compared>) {
+    request_animation_frame(move || {
+        let Some(Some(mut comparison)) = search.try_update_value(Option::take) else { return };
+        let compared = player.read(|session| comparison.step(session, SLICE));
+        if matches!(compared, Compared::SoFar(_)) {
+            search.set_value(Some(comparison));
+            compare_on(player, search, found);
+        }
+        found.set(compared);
+    });
+}
+
+/// Where the run and the text of a branch diverge.
+#[component]
+fn Divergence(player: Player, text: String) -> impl IntoView {
+    let found = RwSignal::new(Compared::SoFar(0));
+    Effect::new(move || {
+        player.text.track();
+        player.halted.track();
+        let comparison = player.read(|session| Comparison::new(session, &text));
+        // The search belongs to this run of the effect: the next edit ends it.
+        compare_on(player, StoredValue::new_local(Some(comparison)), found);
+    });
+    view! {
+        <div class="branch-difference" data-role="difference">
+            {move || match found.get() {
+                Compared::SoFar(same) => EitherOf4::A(view! { <p>{format!("Comparing: {} events are the same so far.", unit::grouped(same.into()))}</p> }),
+                Compared::Halts(same) => EitherOf4::B(view! { <p>{format!("{} events are the same; then a run waits before one that takes long.", unit::grouped(same.into()))}</p> }),
+                Compared::Same => EitherOf4::C(view! { <p>"Nothing differs."</p> }),
+                Compared::Differs(one) => EitherOf4::D(view! {
+                    <p>{format!("First divergence: event {}.", one.seq)}</p>
+                    <h4>"Here"</h4>
+                    <EventList player=player events=Vec::from_iter(one.here) />
+                    <h4>"In the fork"</h4>
+                    <EventList player=player events=Vec::from_iter(one.there) />
+                }),
+            }}
+        </div>
+    }
+}
+
+/// The stage of a branch, kept at the moment of the run it stands beside.
+#[component]
+pub fn BesideStage(
+    /// The run.
+    player: Player,
+    /// The branch.
+    branch: Beside,
+) -> impl IntoView {
+    let other = player.beside(&branch.text);
+    Effect::new(move || other.follow(player));
+    other.nudge();
+    let label = format!("The fork {}", branch.name);
+    view! {
+        <div class="beside" data-role="beside">
+            <p class="beside-name">{branch.name}</p>
+            <Stage player=other label=label />
+            <Halted player=other />
+        </div>
+    }
+}

@@ -1,0 +1,101 @@
+//! The inspector: what the chosen thing is now, what it believes, what can be done to it, and why.
+
+pub mod flight;
+pub mod link;
+pub mod node;
+
+use leptos::either::EitherOf5;
+use leptos::prelude::*;
+
+use shardlab_ui::player::fact::{EventFact, What};
+use shardlab_ui::player::{Chosen, Player};
+use shardlab_ui::views::action::kills;
+use shardlab_ui::views::event::{EventList, Why};
+use shardlab_ui::widgets::button::Button;
+
+/// The inspector of what is chosen; two things stand beside each other.
+#[component]
+pub fn Inspector(
+    /// The run.
+    player: Player,
+) -> impl IntoView {
+    // A link may name the same item twice, and keys must be unique.
+    let selection = move || {
+        let mut selection = player.chosen.get();
+        selection.dedup();
+        selection
+    };
+    view! {
+        <div class="inspector" data-role="inspector">
+            <Show
+                when=move || !player.chosen.with(Vec::is_empty)
+                fallback=|| {
+                    view! {
+                        <p class="quiet">
+                            "Choose a node, a stream or a message on the stage to see what it knows and to act on it. Hold Shift to compare two."
+                        </p>
+                    }
+                }
+            >
+                <div class="inspected" class:two=move || selection().len() == 2>
+                    <For each=selection key=Chosen::write let:item>
+                        <ItemPanel player=player item=item />
+                    </For>
+                </div>
+                <Button label="Deselect" class="plain small" key="Esc" on_press=move |()| player.let_go() />
+            </Show>
+        </div>
+    }
+}
+
+/// The panel for a selected item: its lab's own if there is one, otherwise the generic one.
+#[component]
+fn ItemPanel(player: Player, item: Chosen) -> impl IntoView {
+    if let Some(panel) = player.labs.views.iter().find_map(|bench| (bench.inspect)(player, &item)) {
+        return EitherOf5::A(panel);
+    }
+    match item {
+        Chosen::Node(name) | Chosen::Entry(name, _) => {
+            EitherOf5::B(view! { <node::NodePanel player=player name=name /> })
+        }
+        Chosen::Link(from, to) => {
+            EitherOf5::C(view! { <link::LinkPanel player=player from=from to=to /> })
+        }
+        Chosen::Flight(seq) => {
+            EitherOf5::D(view! { <flight::FlightPanel player=player seq=seq /> })
+        }
+        Chosen::Event(seq) => EitherOf5::E(view! { <EventPanel player=player seq=seq /> }),
+    }
+}
+
+/// An event, and why it happened.
+#[component]
+fn EventPanel(player: Player, seq: u32) -> impl IntoView {
+    // A link may name an event that is not worked out yet.
+    let event = player.watch_slowly(move |session| session.event(seq));
+    move || event_panel(player, seq, event.get())
+}
+
+fn event_panel(player: Player, seq: u32, event: Option<EventFact>) -> impl IntoView {
+    let stale = player.read(|session| session.story_of(seq));
+    let arrival = event.as_ref().filter(|it| matches!(it.what, What::Delivered | What::Lost));
+    let sent = player.read(|session| session.event(arrival?.cause?));
+    view! {
+        <article class="panel-part" data-role="event-panel">
+            <h3>{format!("Event {seq}")}</h3>
+            {event.as_ref().filter(|event| event.what == What::Explained).map(|event| view! {
+                <pre class="explain" data-role="explain" tabindex="0">{event.text.clone()}</pre>
+            })}
+            {(!stale.is_empty()).then(|| view! {
+                <div class="why" data-role="stale-why">
+                    <h3>"Why was this read stale?"</h3>
+                    <div class="chain"><EventList player=player events=stale /></div>
+                </div>
+            })}
+            {event.as_ref().filter(|it| matches!(it.what, What::Sent(_) | What::Delivered | What::Landed)).map(|it| kills(player, &it.place, it.at.0, "this"))}
+            {sent.filter(|it| matches!(it.what, What::Sent(_))).map(|it| kills(player, &it.place, it.at.0, "it leaves"))}
+            <EventList player=player events=Vec::from_iter(event.clone()) />
+            <Why player=player seq=seq />
+        </article>
+    }
+}

@@ -1,0 +1,51 @@
+//! The legend: which form of a message carries what.
+
+use leptos::prelude::*;
+
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::Form;
+use shardlab_ui::views::form::shape;
+
+/// A line that explains the forms of messages.
+#[component]
+pub fn Legend(
+    /// The run.
+    player: Player,
+) -> impl IntoView {
+    // A form that means two things in one run says both.
+    let forms = player.watch_text(move |session| {
+        let mut forms: Vec<(Form, Vec<&'static str>)> = Vec::new();
+        for (form, words) in player.labs.used_by(session).flat_map(|bench| bench.legend) {
+            match forms.iter_mut().find(|(known, _)| known == form) {
+                Some((_, said)) if said.contains(words) => {}
+                Some((_, said)) => said.push(words),
+                None => forms.push((*form, vec![*words])),
+            }
+        }
+        forms
+    });
+    let has_gauges = player.see(|scene| scene.nodes.iter().any(|node| node.queue.is_some()));
+    let gauge = |class: &'static str, path: &'static str, words: &'static str| {
+        view! {
+            <li><svg class="node-gauge" viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true"><path class=class d=path></path></svg>{words}</li>
+        }
+    };
+    view! {
+        <ul class="legend" hidden=move || forms.with(Vec::is_empty) aria-label="Forms of messages">
+            {move || forms.get().into_iter().map(|(form, words)| {
+                view! {
+                    <li>
+                        <svg class=format!("flight {}", form.word()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
+                            <path class="flight-shape" d=shape(form, 4.5)></path>
+                        </svg>
+                        {words.join(" / ")}
+                    </li>
+                }
+            }).collect_view()}
+            <Show when=move || has_gauges.get()>
+                {gauge("gauge-busy", "M-7 0h14", "busy")}
+                {gauge("gauge-queue", "M-4-4h8m0 4h-8m0 4h8", "queue")}
+            </Show>
+        </ul>
+    }
+}

@@ -1,0 +1,16 @@
+//! The parts of the lab that compose what tenants bring: the stage, its legend, the inspector, the timeline.
+
+pub mod branches;
+pub mod curves;
+pub mod family;
+pub mod halves;
+pub mod inspector;
+pub mod legend;
+pub mod load;
+pub mod luck;
+pub mod metrics;
+pub mod results;
+pub mod sheet;
+pub mod stage;
+pub mod timeline;
+pub mod transport;

@@ -1,0 +1,88 @@
+//! What has no place in the drawing, as sheets on the stage: what tenants lay out so, and tables with their columns.
+
+use leptos::prelude::*;
+
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::{GroupFact, QueryFact, Session, TableFact};
+use shardlab_ui::views::chart::Tables;
+
+/// All sheets of a run; nothing where there are none.
+#[component]
+pub fn Sheets(
+    /// The run.
+    player: Player,
+    /// Small sheets have their head and their picture alone.
+    small: bool,
+) -> impl IntoView {
+    let parties = player.watch(move |session| {
+        let sheets = player
+            .labs
+            .views
+            .iter()
+            .copied()
+            .enumerate()
+            .filter(|(_, bench)| bench.sheet.is_some());
+        sheets
+            .flat_map(|(at, bench)| {
+                (bench.parties)(session).into_iter().map(move |party| (at, party))
+            })
+            .collect::<Vec<_>>()
+    });
+    let tables = player.watch(Session::tables);
+    // A sheet's controls depend on its position among the others, so its key includes them all.
+    let key = move |sheet: &(usize, usize)| (*sheet, parties.get_untracked());
+    let sheet = move |(lab, party): (usize, usize)| {
+        player.labs.views[lab].sheet.map(|sheet| untrack(|| sheet(player, party, small)))
+    };
+    view! {
+        <Show when=move || !parties.with(Vec::is_empty) || !tables.with(Vec::is_empty)>
+            <div class="sheets" class:small=small tabindex=(!small).then_some("0") role="group" aria-label="Sheets">
+                <For each=move || parties.get() key=key children=sheet />
+                {move || tables.get().into_iter().map(|fact| table(fact, small)).collect_view()}
+            </div>
+        </Show>
+    }
+}
+
+/// One table: its groups of columns, and what each query reads before and after.
+fn table(fact: TableFact, small: bool) -> impl IntoView {
+    let key = fact.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
+    let group = move |group: &GroupFact| {
+        let names = [std::slice::from_ref(&key), &group.columns].concat().join(" ");
+        let rows = match (group.rows_in_page, group.pages_in_row) {
+            (0, pages) => format!("a row takes {pages} pages"),
+            (rows, _) => format!("{rows} rows a page"),
+        };
+        let pages = unit::grouped(group.pages);
+        view! { <li><code>{names}</code><span>{format!("{rows}, {pages} pages")}</span></li> }
+    };
+    let head = format!("{} before, {} after", bytes(fact.read.0), bytes(fact.read.1));
+    view! {
+        <section class="sheet" data-sheet="columns">
+            <h3>{fact.name}</h3>
+            <p class="quiet">{format!("A query reads {head}.")}</p>
+            <ul class="columns">{fact.groups.iter().skip(1).map(group).collect_view()}</ul>
+            {(!small)
+                .then(|| view! {
+                    <Tables title="Bytes read"><table class="metrics">
+                        <thead><tr><th scope="col">"Query"</th><th scope="col">"Before"</th><th scope="col">"After"</th></tr></thead>
+                        <tbody>{fact.queries.iter().map(query).collect_view()}</tbody>
+                    </table></Tables>
+                })}
+        </section>
+    }
+}
+
+fn query(query: &QueryFact) -> impl IntoView + use<> {
+    let all = if query.scan { " of all rows" } else { "" };
+    let share = unit::percent(f64::from(query.share) / 1e6);
+    let what = format!("{share} {}{all}", query.columns.join(" "));
+    view! {
+        <tr><th scope="row">{what}</th><td>{bytes(query.read.0)}</td><td>{bytes(query.read.1)}</td></tr>
+    }
+}
+
+fn bytes(count: u64) -> String {
+    unit::bytes(count as f64)
+}

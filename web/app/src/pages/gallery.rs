@@ -1,0 +1,237 @@
+//! The start page: the hero, and the gallery of scenarios by theme.
+
+use std::time::Duration;
+
+use leptos::prelude::*;
+use shardlab_ui::url;
+use shardlab_ui::widgets::icon::Wordmark;
+use shardlab_ui::widgets::theme::ThemeSwitch;
+use wasm_bindgen::JsCast;
+use web_sys::Event;
+
+use super::hero::Hero;
+use super::preview::{self, Picture, Preview, VerdictLine};
+use super::scenarios::{self, Header, Level, Path, Sought};
+use crate::panels::history::OpenHistoryImport;
+
+/// The start page.
+#[component]
+pub fn Gallery(
+    /// Renders all cards at once, so that the scroll position can be restored.
+    returning: bool,
+    /// The search text. The caller owns it so that it survives a visit to the lab.
+    search: RwSignal<String>,
+) -> impl IntoView {
+    // On the first visit the hero is painted before the cards are built.
+    let painted = RwSignal::new(returning);
+    request_animation_frame(move || set_timeout(move || _ = painted.try_set(true), Duration::ZERO));
+    let found = Memo::new(move |_| painted.get());
+    // The skip link may be used before its target is rendered.
+    let skipped = RwSignal::new(false);
+    Effect::new(move || {
+        if skipped.get() && found.get() {
+            set_timeout(|| go("gallery"), Duration::ZERO);
+        }
+    });
+    view! {
+        <div class="gallery-page">
+            <a class="skip" href="#gallery" on:click=move |event| {
+                event.prevent_default();
+                skipped.set(true);
+            }>"Skip to the gallery"</a>
+            <header class="header wide">
+                <a class="wordmark" href="#" aria-label="Shardlab"><Wordmark /></a>
+                <div class="header-tools">
+                    <a class="button" data-role="to-choose" href=format!("#{}", url::CHOOSE)>"Choose a shard key"</a>
+                    <ThemeSwitch />
+                </div>
+            </header>
+            <main>
+                <Hero text=scenarios::HERO />
+                <p class="quiet gallery-comes" role="status" hidden=move || found.get()>"The gallery is on its way."</p>
+                <Show when=move || found.get()><Catalog at_once=returning search=search /></Show>
+            </main>
+            <footer class="footer quiet">
+                <p>"Everything runs in this page. A link carries the whole text of a run; nothing is sent to a server."</p>
+            </footer>
+        </div>
+    }
+}
+
+/// Learning paths, the search form, and the scenarios by theme.
+#[component]
+fn Catalog(
+    /// Renders all cards at once instead of one theme per task.
+    at_once: bool,
+    search: RwSignal<String>,
+) -> impl IntoView {
+    let level = RwSignal::new(None);
+    let seconds = RwSignal::new(None);
+    let sought = Memo::new(move |_| Sought {
+        words: search.get(),
+        level: level.get(),
+        seconds: seconds.get(),
+    });
+    let previews = LocalResource::new(preview::load);
+    let themes = scenarios::themes();
+    let all = themes.iter().map(|theme| theme.1.len()).sum::<usize>();
+    let counts = {
+        let themes = themes.clone();
+        Memo::new(move |_| {
+            let found = |list: &Vec<&Header>| {
+                sought.with(|sought| list.iter().filter(|header| sought.fits(header)).count())
+            };
+            themes.iter().map(|theme| found(&theme.1)).collect::<Vec<usize>>()
+        })
+    };
+    let some = move |theme: usize| counts.with(|counts| counts[theme] > 0);
+    let found = move || counts.with(|counts| counts.iter().sum::<usize>());
+    let said = move || match found() {
+        0 => "No scenario says all of this. ".to_owned(),
+        found if found == all => format!("{all} scenarios"),
+        found => format!("{found} of {all} scenarios"),
+    };
+    let filled = RwSignal::new(if at_once { themes.len() } else { 0 });
+    fill(filled, themes.len());
+    let theme = |at: usize, title: &'static str, list: Vec<&'static Header>| {
+        let card = move |&header: &&'static Header| {
+            let preview = Signal::derive(move || previews.get()?.ok()?.get(header.name));
+            view! { <Card header=header sought=sought preview=preview /> }
+        };
+        let filled = Memo::new(move |_| filled.get() > at);
+        view! {
+            <section class="theme" hidden=move || !some(at)>
+                <h2 id=format!("theme-{at}") tabindex="-1">{title}</h2>
+                <ul class="cards">{move || filled.get().then(|| list.iter().map(card).collect_view())}</ul>
+                {(title == scenarios::JUDGED).then(|| view! { <ImportHistoryLink /> })}
+            </section>
+        }
+    };
+    view! {
+        <section class="gallery" id="gallery" tabindex="-1" aria-label="Gallery">
+            <ul class="paths" data-role="paths">{scenarios::PATHS.iter().map(path).collect_view()}</ul>
+            <form class="seek" role="search" on:submit=move |event| {
+                event.prevent_default();
+                // Who has written words and presses Enter wants the first that fits.
+                let first = first_found(&sought.get_untracked());
+                if let Some(header) = first {
+                    let _ = window().location().set_hash(&url::gallery(header.name));
+                }
+            }>
+                <input class="field" type="search" data-role="gallery-find" aria-label="Find a scenario" placeholder="Find a scenario: lease, hot key, quorum …"
+                    spellcheck="false" autocomplete="off"
+                    bind:value=search />
+                <select class="field" aria-label="Level" data-role="gallery-level"
+                    on:change=move |event: Event| {
+                        let chosen = event_target_value(&event);
+                        level.set(LEVELS.iter().find(|level| level.1 == chosen).map(|level| level.0));
+                    }>
+                    <option value="">"Any level"</option>
+                    {LEVELS.iter().map(|(_, word)| view! { <option value=*word>{*word}</option> }).collect_view()}
+                </select>
+                <select class="field" aria-label="Time to read" data-role="gallery-time"
+                    on:change=move |event: Event| seconds.set(event_target_value(&event).parse().ok())>
+                    <option value="">"Any length"</option>
+                    {scenarios::LENGTHS.iter().map(|(seconds, words)| view! { <option value=seconds.to_string()>{*words}</option> }).collect_view()}
+                </select>
+                <span class="quiet" role="status" data-role="gallery-count">{said}</span>
+            </form>
+            <nav class="themes" aria-label="Themes" data-role="themes">
+                {themes
+                    .iter()
+                    .enumerate()
+                    .map(|(at, (title, _))| view! {
+                        <button type="button" class="button small" hidden=move || !some(at) on:click=move |_| go(&format!("theme-{at}"))>
+                            {*title}<span class="quiet">{move || counts.with(|counts| counts[at].to_string())}</span>
+                        </button>
+                    })
+                    .collect_view()}
+            </nav>
+            <ErrorBoundary fallback=|_| view! {
+                <p class="quiet previews-failed" role="status">"The previews could not be loaded. Every card still opens its scenario."</p>
+            }>{move || previews.get().map(|loaded| loaded.map(drop))}</ErrorBoundary>
+            {themes.into_iter().enumerate().map(|(at, (title, list))| theme(at, title, list)).collect_view()}
+        </section>
+    }
+}
+
+/// The first scenario of the gallery that is looked for; none while nothing is.
+fn first_found(sought: &Sought) -> Option<&'static Header> {
+    let all = scenarios::themes().into_iter().flat_map(|theme| theme.1);
+    all.filter(|_| !sought.words.trim().is_empty()).find(|header| sought.fits(header))
+}
+
+/// Gives the themes their cards one by one, and lets the page go on in between.
+fn fill(filled: RwSignal<usize>, all: usize) {
+    let next = move || {
+        if let Some(before) = filled.try_get_untracked().filter(|before| *before < all) {
+            filled.set(before + 1);
+            fill(filled, all);
+        }
+    };
+    set_timeout(next, Duration::ZERO);
+}
+
+const LEVELS: [(Level, &str); 3] =
+    [(Level::Basics, "Basics"), (Level::Usual, "Intermediate"), (Level::Advanced, "Advanced")];
+
+/// A path with its steps in their order.
+fn path(path: &'static Path) -> impl IntoView {
+    let step = |name: &&'static str| {
+        let title = scenarios::header(name).map_or(*name, |header| header.title);
+        view! { <li><a href=url::gallery(name)>{title}</a></li> }
+    };
+    view! {
+        <li class="path">
+            <h2>{path.title}</h2>
+            <p class="quiet">{format!("At the end you know {}.", path.end)}</p>
+            <ol>{path.steps.iter().map(step).collect_view()}</ol>
+            {path.own.map(|(words, to)| view! { <p><a class="button small" data-role="path-own" href=format!("#{to}")>{words}</a></p> })}
+        </li>
+    }
+}
+
+/// Opens the history checker with its import form expanded.
+#[component]
+fn ImportHistoryLink() -> impl IntoView {
+    let OpenHistoryImport(open) = expect_context();
+    let address = format!("{}&view=history", url::gallery("one-order"));
+    view! {
+        <p class="theme-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Judge a history of your own"</a></p>
+    }
+}
+
+/// Goes to a place of the page. The part of the address behind `#` is a run's, so it cannot lead there.
+fn go(place: &str) {
+    let place = document().get_element_by_id(place);
+    if let Some(place) = place.and_then(|place| place.dyn_into::<web_sys::HtmlElement>().ok()) {
+        place.scroll_into_view();
+        let _ = place.focus();
+    }
+}
+
+/// One scenario: its picture, its question and answer, and the measured result.
+#[component]
+fn Card(
+    header: &'static Header,
+    sought: Memo<Sought>,
+    preview: Signal<Option<&'static Preview>>,
+) -> impl IntoView {
+    let verdict = move || preview.get()?.verdict.as_ref();
+    let (question, answer) =
+        header.summary.split_at(header.summary.find("? ").map_or(0, |at| at + 1));
+    view! {
+        <li class="card" data-scenario=header.name hidden=move || !sought.with(|sought| sought.fits(header))>
+            <a class="card-link" href=url::gallery(header.name)>
+                <Picture preview=preview />
+                <div class="card-words">
+                    <h3>{header.title}</h3>
+                    <p><b class="card-question">{question}</b>{answer}</p>
+                    <p class="card-measured">
+                        {move || verdict().map(|verdict| view! { <VerdictLine verdict=verdict /> })}
+                    </p>
+                </div>
+            </a>
+        </li>
+    }
+}

@@ -1,0 +1,156 @@
+//! The hero of the start page: a live ring with three controls.
+//!
+//! `static/index.html` repeats the text and layout, to show them before the wasm module arrives.
+
+use std::time::Duration;
+
+use leptos::prelude::*;
+
+use crate::lab::stage::Stage;
+use crate::panels::caption::Caption;
+use shardlab_layout::unit;
+use shardlab_ui::lab::use_labs;
+use shardlab_ui::player::fact::{Power, Role, Standing};
+use shardlab_ui::player::{Player, pace};
+use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::icon::Icon;
+
+/// The place of a tenth of real time among the speeds: slow enough to follow a message.
+const SPEED: usize = 6;
+
+/// What people come with, and where a run answers it at a glance.
+const QUESTIONS: [(&str, &str); 4] = [
+    ("Which of my columns should be the shard key?", "#choose-key"),
+    ("How much moves when 8 shards become 9?", "#gallery=paper-eight-to-nine&view=results"),
+    ("What does one slow node do to p99?", "#gallery=load-slow-node&view=results"),
+    ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),
+];
+
+/// The running hero.
+#[component]
+pub fn Hero(
+    /// The text that runs.
+    text: &'static str,
+) -> impl IntoView {
+    let player = Player::open(use_labs(), text);
+    player.speed.set(SPEED);
+    player.playing.set(true);
+    // Start the simulation after the first paint.
+    request_animation_frame(move || set_timeout(move || player.nudge(), Duration::ZERO));
+    let facts = player.see(|scene| {
+        let sum = |of: fn(&shardlab_ui::player::fact::ClusterFact) -> u64| {
+            scene.clusters.iter().map(of).sum::<u64>()
+        };
+        (sum(|one| one.keys), sum(|one| one.moved), sum(|one| one.unavailable), sum(|one| one.lost))
+    });
+    let up = player.see(|scene| {
+        let storage: Vec<_> =
+            scene.nodes.iter().filter(|node| node.role == Role::Storage).collect();
+        let running = storage.iter().filter(|node| node.power == Power::Up).count();
+        (running, storage.len())
+    });
+    // What the last node that came has moved: all moves together would say nothing of any of them.
+    let moved_before = RwSignal::new(0);
+    let add = move |()| {
+        moved_before.set(facts.get_untracked().1);
+        player.act(&format!("join {}", player.read(|session| session.next_name(None))));
+        player.play();
+    };
+    let down = player.see(|scene| {
+        scene
+            .nodes
+            .iter()
+            .find(|node| node.role == Role::Storage && node.power == Power::Down)
+            .map(|node| node.name.clone())
+    });
+    let crash_label = Memo::new(move |_| {
+        down.get().map_or_else(|| "Crash one".to_owned(), |name| format!("Bring {name} back"))
+    });
+    let crash_icon =
+        Memo::new(move |_| if down.get().is_some() { "restart" } else { "crash" }.to_owned());
+    let crash = move |()| {
+        if let Some(name) = down.get_untracked() {
+            player.act(&format!("restart {name}"));
+            player.play();
+            return;
+        }
+        let victim = player.scene.with_untracked(|scene| {
+            scene
+                .nodes
+                .iter()
+                .filter(|node| {
+                    node.role == Role::Storage
+                        && node.power == Power::Up
+                        && node.standing == Standing::Serving
+                })
+                .max_by_key(|node| node.keys)
+                .map(|node| node.name.clone())
+        });
+        if let Some(name) = victim {
+            player.act(&format!("crash {name}"));
+            player.play();
+        }
+    };
+    let link = move || {
+        player.text.track();
+        player.read(|session| format!("#{}", session.link()))
+    };
+    let share_moved = move || {
+        let (keys, moved, ..) = facts.get();
+        if keys == 0 { 0.0 } else { moved.saturating_sub(moved_before.get()) as f64 / keys as f64 }
+    };
+    let counted = |keys: u64| (unit::count(keys as f64), keys == 0);
+    view! {
+        <section class="hero" aria-label="A running example">
+            <div class="hero-words">
+                <h1>"Build a distributed database, break it, and measure what happens."</h1>
+                <p class="hero-claim">
+                    "Storage nodes share "{move || unit::count(facts.get().0 as f64)}
+                    " keys on a ring, here in this page. Every number is measured in this very run."
+                </p>
+                <div class="button-row hero-buttons">
+                    <Button label="Add a node" icon="plus" class="main" role_name="hero-add" on_press=add />
+                    <Button label=crash_label icon=crash_icon role_name="hero-crash" on_press=crash />
+                    <a class="button" href=link data-role="hero-open">
+                        <Icon name="open" />
+                        <span>"Open in the lab"</span>
+                    </a>
+                </div>
+                <dl class="figures">
+                    <Figure name="Nodes running" value=Memo::new(move |_| { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) meaning="rest" />
+                    <Figure name="Last join moved" value=Memo::new(move |_| (unit::percent(share_moved()), share_moved() == 0.0)) meaning="moved" />
+                    <Figure name="Unavailable" value=Memo::new(move |_| counted(facts.get().2)) meaning="waiting" />
+                    <Figure name="Data loss" value=Memo::new(move |_| counted(facts.get().3)) meaning="fault" />
+                </dl>
+                <p class="hero-clock quiet">
+                    <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle()>
+                        {move || if player.playing.get() { "Pause" } else { "Play" }}
+                    </button>
+                    " at "
+                    <span class="mono">{move || unit::clock(player.clock.get() / 1000 * 1000)}</span>
+                    {move || format!(", {} of real time", pace::words(player.speed.get()))}
+                </p>
+                <nav class="hero-asked" aria-label="Questions, each with a run that answers it">
+                    <h2>"What people ask"</h2>
+                    <ul>{QUESTIONS.map(|(question, to)| view! { <li><a href=to>{question}</a></li> }).into_iter().collect_view()}</ul>
+                </nav>
+            </div>
+            <div class="hero-stage">
+                <Stage player=player label="A ring of storage nodes under traffic" />
+                <Caption player=player />
+            </div>
+        </section>
+    }
+}
+
+/// A number with its name, and whether it is nought.
+#[component]
+fn Figure(name: &'static str, value: Memo<(String, bool)>, meaning: &'static str) -> impl IntoView {
+    let idle = move || value.with(|value| value.1);
+    view! {
+        <div class=format!("figure {meaning}") class:idle=idle data-figure=name>
+            <dt>{name}</dt>
+            <dd>{move || value.get().0}</dd>
+        </div>
+    }
+}

@@ -1,0 +1,489 @@
+//! The lab: the stage in the middle, time along the bottom, the script and the inspector beside it.
+
+use leptos::ev;
+use leptos::prelude::*;
+use leptos_use_event_listener::use_event_listener;
+use wasm_bindgen::JsCast;
+
+use super::key::{self, Wish};
+use super::scenarios;
+use crate::lab::branches::{Beside, BesideStage, Branches};
+use crate::lab::inspector::Inspector;
+use crate::lab::legend::Legend;
+use crate::lab::luck::Luck;
+use crate::lab::metrics::{Metrics, first_course};
+use crate::lab::results::Results;
+use crate::lab::stage::{Halted, Preparing, Stage};
+use crate::lab::timeline::Timeline;
+use crate::lab::transport::{Transport, Until};
+use crate::panels::book::Book;
+use crate::panels::caption::{Caption, Steps};
+use crate::panels::files::{Keys, Missing};
+use crate::panels::history::HistoryView;
+use crate::panels::script::Script;
+use crate::panels::spacetime::SpaceTime;
+use crate::panels::sweep::SweepPanel;
+use crate::panels::trace::Trace;
+use crate::panels::verdicts::{Verdicts, as_told, summary};
+use crate::panels::whereis::WhereIs;
+use shardlab_layout::unit;
+use shardlab_ui::export;
+use shardlab_ui::lab::{Bench, Labs, Panel};
+use shardlab_ui::player::fact::{MarkFact, Outcome, Session};
+use shardlab_ui::player::{Player, StageMode, pace};
+use shardlab_ui::url::{self, Address};
+use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::focus::focus;
+use shardlab_ui::widgets::fold::Fold;
+use shardlab_ui::widgets::icon::{Icon, Wordmark};
+use shardlab_ui::widgets::keys::KeyHelp;
+use shardlab_ui::widgets::later::Later;
+use shardlab_ui::widgets::live::LiveRegion;
+use shardlab_ui::widgets::media::use_media_query;
+use shardlab_ui::widgets::menu::Menu;
+use shardlab_ui::widgets::notice::{Notice, NoticeBar, Tone};
+use shardlab_ui::widgets::seed::NewSeed;
+use shardlab_ui::widgets::split::{Border, PanelWidth};
+use shardlab_ui::widgets::store::use_stored;
+use shardlab_ui::widgets::tabs::Tabs;
+use shardlab_ui::widgets::theme::ThemeSwitch;
+
+const SCRIPT_WIDTHS: (f64, f64) = (240.0, 720.0);
+const INSPECTOR_WIDTHS: (f64, f64) = (260.0, 640.0);
+
+/// The lab on one run.
+#[component]
+pub fn Lab(
+    /// The run.
+    player: Player,
+    /// What is to be told first, such as a damaged link.
+    told: Option<Notice>,
+    /// Whether only the stage and the transport show.
+    embed: bool,
+) -> impl IntoView {
+    let notice = RwSignal::new(told);
+    let keys_open = RwSignal::new(false);
+    let script_width = PanelWidth::stored("width.script", 360.0, SCRIPT_WIDTHS);
+    let inspector_width = PanelWidth::stored("width.inspector", 340.0, INSPECTOR_WIDTHS);
+    // Where three columns would leave results little room, they have the full width, unless somebody has chosen otherwise.
+    let width = window().inner_width().ok().and_then(|it| it.as_f64()).unwrap_or_default();
+    let is_tight =
+        player.sight.get_untracked() == StageMode::Results && (801.0..1200.0).contains(&width);
+    let (script_open, toggle_script) = use_side_panel("open.script", !is_tight);
+    let (inspector_open, toggle_inspector) = use_side_panel("open.inspector", !is_tight);
+    // A phone's header has no room for the seed button, which moves under the script.
+    let is_phone = use_media_query("(max-width: 600px)");
+    let seed = player.watch_text(|session| session.scenario().seed);
+    let tab = RwSignal::new("script");
+    // On a phone the log has a tab, and who chooses that wants to see it.
+    let is_log_tab = Memo::new(move |_| tab.get() == "log");
+    let sight = player.sight;
+    let turn = move |to: StageMode| sight.set(to.or_back(sight.get_untracked()));
+    let beside = RwSignal::new(None::<Beside>);
+    let luck = Luck::new(player);
+    let picked = RwSignal::new(player.read(|session| first_course(player.labs, session)));
+    let header = player.watch_text(|session| (session.title(), session.summary()));
+    let share = move || {
+        let address = address_of(player, false);
+        let words = url::whole(&address);
+        url::replace(&address);
+        if export::copy(&words) {
+            notice.set(Some(Notice::new(
+                Tone::Good,
+                format!(
+                    "The link to this moment is on your clipboard, {} characters.",
+                    unit::grouped(words.len() as u64)
+                ),
+            )));
+        } else {
+            notice.set(Some(Notice::new(Tone::Plain, "The address bar holds the link to this moment; this browser does not let a page copy it.")));
+        }
+    };
+    let write = move || {
+        script_open.set(true);
+        tab.set("script");
+        request_animation_frame(|| {
+            if let Ok(Some(field)) = document().query_selector(".editor-field") {
+                let _ = field.unchecked_into::<web_sys::HtmlElement>().focus();
+            }
+        });
+    };
+    let _ =
+        use_event_listener(window(), ev::keydown, move |event| match key::press(player, &event) {
+            Some(Wish::Messages) => turn(StageMode::Messages),
+            Some(Wish::History) => turn(StageMode::History),
+            Some(Wish::Results) => turn(StageMode::Results),
+            Some(Wish::Keys) => keys_open.update(|open| *open = !*open),
+            Some(Wish::Share) => share(),
+            Some(Wish::Close) => {
+                keys_open.set(false);
+                notice.set(None);
+            }
+            Some(Wish::Write) => {
+                event.prevent_default();
+                write();
+            }
+            None => {}
+        });
+    Effect::new(move || {
+        // On a phone, choosing a thing brings its inspector forward.
+        if !player.chosen.with(Vec::is_empty) {
+            tab.set("inspect");
+        }
+    });
+    Effect::new(move || {
+        if let Some(words) = player.missed.get() {
+            let words = format!("No later event says “{words}”; it has gone to its end.");
+            notice.set(Some(Notice::new(Tone::Plain, words)));
+        }
+    });
+    let truncated =
+        player.watch_slowly(|session| session.truncated().map(|truncation| truncation.words()));
+    Effect::new(move || {
+        if let Some(truncated) = truncated.get() {
+            let words = format!("{truncated} What was not decided by then is open.");
+            notice.set(Some(Notice::new(Tone::Plain, words)));
+        }
+    });
+    let untold = player.untold();
+    let verdicts_note = Memo::new(move |_| {
+        player.slow.track();
+        if player.keeps_quiet() {
+            return String::new();
+        }
+        let untold = untold.get();
+        player.read(|session| {
+            let told = session.verdicts().into_iter().map(|it| as_told(it, untold));
+            let held = summary(&told.collect::<Vec<_>>(), session.truncated().is_some());
+            // What was not understood was not judged: that belongs beside the count.
+            let mistakes = session.diagnostics().iter().any(|diagnostic| !diagnostic.mild);
+            if mistakes && !held.is_empty() {
+                format!("{held}, mistakes in the text")
+            } else {
+                held
+            }
+        })
+    });
+    let kept = player.watch_slowly(|session| match session.branches().len() {
+        0 => String::new(),
+        count => format!("{count} kept"),
+    });
+    let narration = narration(player);
+    let words_hidden = RwSignal::new(false);
+    let taken = move |()| {
+        notice.set(Some(Notice::new(
+            Tone::Plain,
+            "From here on the run is yours: what the text had planned for later is taken out. Undo brings it back.",
+        )));
+    };
+    // Where nothing is yet, a reader may look keys up all the same.
+    let keyed = player.watch_text(move |session| {
+        let mut here =
+            player.labs.used_by(session).filter(|bench| !bench.courses.is_empty() || bench.places);
+        here.by_ref().next().is_none() || player.labs.used_by(session).any(|bench| bench.places)
+    });
+    let logged =
+        player.watch_text(move |session| player.labs.used_by(session).any(|bench| bench.runs_on));
+    let machines = player.watch_text(|session| {
+        let mut stores = session.scenario().stores();
+        stores.any(|spec| spec.kind.lab().has_machines)
+    });
+    let captioned = player.watch_text(Session::has_captions);
+    let folded = move |panel: &'static Panel| {
+        view! { <Fold name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Fold> }
+    };
+    // A panel stays while the tenant that brings it does.
+    let panels = move |of: fn(&Bench) -> &'static [Panel]| {
+        let here = player.watch_text(move |session| {
+            let named = player.labs.used_by(session).flat_map(of).map(|panel| panel.name);
+            named.collect::<Vec<&'static str>>()
+        });
+        let panel = move |name: &'static str| {
+            player.labs.views.iter().copied().flat_map(of).find(|panel| panel.name == name)
+        };
+        view! { <For each=move || here.get() key=|name| *name let:name>{panel(name).map(folded)}</For> }
+    };
+    view! {
+        <div
+            class="lab"
+            class:embed=embed
+            class:logged=move || logged.get()
+            class:papered=move || !machines.get()
+            class:captioned=move || captioned.get()
+            class:no-script=move || !script_open.get()
+            class:no-inspector=move || !inspector_open.get()
+            data-tab=move || tab.get()
+            style=("--script-width", move || format!("{}px", script_width.pixels.get() as i64))
+            style=("--inspector-width", move || format!("{}px", inspector_width.pixels.get() as i64))
+        >
+            <Show when=move || !embed>
+                <a class="skip" href="#play" on:click=|event| { event.prevent_default(); focus("play"); }>"Skip to play"</a>
+                <a class="skip" href="#stage" on:click=|event| { event.prevent_default(); focus("stage"); }>"Skip to the stage"</a>
+                <header class="header">
+                    <a class="wordmark" href="#" title="To the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
+                    <div class="header-title">
+                        <h1>{move || header.get().0}</h1>
+                        <p>{move || header.get().1}</p>
+                    </div>
+                    <div class="header-tools">
+                        <Button label="Undo" icon="undo" bare=true class="plain" key="Ctrl+Z" role_name="undo"
+                            disabled=player.watch_text(|session| !session.can_undo()) on_press=move |()| player.undo() />
+                        <Button label="Redo" icon="redo" bare=true class="plain" key="Ctrl+Y" role_name="redo"
+                            disabled=player.watch_text(|session| !session.can_redo()) on_press=move |()| player.redo() />
+                        <Show when=move || !is_phone.get()><NewSeed player=player /></Show>
+                        <Menu label="Export" icon="export"><Exports player=player notice=notice /></Menu>
+                        <Button label="Fold the script" icon="code" bare=true class="plain only-wide" role_name="fold-script"
+                            pressed=script_open on_press=toggle_script />
+                        <Button label="Fold the inspector" icon="panel" bare=true class="plain only-wide" role_name="fold-inspector"
+                            pressed=inspector_open on_press=toggle_inspector />
+                        <Button label="Keys" icon="keys" bare=true class="plain only-wide" key="?" role_name="show-keys"
+                            on_press=move |()| keys_open.update(|open| *open = !*open) />
+                        <ThemeSwitch />
+                        <Button label="Share" icon="share" class="main" key="S" role_name="share" on_press=move |()| share() />
+                    </div>
+                </header>
+            </Show>
+            <NoticeBar notice=notice />
+            // Before what it moves: the grid puts it below, the Tab key comes to it first.
+            <footer class="lab-foot">
+                <Transport player=player />
+                <Later><Timeline player=player picked=picked /></Later>
+            </footer>
+            <main class="lab-body">
+                <Show when=move || !embed>
+                    <section class="side script-side" id="panel-script" aria-label="Script">
+                        <Later><Script player=player /></Later>
+                        <Show when=move || is_phone.get()>
+                            <p class="seed-row quiet">"Seed "{seed}<NewSeed player=player /></p>
+                        </Show>
+                        <Fold name="book" title="Words of the language" open=false><Book player=player /></Fold>
+                    </section>
+                    <Border label="Width of the script" width=script_width />
+                </Show>
+                <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage">
+                    <Show when=move || sight.get() != StageMode::Nodes fallback=move || {
+                        view! {
+                            <div class="stages" class:two=move || beside.with(Option::is_some)>
+                                <Later><Stage player=player /></Later>
+                                <For each=move || beside.get() key=Beside::clone let:branch>
+                                    <BesideStage player=player branch=branch />
+                                </For>
+                            </div>
+                        }
+                    }>
+                        <Show when=move || sight.get() == StageMode::Messages><SpaceTime player=player /></Show>
+                        <Show when=move || sight.get() == StageMode::History><HistoryView player=player /></Show>
+                        <Show when=move || sight.get() == StageMode::Results><Results player=player luck=luck /></Show>
+                        <Preparing player=player />
+                    </Show>
+                    <Halted player=player />
+                    <div class="stage-tools">
+                        <Show when=move || sight.get() == StageMode::Nodes && machines.get()><Legend player=player /></Show>
+                        <StageSwitch player=player has_machines=machines />
+                    </div>
+                    <Caption player=player hidden=words_hidden />
+                    <Steps player=player hidden=words_hidden on_taken=taken />
+                    <Missing player=player notice=notice />
+                </section>
+                <Show when=move || !embed>
+                    <Border label="Width of the inspector" width=inspector_width right=true />
+                    <section class="side inspector-side" aria-label="Inspector and results">
+                        <div id="panel-inspect" class="side-part">
+                            <Fold name="inspector" title="Inspector"><Inspector player=player /></Fold>
+                            {panels(|bench| bench.panels)}
+                            <Show when=move || keyed.get()>
+                                <Fold name="where" title="Where does my key go?" open=false><WhereIs player=player /></Fold>
+                                <Fold name="keys" title="Your keys" open=false><Keys player=player notice=notice /></Fold>
+                                {player.labs.views.iter().flat_map(|bench| bench.tools).map(folded).collect_view()}
+                            </Show>
+                        </div>
+                        <div id="panel-results" class="side-part">
+                            {panels(|bench| bench.results)}
+                            <Fold name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><Next player=player /></Fold>
+                            <Fold name="sweep" title="Many seeds" open=false><SweepPanel player=player /></Fold>
+                            <Fold name="metrics" title="Figures"><Later><Metrics player=player luck=luck /></Later></Fold>
+                        </div>
+                        <div id="panel-log" class="side-part">
+                            <Until player=player narrow=true />
+                            {move || {
+                                let open = is_log_tab.get();
+                                view! { <Fold name="log" title="Log" open=open><Trace player=player /></Fold> }
+                            }}
+                            <Fold name="branches" title="Branches" note=kept open=false><Branches player=player beside=beside /></Fold>
+                        </div>
+                    </section>
+                </Show>
+            </main>
+            <Show when=move || !embed>
+                <nav class="tabs-place" aria-label="Panels"><Tabs
+                    label="Panels"
+                    tabs=vec![("script", "Script"), ("inspect", "Inspect"), ("results", "Verdicts"), ("log", "Log")]
+                    chosen=tab
+                /></nav>
+            </Show>
+            <Show when=move || embed>
+                <header><h1 class="hidden-words">{move || header.get().0}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::whole(&Address { embed: false, ..address_of(player, false) }) }>
+                    <Icon name="open" />
+                    "Shardlab"
+                </a></header>
+            </Show>
+            <KeyHelp open=keys_open keys=key::list() />
+            <LiveRegion said=narration />
+        </div>
+    }
+}
+
+/// Whether a side panel is open, and a toggle that stores the choice under `name`.
+fn use_side_panel(name: &'static str, default: bool) -> (RwSignal<bool>, Callback<()>) {
+    let (stored, set_stored) = use_stored(name);
+    let initial = stored.get_untracked();
+    let open = RwSignal::new(if initial.is_empty() { default } else { initial != "no" });
+    let toggle = Callback::new(move |()| {
+        open.update(|open| *open = !*open);
+        set_stored.set(if open.get_untracked() { "yes" } else { "no" }.to_owned());
+    });
+    (open, toggle)
+}
+
+/// The buttons that select the stage mode. Modes with nothing to show are hidden.
+#[component]
+fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
+    let nodes_label = player.watch_text(move |session| {
+        player.labs.used_by(session).find_map(|bench| bench.word).unwrap_or("Nodes")
+    });
+    let has_legend = player.watch_text(move |session| {
+        player.labs.used_by(session).any(|bench| !bench.legend.is_empty())
+    });
+    let button = move |role: &'static str, mode: StageMode| {
+        let label = move || match mode {
+            StageMode::Nodes => nodes_label.get(),
+            StageMode::Messages => "Messages",
+            StageMode::History => "History",
+            StageMode::Results => "Results",
+        };
+        let hidden = move || match mode {
+            StageMode::Messages => !has_machines.get() && !has_legend.get(),
+            StageMode::History => !has_machines.get(),
+            StageMode::Nodes | StageMode::Results => false,
+        };
+        let pressed = move || (player.sight.get() == mode).to_string();
+        view! {
+            <button type="button" data-role=role hidden=hidden aria-pressed=pressed on:click=move |_| player.sight.set(mode)>{label}</button>
+        }
+    };
+    view! {
+        <div class="switch" role="group" aria-label="What the stage shows">
+            {button("show-ring", StageMode::Nodes)}
+            {button("show-messages", StageMode::Messages)}
+            {button("show-history", StageMode::History)}
+            {button("show-results", StageMode::Results)}
+        </div>
+    }
+}
+
+/// What comes after this run for who follows a path of the gallery.
+#[component]
+fn Next(player: Player) -> impl IntoView {
+    let next = player.watch_text(|session| {
+        scenarios::next(&session.title()).map(|next| (next.name, next.title))
+    });
+    view! {
+        {move || next.get().map(|(name, title)| view! {
+            <p class="next-step">"Next on this path: "<a data-role="next-step" href=url::gallery(name)>{title}</a></p>
+        })}
+    }
+}
+
+/// The exports in their menu.
+#[component]
+fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
+    view! {
+        <Button label="Scenario as text" on_press=move |()| export::file("scenario.lab", "text/plain", &player.text.get_untracked()) />
+        <Button label="Trace as JSON" on_press=move |()| {
+            let trace = player.read(export::trace_json);
+            export::file("trace.json", "application/json", &trace);
+        } />
+        <Button label="Picture as SVG" on_press=move |()| export::svg(export::picture(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Picture as PNG" on_press=move |()| export::png(export::picture(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Code to embed it" on_press=move |()| {
+            let address = url::whole(&address_of(player, true));
+            let code = format!("<iframe src=\"{address}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
+            notice.set(Some(if export::copy(&code) {
+                Notice::new(Tone::Good, "The code to embed this moment is on your clipboard.")
+            } else {
+                Notice::new(Tone::Plain, format!("This browser does not let a page copy; this is the code: {code}"))
+            }));
+        } />
+        <Button label="Print" on_press=move |()| { let _ = window().print(); } />
+    }
+}
+
+/// The address of what one sees.
+#[must_use]
+pub fn address_of(player: Player, embed: bool) -> Address {
+    Address {
+        link: player.read(Session::link),
+        at: Some(player.read(Session::goal).0),
+        chosen: player.chosen.get_untracked(),
+        sight: Some(player.sight.get_untracked())
+            .filter(|mode| *mode != player.read(StageMode::of)),
+        embed,
+    }
+}
+
+/// The newest thing worth saying, in a sentence: a verdict, a caption, a fault or a note.
+fn narration(player: Player) -> Memo<String> {
+    Memo::new(move |_| {
+        player.beat.track();
+        player.playing.track();
+        let now = player.clock.get_untracked();
+        player.lanes.with(|lanes| {
+            let newest = |marks: &[MarkFact]| {
+                let after = marks.partition_point(|mark| mark.at.0 <= now);
+                after.checked_sub(1).map(|place| (marks[place].at.0, marks[place].text.clone()))
+            };
+            [
+                newest(&lanes.faults),
+                newest(&lanes.notes),
+                newest(&lanes.captions),
+                decided(&lanes.verdicts, now),
+            ]
+            .into_iter()
+            .flatten()
+            .max_by_key(|(at, _)| *at)
+            .map_or_else(String::new, |(at, text)| format!("{}: {text}", unit::time(at as f64)))
+        })
+    })
+}
+
+/// What was decided last, in a sentence: an expectation with its words, several at once as a count.
+fn decided(verdicts: &[(MarkFact, Outcome)], now: u64) -> Option<(u64, String)> {
+    let past = || verdicts.iter().filter(move |(mark, _)| mark.at.0 <= now);
+    let at = past().map(|(mark, _)| mark.at.0).max()?;
+    let here: Vec<_> = past().filter(|(mark, _)| mark.at.0 == at).collect();
+    let held = here.iter().filter(|(_, it)| matches!(it, Outcome::Held | Outcome::Caught)).count();
+    Some((
+        at,
+        match here.as_slice() {
+            [(mark, Outcome::Held | Outcome::Caught)] => format!("as expected, {}", mark.text),
+            [(mark, Outcome::Failed)] => format!("{} was expected, and does not hold", mark.text),
+            many => format!("{held} of {} expectations hold", many.len()),
+        },
+    ))
+}
+
+/// Opens a run for the lab: at the moment and with the choice that the address asks for.
+#[must_use]
+pub fn open(labs: &'static Labs, text: &str, address: &Address) -> Player {
+    let player = Player::open(labs, text);
+    let end = player.read(|session| session.end().0);
+    player.speed.set(pace::for_length(end, 24.0));
+    shardlab_ui::shell::keep_text(text);
+    if let Some(at) = address.at {
+        player.seek(at);
+    }
+    player.chosen.set(address.chosen.clone());
+    player.sight.set(address.sight.unwrap_or_else(|| player.read(StageMode::of)));
+    player.nudge();
+    player
+}

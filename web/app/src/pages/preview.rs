@@ -1,0 +1,102 @@
+//! Gallery previews: stills of real runs, recorded in `static/previews` by `cargo xtask previews`.
+
+pub mod capture;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::OnceLock;
+
+use leptos::html;
+use leptos::prelude::*;
+use serde::{Deserialize, Serialize};
+use shardlab_ui::widgets::measure::in_sight;
+use wasm_bindgen::{JsCast, JsValue};
+use wasm_bindgen_futures::JsFuture;
+use web_sys::{Element, HtmlElement, Response, SvgElement};
+
+/// The recorded part of a card.
+#[derive(Debug, Deserialize)]
+pub struct Preview {
+    name: String,
+    /// Markup of the small stage, with `data-style` in place of `style` attributes.
+    picture: String,
+    pub(super) verdict: Option<CardVerdict>,
+}
+
+/// The most informative verdict of a run, formatted for its card.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct CardVerdict {
+    class: String,
+    sign: String,
+    measured: String,
+    expectation: String,
+    summary: String,
+}
+
+type Previews = BTreeMap<String, Preview>;
+
+/// Loads all previews, keyed by scenario name.
+pub(super) async fn load() -> Result<&'static Previews, Error> {
+    // Cached so that cards have their final height when "back" restores the scroll position.
+    static CACHE: OnceLock<Previews> = OnceLock::new();
+    if let Some(previews) = CACHE.get() {
+        return Ok(previews);
+    }
+    let previews = fetch().await.map_err(|error| io::Error::other(format!("{error:?}")))?;
+    let by_name = previews.into_iter().map(|preview| (preview.name.clone(), preview));
+    Ok(CACHE.get_or_init(|| by_name.collect()))
+}
+
+async fn fetch() -> Result<Vec<Preview>, JsValue> {
+    // Trunk's post-build hook writes the URL, which contains a content hash.
+    let link = document().query_selector("link[rel=engine]")?;
+    let url = link.and_then(|link| link.get_attribute("data-previews")).ok_or("no previews URL")?;
+    let response: Response = JsFuture::from(window().fetch_with_str(&url)).await?.dyn_into()?;
+    if !response.ok() {
+        return Err(response.status_text().into());
+    }
+    Ok(serde_wasm_bindgen::from_value(JsFuture::from(response.json()?).await?)?)
+}
+
+/// A card's picture. The markup is inserted when the card first scrolls into view.
+#[component]
+pub(super) fn Picture(preview: Signal<Option<&'static Preview>>) -> impl IntoView {
+    let node = NodeRef::<html::Div>::new();
+    let visible = in_sight(node);
+    let seen = Memo::new(move |seen| seen == Some(&true) || visible.get());
+    Effect::new(move || {
+        if seen.get()
+            && let Some((element, preview)) = node.get().zip(preview.get())
+        {
+            element.set_inner_html(&preview.picture);
+            apply_styles(&element);
+        }
+    });
+    view! { <div class="card-stage" aria-hidden="true" inert=true node_ref=node></div> }
+}
+
+/// The Content-Security-Policy blocks `style` attributes in markup, but not the CSS object model.
+fn apply_styles(root: &Element) {
+    let Ok(nodes) = root.query_selector_all("[data-style]") else { return };
+    for node in (0..nodes.length()).filter_map(|index| nodes.get(index)) {
+        let css = node.unchecked_ref::<Element>().get_attribute("data-style").unwrap_or_default();
+        let style = match node.dyn_ref() {
+            Some(svg) => SvgElement::style(svg),
+            None => HtmlElement::style(node.unchecked_ref()),
+        };
+        style.set_css_text(&css);
+    }
+}
+
+#[component]
+pub(super) fn VerdictLine(verdict: &'static CardVerdict) -> impl IntoView {
+    let CardVerdict { class, sign, measured, expectation, summary } = verdict;
+    view! {
+        <strong>
+            <span class=format!("card-sign {class}") aria-hidden="true">{format!("{sign} ")}</span>
+            {measured.as_str()}
+        </strong>
+        <code>{expectation.as_str()}</code>
+        <span class="quiet card-sum">{summary.as_str()}</span>
+    }
+}

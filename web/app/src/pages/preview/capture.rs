@@ -1,0 +1,89 @@
+//! Mounts a paused stage for the preview generator (`tests/src/previews`) to record.
+
+use std::any::Any;
+
+use leptos::prelude::*;
+use shardlab_ui::lab::Labs;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::{Outcome, Session, Time};
+use wasm_bindgen::prelude::*;
+use web_sys::HtmlElement;
+
+use super::CardVerdict;
+use crate::lab::stage::Stage;
+use crate::panels::verdicts;
+
+const EVENTS_PER_STEP: u32 = 100_000;
+
+/// A mounted stage of a completed run. Dropping it (`free()` in JavaScript) unmounts the stage.
+#[wasm_bindgen]
+pub struct Capture {
+    player: Player,
+    _mounted: Box<dyn Any>,
+    _owner: Owner,
+}
+
+impl Capture {
+    /// Mounts a card's small stage at a representative time, or else the full stage at time zero.
+    #[must_use]
+    pub fn mount(labs: &'static Labs, parent: HtmlElement, scenario: &str, card: bool) -> Self {
+        let owner = Owner::new();
+        let (player, mounted) = owner.with(|| {
+            provide_context(labs);
+            let player = Player::open(labs, scenario);
+            player.change(|session| {
+                // Unlike the player's own session, this one never yields or halts on slow events.
+                *session = Session::open(labs.engines, scenario);
+                while !session.compute(EVENTS_PER_STEP) {}
+                session.seek(if card { card_time(labs, session) } else { Time::ZERO });
+            });
+            let stage = move || view! { <Stage player=player small=card /> };
+            (player, leptos::mount::mount_to(parent, stage))
+        });
+        Self { player, _mounted: Box::new(mounted), _owner: owner }
+    }
+}
+
+#[wasm_bindgen]
+impl Capture {
+    /// The trace hash, in hexadecimal.
+    #[must_use]
+    pub fn trace(&self) -> String {
+        format!("{:016x}", self.player.read(Session::hash))
+    }
+
+    /// The verdict for the card, or `undefined` if the run measures nothing.
+    pub fn verdict(&self) -> Result<JsValue, JsValue> {
+        Ok(serde_wasm_bindgen::to_value(&self.player.read(card_verdict))?)
+    }
+}
+
+/// Sheets accumulate results, so they are shown at the end. Clusters have usually recovered by
+/// then, so they are shown halfway between the first fault and the next.
+fn card_time(labs: &Labs, session: &Session) -> Time {
+    let end = session.end();
+    if labs.used_by(session).any(|lab| lab.sheet.is_some()) {
+        return end;
+    }
+    let faults = session.lanes().faults;
+    let fault_after =
+        |time| faults.iter().map(|fault| fault.at).find(|at| *at > time).unwrap_or(end);
+    let first = fault_after(Time::ZERO);
+    Time(first.0.midpoint(fault_after(first).0))
+}
+
+fn card_verdict(session: &Session) -> Option<CardVerdict> {
+    let all = session.verdicts();
+    let mut measured = all.iter().filter(|verdict| !verdict.measured.is_empty());
+    // An expected violation is the point of its scenario, so it takes precedence.
+    let caught = measured.clone().find(|verdict| verdict.outcome() == Outcome::Caught);
+    let verdict = caught.or_else(|| measured.next())?;
+    let (class, sign, _) = verdicts::state(verdict.outcome());
+    Some(CardVerdict {
+        class: class.to_owned(),
+        sign: sign.to_owned(),
+        measured: verdict.measured.clone(),
+        expectation: verdict.text.clone(),
+        summary: verdicts::summary(&all, session.truncated().is_some()),
+    })
+}

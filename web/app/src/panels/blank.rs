@@ -1,0 +1,29 @@
+//! A stage with nothing on it: what one may write to begin.
+
+use leptos::prelude::*;
+
+use crate::panels::book::add_line;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::Session;
+use shardlab_ui::widgets::button::Button;
+
+/// Words and lines for a text without a cluster.
+#[component]
+pub fn Blank(
+    /// The run.
+    player: Player,
+) -> impl IntoView {
+    let empty = player.watch_text(|session| {
+        session.scenario().parties().next().is_none() && Session::tables(session).is_empty()
+    });
+    view! {
+        <Show when=move || empty.get()>
+            <div class="stage-blank" data-role="blank">
+                <p>"Nothing runs yet: the text has no cluster. Begin with a line such as"</p>
+                <div class="button-row">
+                    {player.labs.views.iter().map(|bench| bench.first).map(|line| view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }).collect_view()}
+                </div>
+            </div>
+        </Show>
+    }
+}

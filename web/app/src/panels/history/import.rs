@@ -1,0 +1,107 @@
+//! The state of an uploaded or pasted history, which a worker checks.
+
+use js_sys::Uint8Array;
+use leptos::prelude::*;
+use leptos::task::spawn_local;
+use shardlab_layout::history::Story;
+use shardlab_layout::unit;
+use shardlab_worker::history::{HistoryJob, HistoryResponse, ImportError, Selection};
+use shardlab_worker::{Bytes, Request, Worker};
+use wasm_bindgen_futures::JsFuture;
+use web_sys::File;
+
+const MAX_FILE_BYTES: f64 = 64_000_000.0;
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Import {
+    /// Empty while the run's own history is shown.
+    pub(super) name: RwSignal<String>,
+    pub(super) story: RwSignal<Option<Story>>,
+    /// Operations checked and operations in total.
+    pub(super) progress: RwSignal<(u32, u32)>,
+    /// Set once the check has finished.
+    pub(super) elapsed_ms: RwSignal<Option<f64>>,
+    invalid: RwSignal<Option<ImportError>>,
+    /// Incremented on close, so that a file read that finishes later is ignored.
+    generation: StoredValue<u32>,
+    worker: Worker,
+}
+
+impl Import {
+    /// Cancels the check and discards the history.
+    pub(super) fn close(self) {
+        self.worker.reset();
+        self.generation.update_value(|generation| *generation += 1);
+        self.name.set(String::new());
+        self.story.set(None);
+        self.progress.set((0, 0));
+        self.elapsed_ms.set(None);
+        self.invalid.set(None);
+    }
+
+    pub(super) fn is_open(self) -> bool {
+        self.name.with(|name| !name.is_empty())
+    }
+
+    pub(super) fn is_checking(self) -> bool {
+        self.is_open() && self.elapsed_ms.get().is_none() && self.error().is_none()
+    }
+
+    pub(super) fn error(self) -> Option<ImportError> {
+        self.invalid.get().or_else(|| Some(file_error(self.worker.error()?.to_string())))
+    }
+
+    pub(super) fn open_file(self, file: File) {
+        self.close();
+        self.name.set(file.name());
+        if file.size() > MAX_FILE_BYTES {
+            let size = unit::bytes(file.size());
+            return self.reject(file_error(format!("{size} are more than this page takes")));
+        }
+        let generation = self.generation.get_value();
+        spawn_local(async move {
+            let contents = JsFuture::from(file.array_buffer()).await;
+            if self.generation.try_get_value() != Some(generation) {
+                return;
+            }
+            match contents {
+                Ok(buffer) => self.check(Uint8Array::new(&buffer)),
+                Err(_) => self.reject(file_error("this browser cannot read it".to_owned())),
+            }
+        });
+    }
+
+    pub(super) fn open_text(self, text: &str) {
+        self.close();
+        self.name.set("The pasted history".to_owned());
+        self.check(text.as_bytes().into());
+    }
+
+    /// Requests another part of the history, if one is open.
+    pub(super) fn select(self, selection: Selection) {
+        self.worker.send(&Request::HistorySelection(selection));
+    }
+
+    fn check(self, bytes: Uint8Array) {
+        let job = HistoryJob { format: None, bytes: Bytes(bytes) };
+        self.worker.start(job, move |response| match response {
+            HistoryResponse::Invalid(error) => self.reject(error),
+            HistoryResponse::Progress { done, total } => self.progress.set((done, total)),
+            HistoryResponse::Checked { story, elapsed_ms } => {
+                self.story.set(Some(story));
+                self.elapsed_ms.set(Some(elapsed_ms));
+            }
+            HistoryResponse::Selected(story) => self.story.set(Some(story)),
+        });
+    }
+
+    fn reject(self, error: ImportError) {
+        self.worker.stop();
+        self.invalid.set(Some(error));
+    }
+}
+
+fn file_error(mut message: String) -> ImportError {
+    message.truncate(message.trim_end_matches('.').len());
+    ImportError { line: 0, excerpt: String::new(), message }
+}

@@ -1,0 +1,106 @@
+//! Minimizes the scenario of a failing seed in a worker and shows the result.
+
+use leptos::prelude::*;
+use shardlab_layout::unit;
+use shardlab_ui::export;
+use shardlab_ui::player::link_of;
+use shardlab_ui::widgets::button::Button;
+use shardlab_worker::Worker;
+use shardlab_worker::shrink::ShrinkJob;
+
+use super::worker_boundary::WorkerBoundary;
+
+/// The state of a shrink job.
+#[derive(Clone, Copy, Default)]
+pub struct Shrink {
+    /// `None` until a job is started.
+    seed: RwSignal<Option<u64>>,
+    expectation: RwSignal<String>,
+    /// Candidates tried and statements left.
+    progress: RwSignal<(u32, u32)>,
+    minimized: RwSignal<Option<String>>,
+    worker: Worker,
+}
+
+impl Shrink {
+    pub(super) fn start(self, seed: u64, job: ShrinkJob) {
+        self.clear();
+        self.seed.set(Some(seed));
+        self.expectation.set(job.expectation.clone());
+        self.worker.start(job, move |response| {
+            self.progress.set((response.attempts, response.statements));
+            if response.minimized.is_some() {
+                self.worker.stop();
+                self.minimized.set(response.minimized);
+            }
+        });
+    }
+
+    /// Cancels the job and discards its result.
+    pub(super) fn clear(self) {
+        self.worker.reset();
+        self.seed.set(None);
+        self.progress.set((0, 0));
+        self.minimized.set(None);
+    }
+
+    fn status(self) -> String {
+        let (attempts, statements) = self.progress.get();
+        let progress =
+            format!("{} texts tried, {statements} statements left", unit::grouped(attempts.into()));
+        if self.worker.is_running() {
+            format!("Shrinking: {progress}")
+        } else if self.minimized.with(Option::is_none) {
+            format!("Stopped: {progress}")
+        } else if attempts <= 1 {
+            "This seed does not fail when its text runs alone, so there is nothing to shrink."
+                .to_owned()
+        } else {
+            progress
+        }
+    }
+}
+
+/// The progress and result of a shrink job.
+#[component]
+pub fn ShrinkPanel(
+    /// The job.
+    shrink: Shrink,
+) -> impl IntoView {
+    view! {
+        <Show when=move || shrink.seed.with(Option::is_some)>
+            <section class="shrink" data-role="shrink" aria-label="The shortest text that fails">
+                <h3>{move || format!("Seed {}, as short as it still fails", shrink.seed.get().unwrap_or_default())}</h3>
+                <p><code>{move || format!("expect {}", shrink.expectation.get())}</code></p>
+                <WorkerBoundary worker=shrink.worker>
+                    <div class="button-row">
+                        <p role="status" data-role="shrink-progress">{move || shrink.status()}</p>
+                        <Show when=move || shrink.worker.is_running()>
+                            <Button label="Stop" class="small" role_name="shrink-stop" on_press=move |()| shrink.worker.stop() />
+                        </Show>
+                    </div>
+                </WorkerBoundary>
+                {move || shrink.minimized.get().map(|scenario| view! { <Minimized scenario=scenario /> })}
+            </section>
+        </Show>
+    }
+}
+
+#[component]
+fn Minimized(scenario: String) -> impl IntoView {
+    let link = format!("#{}", link_of(&scenario));
+    let copy_status = RwSignal::new("");
+    let source = scenario.clone();
+    let copy = move |()| {
+        let copied = export::copy(&source);
+        copy_status.set(if copied { "Copied." } else { "This browser lets no page copy." });
+    };
+    view! {
+        <pre class="shrunk" data-role="shrunk" tabindex="0" role="region" aria-label="Text">{scenario}</pre>
+        <div class="button-row">
+            <a class="button small" data-role="shrink-open" href=link>"Open in the lab"</a>
+            <Button label="Copy" class="small" role_name="shrink-copy" on_press=copy />
+            <span role="status">{copy_status}</span>
+        </div>
+    }
+}

@@ -1,0 +1,371 @@
+//! The map of seeds: the same text under many seeds, a cell each and each a link, and what fails how often.
+
+use std::rc::Rc;
+
+use leptos::either::Either;
+use leptos::prelude::*;
+use wasm_bindgen::JsCast;
+use web_sys::{Element, HtmlElement, HtmlInputElement};
+
+use super::nemesis::Nemesis;
+use super::shrink::{Shrink, ShrinkPanel};
+use super::worker_boundary::WorkerBoundary;
+use shardlab_layout::seeds::{CELLS_MAX, Fate, drawn, tally};
+use shardlab_layout::unit;
+use shardlab_ui::player::fact::source::Files;
+use shardlab_ui::player::fact::{Session, with_seed};
+use shardlab_ui::player::{Player, link_of};
+use shardlab_worker::shrink::ShrinkJob;
+use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
+use shardlab_worker::{Attachments, Worker};
+
+/// The most seeds that one sweep runs in the page.
+const SEEDS_MAX: u64 = 10_000;
+/// Of the failing ones so many are listed with what fails.
+const LISTED_MAX: usize = 50;
+
+/// The state of a sweep.
+#[derive(Clone, Copy)]
+struct Sweep {
+    /// The scenario and its files as they were when the sweep started.
+    scenario: StoredValue<String>,
+    files: StoredValue<Rc<Files>, LocalStorage>,
+    seeds: RwSignal<Vec<SeedReport>>,
+    total: RwSignal<u64>,
+    worker: Worker,
+    shrink: Shrink,
+}
+
+impl Sweep {
+    fn new() -> Self {
+        Self {
+            scenario: StoredValue::default(),
+            files: StoredValue::new_local(Rc::default()),
+            seeds: RwSignal::default(),
+            total: RwSignal::new(0),
+            worker: Worker::default(),
+            shrink: Shrink::default(),
+        }
+    }
+
+    /// Runs seeds 1 to `count`, then shrinks the first one that failed.
+    fn start(self, player: Player, count: u64) {
+        self.shrink.clear();
+        self.seeds.set(Vec::new());
+        self.total.set(count);
+        self.scenario.set_value(player.text.get_untracked());
+        self.files.set_value(player.read(Session::files));
+        let job = SweepJob {
+            scenario: self.scenario.get_value(),
+            files: self.attachments(),
+            seeds: 1..count + 1,
+        };
+        self.worker.start(job, move |response| match response {
+            SweepResponse::Batch(batch) => self.seeds.update(|seeds| seeds.extend(batch)),
+            SweepResponse::Done => {
+                self.worker.stop();
+                let seeds = self.seeds.read_untracked();
+                if let Some(report) = seeds.iter().find(|report| fate(report) == Fate::Failed) {
+                    self.start_shrink(report);
+                }
+            }
+        });
+    }
+
+    /// Shrinks a seed with respect to its first failed expectation.
+    fn start_shrink(self, report: &SeedReport) {
+        let Some(expectation) = report.broken.first().cloned() else { return };
+        let (scenario, files) = (self.scenario_with(report.seed), self.attachments());
+        self.shrink.start(report.seed, ShrinkJob { scenario, files, expectation });
+    }
+
+    fn scenario_with(self, seed: u64) -> String {
+        with_seed(&self.scenario.read_value(), seed)
+    }
+
+    fn attachments(self) -> Attachments {
+        Attachments::new(&self.files.read_value())
+    }
+}
+
+/// Classifies the outcome of a seed.
+fn fate(report: &SeedReport) -> Fate {
+    match report {
+        SeedReport { holds: true, .. } => Fate::Held,
+        SeedReport { failed, .. } if !failed.is_empty() => Fate::Failed,
+        SeedReport { untested, undecided: 0, truncated: None, error: None, .. }
+            if !untested.is_empty() =>
+        {
+            Fate::Untested
+        }
+        _ => Fate::Unknown,
+    }
+}
+
+/// The same in words.
+fn told(report: &SeedReport) -> String {
+    let seed = report.seed;
+    match fate(report) {
+        Fate::Failed => format!("Seed {seed}: {}", report.failed.join("; ")),
+        Fate::Unknown => {
+            let why = report.error.as_deref().or(report.truncated.as_deref()).unwrap_or_default();
+            format!("Seed {seed}: {} not decided. {why}", report.undecided)
+        }
+        Fate::Untested => {
+            format!("Seed {seed}: not put to the test: {}", report.untested.join("; "))
+        }
+        Fate::Held | Fate::Ahead => format!("Seed {seed}: all holds"),
+    }
+}
+
+/// The panel that runs and shows a sweep.
+#[component]
+pub fn SweepPanel(
+    /// The run whose text is swept.
+    player: Player,
+) -> impl IntoView {
+    let sweep = Sweep::new();
+    let count = RwSignal::new(100_u64);
+    let start = move |_| {
+        if sweep.worker.is_running() {
+            sweep.worker.stop();
+        } else {
+            sweep.start(player, count.get());
+        }
+    };
+    view! {
+        <div class="sweep" data-role="sweep">
+            <p class="quiet">"The same text under many seeds: luck is part of every distributed system."</p>
+            <Nemesis player=player />
+            <div class="button-row">
+                <label class="sweep-count">
+                    "Seeds"
+                    <input
+                        class="field"
+                        type="number"
+                        min="1"
+                        max=SEEDS_MAX.to_string()
+                        prop:value=move || count.get().to_string()
+                        on:input=move |event| {
+                            if let Ok(number) = event_target_value(&event).parse::<u64>() {
+                                count.set(number.clamp(1, SEEDS_MAX));
+                            }
+                        }
+                        on:change=move |event| {
+                            // What was no number of seeds does not go on standing there as if it were.
+                            event_target::<HtmlInputElement>(&event).set_value(&count.get_untracked().to_string());
+                        }
+                        on:keydown=|event| event.stop_propagation()
+                    />
+                </label>
+                <button type="button" class="button small" data-role="sweep-start" on:click=start>
+                    {move || if sweep.worker.is_running() { "Cancel" } else { "Run them" }}
+                </button>
+            </div>
+            <Show when=move || { sweep.total.get() > 0 }>
+                <progress
+                    aria-label="Seeds run"
+                    max=move || sweep.total.get().to_string()
+                    prop:value=move || sweep.seeds.with(Vec::len).to_string()
+                ></progress>
+                <p data-role="sweep-summary" role="status">{move || summary(sweep)}</p>
+            </Show>
+            <WorkerBoundary worker=sweep.worker />
+            <SeedMap sweep=sweep />
+            <Failures sweep=sweep />
+            <ShrinkPanel shrink=sweep.shrink />
+        </div>
+    }
+}
+
+/// How far it is, in words.
+fn summary(sweep: Sweep) -> String {
+    sweep.seeds.with(|seeds| {
+        let count = |wanted: Fate| seeds.iter().filter(|seed| fate(seed) == wanted).count();
+        let mut words = format!(
+            "{} of {} seeds, {} where something does not hold",
+            unit::grouped(seeds.len() as u64),
+            unit::grouped(sweep.total.get()),
+            unit::grouped(count(Fate::Failed) as u64),
+        );
+        let untested = count(Fate::Untested);
+        if untested > 0 {
+            words.push_str(&format!(", {untested} that put some law to no test"));
+        }
+        let unknown = count(Fate::Unknown);
+        if unknown > 0 {
+            words.push_str(&format!(", {unknown} not decided"));
+            let cut = |seed: &&SeedReport| seed.truncated.is_some() && fate(seed) == Fate::Unknown;
+            let cut = seeds.iter().filter(cut).count();
+            if cut > 0 {
+                words.push_str(&format!(" ({cut} cut before their end)"));
+            }
+            let first = seeds.iter().find(|seed| fate(seed) == Fate::Unknown);
+            if let Some(why) =
+                first.and_then(|seed| seed.error.as_ref().or(seed.truncated.as_ref()))
+            {
+                words.push_str(&format!(". {why}"));
+            }
+        }
+        words
+    })
+}
+
+/// The cells: those that have been run, and pale ones for those that are to come.
+#[component]
+fn SeedMap(sweep: Sweep) -> impl IntoView {
+    let cells = Memo::new(move |_| {
+        let total = usize::try_from(sweep.total.get()).unwrap_or_default();
+        sweep.seeds.with(|seeds| {
+            let mut fates: Vec<Fate> = seeds.iter().map(fate).collect();
+            // Of those to come, none beyond the first can have a cell yet.
+            fates.resize(fates.len().max(total.min(CELLS_MAX)), Fate::Ahead);
+            let cells = drawn(&fates).into_iter();
+            cells.map(|at| (at, fates[at])).collect::<Vec<_>>()
+        })
+    });
+    let one = move |(at, fate): (usize, Fate)| {
+        let (class, sign) = fate.looks();
+        let report = sweep.seeds.with_untracked(|seeds| seeds.get(at).cloned());
+        match report {
+            None => {
+                Either::Left(view! { <li class=format!("seed {class}") aria-hidden="true"></li> })
+            }
+            Some(report) => {
+                let words = told(&report);
+                Either::Right(view! {
+                    <li class=format!("seed {class}")>
+                        <a role="link" tabindex=if at == 0 { "0" } else { "-1" } data-seed=report.seed.to_string()
+                            title=words.clone() aria-label=words>{sign}</a>
+                    </li>
+                })
+            }
+        }
+    };
+    let rest = move || {
+        let run = sweep.seeds.with(Vec::len);
+        let hidden = run.saturating_sub(cells.with(Vec::len));
+        (hidden > 0).then(|| {
+            let words = format!("{} more are counted and not drawn.", unit::grouped(hidden as u64));
+            view! { <p class="quiet" data-role="sweep-rest">{words}</p> }
+        })
+    };
+    view! {
+        <ul
+            class="seeds"
+            data-role="seeds"
+            aria-label="Seeds"
+            on:focusin=move |event: web_sys::FocusEvent| lead(sweep, &event)
+            on:pointerover=move |event: web_sys::PointerEvent| lead(sweep, &event)
+            on:click=move |event: web_sys::MouseEvent| lead(sweep, &event)
+            on:keydown=move |event: web_sys::KeyboardEvent| walk(sweep, &event)
+        >
+            <For each=move || cells.get() key=|cell| (cell.0, cell.1 as u8) let:cell>
+                {one(cell)}
+            </For>
+        </ul>
+        {rest}
+        <Show when=move || sweep.seeds.with(|seeds| !seeds.is_empty())>
+            <p class="quiet seeds-legend" aria-hidden="true">
+                <span><span class="seed good"></span>"holds"</span>
+                <span><span class="seed fault">"×"</span>"does not"</span>
+                <span><span class="seed waiting">"?"</span>"not decided"</span>
+                <span><span class="seed waiting">"–"</span>"not put to the test"</span>
+                <span><span class="seed ahead"></span>"to come"</span>
+            </p>
+        </Show>
+    }
+}
+
+/// The cell that an event is about.
+fn cell_of(event: &web_sys::Event) -> Option<Element> {
+    let target = event.target()?.dyn_into::<Element>().ok()?;
+    target.closest("[data-seed]").ok()?
+}
+
+/// Gives a cell its link once somebody turns to it: to pack a thousand texts at once takes too long.
+fn lead(sweep: Sweep, event: &web_sys::Event) {
+    let Some(cell) = cell_of(event).filter(|cell| !cell.has_attribute("href")) else { return };
+    let seed = cell.get_attribute("data-seed").and_then(|seed| seed.parse().ok());
+    if let Some(seed) = seed {
+        let text = sweep.scenario_with(seed);
+        let _ = cell.set_attribute("href", &format!("#{}", link_of(&text)));
+    }
+}
+
+/// The arrows walk from cell to cell; of all of them one can be reached by Tab.
+fn walk(sweep: Sweep, event: &web_sys::KeyboardEvent) {
+    let Some(here) = cell_of(event) else { return };
+    let Ok(Some(map)) = here.closest(".seeds") else { return };
+    let Ok(cells) = map.query_selector_all("[data-seed]") else { return };
+    let cells: Vec<HtmlElement> =
+        (0..cells.length()).filter_map(|at| cells.get(at)?.dyn_into().ok()).collect();
+    let Some(at) = cells.iter().position(|cell| **cell == here) else { return };
+    // A row is as long as the cells that stand as high as the first.
+    let top = |cell: &HtmlElement| cell.get_bounding_client_rect().top();
+    let first = cells.first().map_or(0.0, top);
+    let row = cells.iter().take_while(|cell| (top(cell) - first).abs() < 2.0).count();
+    let last = cells.len() - 1;
+    let next = match event.key().as_str() {
+        "ArrowRight" => at + 1,
+        "ArrowLeft" => at.saturating_sub(1),
+        "ArrowDown" => at + row,
+        "ArrowUp" => at.checked_sub(row).unwrap_or(at),
+        "Home" => 0,
+        "End" => last,
+        "Enter" => {
+            // The link follows by itself; the keys of the lab are not meant.
+            event.stop_propagation();
+            return lead(sweep, event);
+        }
+        _ => return,
+    };
+    event.prevent_default();
+    event.stop_propagation();
+    if let Some(next) = cells.get(next.min(last)) {
+        let _ = here.set_attribute("tabindex", "-1");
+        let _ = next.set_attribute("tabindex", "0");
+        let _ = next.focus();
+    }
+}
+
+/// What fails how often, and the seeds in which it does.
+#[component]
+fn Failures(sweep: Sweep) -> impl IntoView {
+    let failing = Memo::new(move |_| {
+        sweep.seeds.with(|seeds| {
+            let failing = seeds.iter().filter(|seed| fate(seed) == Fate::Failed);
+            failing.take(LISTED_MAX).cloned().collect::<Vec<_>>()
+        })
+    });
+    let counts = Memo::new(move |_| {
+        sweep.seeds.with(|seeds| tally(seeds.iter().flat_map(|seed| &seed.broken)))
+    });
+    let row = move |report: SeedReport| {
+        let text = sweep.scenario_with(report.seed);
+        let seed = report.seed;
+        let words = report.failed.join("; ");
+        view! {
+            <li class="failing-seed">
+                <a href=format!("#{}", link_of(&text))>{format!("Seed {seed}")}</a>
+                <span class="quiet">{words}</span>
+                <button type="button" class="button small" data-role="shrink-start" aria-label=format!("Shrink seed {seed}")
+                    on:click=move |_| sweep.start_shrink(&report)>"Shrink"</button>
+            </li>
+        }
+    };
+    view! {
+        <Show when=move || counts.with(|counts| !counts.is_empty())>
+            <ul class="tally" aria-label="What fails how often" data-role="sweep-tally">
+                {move || counts.get().into_iter().map(|(words, count)| view! {
+                    <li><code>{words}</code>{format!(" fails in {}", unit::grouped(count as u64))}</li>
+                }).collect_view()}
+            </ul>
+            <ul class="failing" aria-label="Failing seeds">
+                <For each=move || failing.get() key=|report| report.seed let:report>
+                    {row(report)}
+                </For>
+            </ul>
+        </Show>
+    }
+}

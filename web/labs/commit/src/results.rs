@@ -1,0 +1,101 @@
+//! What transfers came to: the bank's total over time, and their price beside what papers say.
+
+use leptos::prelude::*;
+use shardlab_lab_commit::price::{Price, SPANNER};
+use shardlab_lab_commit::view_model::{self, Imbalance};
+use shardlab_layout::chart::{Line, Measure, Plot};
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::views::chart::{Chart, Tables};
+
+/// A line for each bank.
+fn imbalance_plot(banks: &[Imbalance]) -> Plot {
+    let lines = banks.iter().enumerate().map(|(color, bank)| {
+        let point = |(bucket, peak): (usize, &u64)| {
+            (bucket as f64 * bank.interval.0 as f64, Some(*peak as f64))
+        };
+        Line {
+            name: bank.name.clone(),
+            color,
+            points: bank.peaks.iter().enumerate().map(point).collect(),
+        }
+    });
+    Plot {
+        title: "How far the bank's total is off for a reader".to_owned(),
+        across: Measure { title: "time", unit: "us", log: false },
+        up: Measure { title: "money", unit: "", log: false },
+        lines: lines.collect(),
+        ..Plot::default()
+    }
+}
+
+#[component]
+fn Table(
+    label: &'static str,
+    columns: [&'static str; 4],
+    rows: Signal<Vec<[String; 4]>>,
+) -> impl IntoView {
+    let row = |[name, cells @ ..]: [String; 4]| {
+        view! { <tr><th scope="row">{name}</th>{cells.map(|cell| view! { <td>{cell}</td> }).collect_view()}</tr> }
+    };
+    view! {
+        <Tables title=label>
+            <table class="metrics">
+                <thead><tr>{columns.map(|name| view! { <th scope="col">{name}</th> }).collect_view()}</tr></thead>
+                <tbody>{move || rows.get().into_iter().map(row).collect_view()}</tbody>
+            </table>
+        </Tables>
+    }
+}
+
+fn format_range((min, max): (u32, u32)) -> String {
+    if min == max { min.to_string() } else { format!("{min} to {max}") }
+}
+
+fn cost_row(cost: &Price) -> [String; 4] {
+    let cell = |index: usize| {
+        let measured = cost.counts[index].shown();
+        match cost.formulas.map(|formulas| formulas[index]) {
+            Some((formula, value)) => format!("{measured} ({formula} = {value})"),
+            None => measured,
+        }
+    };
+    [cost.name.clone(), format_range(cost.shards), cell(0), cell(1)]
+}
+
+fn latency_rows(costs: &[Price]) -> Vec<[String; 4]> {
+    let row = |name: &str, shards: (u32, u32), [mean, p99]: [u64; 2]| {
+        [name.to_owned(), format_range(shards), unit::time(mean as f64), unit::time(p99 as f64)]
+    };
+    let measured =
+        costs.iter().map(|cost| row(&cost.name, cost.shards, cost.times.map(|time| time.0)));
+    let published =
+        SPANNER.iter().map(|(shards, times)| row("Spanner's paper", (*shards, *shards), *times));
+    measured.chain(published).collect()
+}
+
+/// The imbalance chart and the cost tables, shown once a transfer has committed.
+#[component]
+pub(crate) fn Charts(player: Player) -> impl IntoView {
+    let costs = player.watch_slowly(view_model::transfer_costs);
+    let imbalances = player.watch_slowly(view_model::imbalances);
+    let plot = Memo::new(move |_| imbalance_plot(&imbalances.read()));
+    let counts = Signal::derive(move || costs.read().iter().map(cost_row).collect());
+    let latencies = Signal::derive(move || latency_rows(&costs.read()));
+    view! {
+        <Show when=move || !costs.read().is_empty()>
+            <Chart player plot timed=true />
+            <div data-role="transfer-prices">
+                <Table label="The price of a transfer" columns=["Protocol", "Shards, n", "Messages", "Forced writes"] rows=counts />
+                <p class="quiet">
+                    "In brackets: the cost without conflicts and faults. Gray and Lamport count 3n − 3 messages and n + 1 writes "
+                    "for two-phase commit with the coordinator at a shard; to let it forget, each shard confirms and writes once more."
+                </p>
+            </div>
+            <div data-role="transfer-times">
+                <Table label="Latency by participants" columns=["Protocol", "Shards", "Mean", "p99"] rows=latencies />
+                <p class="quiet">"Spanner's rows are its table 4, measured on another network: only the growth can be compared."</p>
+            </div>
+        </Show>
+    }
+}

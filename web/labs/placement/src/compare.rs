@@ -1,0 +1,237 @@
+//! The table that compares all placement strategies on the same keys, measured in a worker.
+
+use leptos::prelude::*;
+
+use shardlab_lab_placement::screen::{COLUMNS, all_strategies};
+use shardlab_ui::export;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::{Edit, csv};
+use shardlab_ui::views::chart::Tables;
+use shardlab_ui::widgets::button::Button;
+use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
+use shardlab_worker::{Attachments, Worker};
+
+/// The heading of the column that the browser's own clock fills.
+const LOOKUP: (&str, &str) =
+    ("lookup", "time to find a key's node, measured here with this browser's clock");
+
+/// The comparison, as far as it has come.
+#[derive(Clone, Copy)]
+struct Comparison {
+    player: Player,
+    rows: RwSignal<Vec<Row>>,
+    total: RwSignal<u32>,
+    /// Percentage of keys placed.
+    placed: RwSignal<u32>,
+    /// The scenario and simulated time that the rows describe.
+    measured_at: RwSignal<(String, u64)>,
+    /// The column to sort by, and whether the largest comes first.
+    sort: RwSignal<(usize, bool)>,
+    worker: Worker,
+}
+
+impl Comparison {
+    fn new(player: Player) -> Self {
+        Self {
+            player,
+            rows: RwSignal::new(Vec::new()),
+            total: RwSignal::new(0),
+            placed: RwSignal::new(0),
+            measured_at: RwSignal::new((String::new(), 0)),
+            sort: RwSignal::new((usize::MAX, false)),
+            worker: Worker::default(),
+        }
+    }
+
+    fn start(self) {
+        self.rows.set(Vec::new());
+        self.total.set(0);
+        self.placed.set(0);
+        let scenario = self.player.text.get_untracked();
+        let at_micros = self.player.clock.get_untracked();
+        self.measured_at.set((scenario.clone(), at_micros));
+        let files = self.player.read(|session| Attachments::new(&session.files()));
+        self.worker.start(
+            CompareJob { scenario, files, at_micros },
+            move |response| match response {
+                CompareResponse::Placing { percent, .. } => self.placed.set(percent),
+                CompareResponse::Total(total) => {
+                    self.placed.set(100);
+                    self.total.set(total);
+                }
+                CompareResponse::Row(row) => self.rows.update(|rows| rows.push(row)),
+                CompareResponse::Done => self.worker.stop(),
+            },
+        );
+    }
+
+    /// The rows in the order that is asked for.
+    fn sorted(self) -> Vec<Row> {
+        let (column, down) = self.sort.get();
+        let mut rows = self.rows.get();
+        if column != usize::MAX {
+            rows.sort_by(|one, other| {
+                let (one, other) = if down { (other, one) } else { (one, other) };
+                match (one.values.get(column), other.values.get(column)) {
+                    (Some(one), Some(other)) => one.total_cmp(other),
+                    _ => one.name.cmp(&other.name),
+                }
+            });
+        }
+        rows
+    }
+
+    /// The table in lines of cells, the head first.
+    fn lines(self) -> Vec<Vec<String>> {
+        let mut lines = vec![vec!["name".to_owned(), "strategy".to_owned()]];
+        lines[0].extend(headings().iter().map(|heading| heading.0.to_owned()));
+        for row in untrack(|| self.sorted()) {
+            let mut line = vec![row.name, row.strategy];
+            line.extend(row.cells);
+            lines.push(line);
+        }
+        lines
+    }
+}
+
+fn headings() -> Vec<(&'static str, &'static str)> {
+    COLUMNS.into_iter().chain([LOOKUP]).collect()
+}
+
+/// A table as CSV.
+fn csv(lines: &[Vec<String>]) -> String {
+    let mut table = Vec::new();
+    lines.iter().for_each(|line| csv::push_row(&mut table, line));
+    String::from_utf8_lossy(&table).into_owned()
+}
+
+/// A table as Markdown.
+fn markdown(lines: &[Vec<String>]) -> String {
+    let mut text = String::new();
+    for (number, line) in lines.iter().enumerate() {
+        text += &format!("| {} |\n", line.join(" | "));
+        if number == 0 {
+            text += &format!("|{}\n", " --- |".repeat(line.len()));
+        }
+    }
+    text
+}
+
+/// The panel that compares all surveys.
+#[component]
+pub fn Compare(
+    /// The run.
+    player: Player,
+) -> impl IntoView {
+    let table = Comparison::new(player);
+    let label =
+        Memo::new(move |_| if table.worker.is_running() { "Stop" } else { "Measure" }.to_owned());
+    let stale = Memo::new(move |_| {
+        let (text, at) = table.measured_at.get();
+        !table.rows.with(Vec::is_empty) && (player.text.get() != text || player.clock.get() != at)
+    });
+    view! {
+        <div class="compare" data-role="compare">
+            <p class="quiet">"Every placement of this run at this moment: balance, what a change would move, memory, and the time of a lookup."</p>
+            <div class="button-row">
+                <Button label=label class="small" role_name="compare-start" on_press=move |()| {
+                    if table.worker.is_running() { table.worker.stop() } else { table.start() }
+                } />
+                <Button label="Compare all strategies on these keys" class="small" role_name="compare-all" on_press=move |()| {
+                    // Those of the beginning: who comes and goes later stands in the text already.
+                    let nodes = player.read(|session| {
+                        let placed = session.scenario().stores().filter(|spec| spec.kind.lab().is_surveyed);
+                        placed.map(|spec| spec.kind.capabilities().nodes(&spec.head) as usize).max()
+                    });
+                    player.rewrite(&Edit::Parties("place", all_strategies(nodes.unwrap_or(10))));
+                } />
+            </div>
+            <Show when=move || table.worker.is_running()>
+                // Half of the way is the first placing, the other half the changes that are tried.
+                <progress aria-label="Strategies measured" max="200"
+                    prop:value=move || {
+                        let (done, total) = (table.rows.with(Vec::len), table.total.get().max(1));
+                        (table.placed.get() as usize + done * 100 / total as usize).to_string()
+                    }></progress>
+            </Show>
+            <p role="status" data-role="compare-told">
+                {move || {
+                    let (done, total) = (table.rows.with(Vec::len), table.total.get());
+                    if let Some(error) = table.worker.error() {
+                        error.to_string()
+                    } else if table.worker.is_running() {
+                        if total == 0 { format!("Placing the keys in a worker: {} %", table.placed.get()) } else { format!("{done} of {total} measured") }
+                    } else if stale.get() {
+                        "The run has changed since: measure again.".to_owned()
+                    } else {
+                        String::new()
+                    }
+                }}
+            </p>
+            <Show when=move || !table.rows.with(Vec::is_empty)>
+                <Tables title="Strategies">
+                    <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
+                        <table class="metrics compare-table">
+                            <thead><tr>
+                                {head(table, usize::MAX - 1, "placement", "its name in the text and its strategy")}
+                                {headings().into_iter().enumerate().map(|(at, (name, meaning))| head(table, at, name, meaning)).collect_view()}
+                            </tr></thead>
+                            <tbody>
+                                {move || table.sorted().into_iter().map(row).collect_view()}
+                            </tbody>
+                        </table>
+                    </div>
+                </Tables>
+                <div class="button-row">
+                    <Button label="Export CSV" class="small" role_name="compare-csv"
+                        on_press=move |()| export::file("strategies.csv", "text/csv", &csv(&table.lines())) />
+                    <Button label="Export Markdown" class="small" role_name="compare-markdown"
+                        on_press=move |()| export::file("strategies.md", "text/markdown", &markdown(&table.lines())) />
+                </div>
+            </Show>
+        </div>
+    }
+}
+
+fn head(
+    table: Comparison,
+    column: usize,
+    name: &'static str,
+    meaning: &'static str,
+) -> impl IntoView {
+    let order = move || {
+        let (by, down) = table.sort.get();
+        (by == column).then_some(if down { "descending" } else { "ascending" })
+    };
+    view! {
+        <th scope="col" aria-sort=order>
+            <button type="button" title=meaning data-role="compare-sort" on:click=move |_| {
+                table.sort.update(|sort| *sort = (column, sort.0 == column && !sort.1));
+            }>{name}{move || match order() { Some("descending") => " ↓", Some(_) => " ↑", None => "" }}</button>
+        </th>
+    }
+}
+
+fn row(row: Row) -> impl IntoView {
+    let named = row.name != row.strategy && !row.name.is_empty();
+    let label = if named { format!("{} · {}", row.name, row.strategy) } else { row.strategy };
+    view! {
+        <tr data-survey=row.name>
+            <th scope="row">{label}</th>
+            {row.cells.into_iter().map(|cell| view! { <td>{cell}</td> }).collect_view()}
+        </tr>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_is_taken_along() {
+        let lines =
+            [vec!["name".to_owned(), "moved".to_owned()], vec!["a".to_owned(), "9 %".to_owned()]];
+        assert_eq!(csv(&lines), "\"name\",\"moved\"\n\"a\",\"9 %\"\n");
+        assert_eq!(markdown(&lines), "| name | moved |\n| --- | --- |\n| a | 9 % |\n");
+    }
+}

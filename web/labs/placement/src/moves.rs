@@ -1,0 +1,44 @@
+//! Who gave keys to whom in the last change.
+
+use leptos::prelude::*;
+
+use shardlab_lab_placement::view_model;
+use shardlab_layout::matrix::Matrix;
+use shardlab_ui::player::Player;
+use shardlab_ui::views::matrix::{self, matrices};
+
+/// A titled matrix for each survey that has moved keys.
+fn to_matrices(moves: Memo<Vec<view_model::Moves>>) -> Memo<Vec<(String, Matrix)>> {
+    let to_matrix = |moves: &view_model::Moves| {
+        let order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
+        matrix::of(&moves.label, &moves.pairs, &order)
+    };
+    Memo::new(move |_| moves.read().iter().filter_map(to_matrix).collect())
+}
+
+/// The matrices at the end of the run, shown among the results.
+#[component]
+pub fn FinalMoves(
+    /// The run.
+    player: Player,
+) -> impl IntoView {
+    matrices(to_matrices(player.watch_slowly(view_model::final_moves)))
+}
+
+/// The matrices at the moment.
+#[component]
+pub fn Moves(
+    /// The run.
+    player: Player,
+) -> impl IntoView {
+    // Moves change only when a survey does, which is far less often than the revision.
+    let surveys = super::surveys(player);
+    let all =
+        to_matrices(player.watch_text(move |session| surveys.with(|_| view_model::moves(session))));
+    view! {
+        <Show when=move || all.with(Vec::is_empty)>
+            <p class="quiet moves-empty">"Nothing has moved so far. Add a node, and see who gives it its keys."</p>
+        </Show>
+        {matrices(all)}
+    }
+}

@@ -1,0 +1,151 @@
+//! A walk along the keys of a survey without a mouse: arrows go from key to key, and each is told with
+//! its place, its node and its copies, and marked as if the mouse were over it.
+
+use leptos::prelude::*;
+use web_sys::{FocusEvent, KeyboardEvent};
+
+use super::key::locate;
+use super::plan::Picture;
+use super::{Layout, select};
+use shardlab_lab_placement::view_model::{self, DotFact, SurveyFact};
+use shardlab_layout::point::short;
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::Session;
+
+/// Keys that one walks along, at most; of more, evenly picked ones stand for all.
+const KEYS_MAX: usize = 300;
+
+/// Sampled keys in walking order: by key for range partitioning, otherwise by hash position.
+fn ordered_keys(session: &Session, cluster: usize, fact: &SurveyFact) -> Vec<DotFact> {
+    let mut keys = view_model::sample_keys(session, cluster, KEYS_MAX);
+    if fact.ranges.is_empty() {
+        keys.sort_by_key(|dot| dot.position);
+    } else {
+        keys.sort_by(|a, b| a.key.cmp(&b.key));
+    }
+    keys
+}
+
+/// Where a step leads from a place in the row: to another key, or to the next key on another node.
+fn step(row: &[DotFact], from: Option<usize>, pressed: &str) -> Option<usize> {
+    let last = row.len().checked_sub(1)?;
+    let known =
+        ["ArrowRight", "ArrowUp", "ArrowLeft", "ArrowDown", "PageUp", "PageDown", "Home", "End"];
+    if !known.contains(&pressed) {
+        return None;
+    }
+    let Some(from) = from else { return Some(0) };
+    let other = |at: &usize| row[*at].node != row[from].node;
+    Some(match pressed {
+        "ArrowRight" | "ArrowUp" => (from + 1) % row.len(),
+        "ArrowLeft" | "ArrowDown" => from.checked_sub(1).unwrap_or(last),
+        "PageUp" => (from + 1..row.len()).chain(0..from).find(other).unwrap_or(from),
+        "PageDown" => (0..from).rev().chain((from..row.len()).rev()).find(other).unwrap_or(from),
+        "End" => last,
+        _ => 0,
+    })
+}
+
+/// A focusable area over the survey that steps through its keys.
+#[component]
+pub fn KeyWalk(
+    /// The run.
+    player: Player,
+    /// Cluster index of the survey.
+    cluster: usize,
+    /// The survey to walk through.
+    layout: Memo<Option<Layout>>,
+) -> impl IntoView {
+    let keys = player.watch_text(move |session| {
+        layout
+            .read()
+            .as_ref()
+            .map_or_else(Vec::new, |layout| ordered_keys(session, cluster, &layout.fact))
+    });
+    let position = Memo::new(move |_| {
+        player.key.with(|key| keys.read().iter().position(|dot| dot.key == *key))
+    });
+    let description = select(layout, move |_, plan| {
+        let key = player.key.get();
+        let Some(one) = locate(player, cluster, &key) else { return "no key yet".to_owned() };
+        let round = matches!(plan.picture, Picture::Ring(_));
+        let around = one.place as f64 / 18_446_744_073_709_551_616.0;
+        let place =
+            if round { format!(", {} round", unit::percent(around)) } else { String::new() };
+        let copies = if one.copies.is_empty() {
+            String::new()
+        } else {
+            format!(", copies on {}", one.copies.join(" and "))
+        };
+        format!("{key}{place}, on {}{copies}", one.owner)
+    });
+    let go = move |pressed: &str| {
+        let from = position.get_untracked();
+        let next = keys.with_untracked(|keys| Some(keys[step(keys, from, pressed)?].key.clone()));
+        let Some(key) = next else { return false };
+        player.key.set(key);
+        true
+    };
+    let label = select(layout, |fact, _| {
+        let name = if fact.name.is_empty() { fact.strategy } else { &fact.name };
+        format!("Keys of {name}: arrows go from key to key, Page Up and Page Down to another node")
+    });
+    let frame = select(layout, |_, plan| plan.frame);
+    view! {
+        <rect
+            class="survey-walk"
+            data-role="survey-walk"
+            role="slider"
+            tabindex="0"
+            aria-label=label
+            aria-valuemin="1"
+            aria-valuemax=move || keys.with(Vec::len)
+            aria-valuenow=move || position.get().map_or(1, |at| at + 1).to_string()
+            aria-valuetext=description
+            x=move || short(frame.get().x + 6.0)
+            y=move || short(frame.get().y + 3.0)
+            width=move || short((frame.get().width - 12.0).max(0.0))
+            height=move || short((frame.get().height - 6.0).max(0.0))
+            rx="6"
+            on:focus=move |_: FocusEvent| if player.key.with_untracked(String::is_empty) {
+                go("Home");
+            }
+            on:keydown=move |event: KeyboardEvent| {
+                let pressed = event.key();
+                if pressed == "Escape" {
+                    player.key.set(String::new());
+                } else if !go(&pressed) {
+                    return;
+                }
+                event.prevent_default();
+                event.stop_propagation();
+            }
+        ></rect>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_ui::player::fact::NodeId;
+
+    #[test]
+    fn steps_go_from_key_to_key_and_from_node_to_node() {
+        let dot = |(at, node): (u64, u32)| DotFact {
+            key: at.to_string(),
+            position: at,
+            node: NodeId(node),
+            was: NodeId(node),
+        };
+        let row: Vec<DotFact> = [(1, 0), (2, 0), (3, 1), (4, 2)].into_iter().map(dot).collect();
+        let to = |from, pressed| step(&row, Some(from), pressed);
+        assert_eq!((to(3, "ArrowRight"), to(0, "ArrowLeft")), (Some(0), Some(3)));
+        assert_eq!(
+            (to(0, "PageUp"), to(3, "PageUp"), to(2, "PageDown")),
+            (Some(2), Some(0), Some(1))
+        );
+        assert_eq!((to(1, "Home"), to(1, "End"), to(1, "a")), (Some(0), Some(3), None));
+        assert_eq!((step(&row, None, "End"), step(&[], None, "End")), (Some(0), None));
+    }
+}

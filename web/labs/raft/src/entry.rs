@@ -1,0 +1,75 @@
+//! An entry of a log under the glass: what it says, how far it is, and why it is committed.
+
+use leptos::prelude::*;
+
+use super::replicas;
+use shardlab_lab_raft::view_model::{self, ReplicaFact};
+use shardlab_ui::player::Player;
+use shardlab_ui::views::event::EventList;
+use shardlab_ui::views::row::Rows;
+
+/// One entry.
+#[component]
+pub fn EntryPanel(
+    /// The run.
+    player: Player,
+    /// The name of the node in whose log it stands.
+    name: String,
+    /// Its place.
+    index: u64,
+) -> impl IntoView {
+    let replicas = replicas(player);
+    let heading = format!("Entry {index} of {name}");
+    let position = Memo::new(move |_| replicas.read().iter().position(|fact| fact.name == name));
+    let rows = Memo::new(move |_| {
+        replicas.with(|all| rows(position.get().and_then(|position| all.get(position)), index))
+    });
+    // At a given index, the cluster and the term identify an entry.
+    let entry_in = move |replica: &ReplicaFact| {
+        let cell = replica.cells.iter().find(|cell| cell.index == index)?;
+        Some((replica.cluster as usize, cell.term))
+    };
+    let entry = Memo::new(move |_| entry_in(replicas.read().get(position.get()?)?));
+    let story = player.watch_slowly(move |session| {
+        entry.get().map_or_else(Vec::new, |(cluster, term)| {
+            view_model::entry_history(session, cluster, index, term)
+        })
+    });
+    let committed = Memo::new(move |_| {
+        let entry = entry.get();
+        replicas.read().iter().any(|replica| replica.commit >= index && entry_in(replica) == entry)
+    });
+    view! {
+        <article class="panel-part" data-role="entry-panel">
+            <header class="panel-part-head"><h3>{heading}</h3></header>
+            <Rows rows=rows />
+            <Show when=move || !story.with(Vec::is_empty)>
+                <div class="why" data-role="entry-why">
+                    <h3>{move || if committed.get() { "Why is it committed?" } else { "What became of it?" }}</h3>
+                    <div class="chain"><EventList player=player events=story /></div>
+                </div>
+            </Show>
+        </article>
+    }
+}
+
+fn rows(fact: Option<&ReplicaFact>, index: u64) -> Vec<(String, String)> {
+    let mut rows = Vec::new();
+    let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
+    let Some(fact) = fact else { return rows };
+    match fact.cells.iter().find(|cell| cell.index == index) {
+        Some(cell) => {
+            add("Says", cell.text.clone());
+            add("Term", cell.term.to_string());
+            let how = match () {
+                () if index <= fact.applied => "applied",
+                () if index <= fact.commit => "committed",
+                () => "not known to be committed",
+            };
+            add("Here", how.to_owned());
+        }
+        None if index <= fact.snapshot => add("Here", "in the snapshot".to_owned()),
+        None => add("Here", "not in this log at this moment".to_owned()),
+    }
+    rows
+}

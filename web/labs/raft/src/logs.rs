@@ -1,0 +1,336 @@
+//! The logs of a group, one row a node: cells by their place, term by hue and number.
+
+use leptos::either::Either;
+use leptos::prelude::*;
+use wasm_bindgen::JsCast;
+use web_sys::{Event, KeyboardEvent, MouseEvent};
+
+use super::authority;
+use super::cell::{Cell, Row, row};
+use super::node::hue;
+use super::replicas;
+use shardlab_lab_raft::view_model::ReplicaFact;
+use shardlab_layout::group::{parts, window};
+use shardlab_layout::point::{Frame, short};
+use shardlab_ui::player::fact::Power;
+use shardlab_ui::player::{Chosen, Player};
+use shardlab_ui::views::word::short_name;
+use shardlab_ui::widgets::button::Button;
+
+/// More columns than this are not shown; of longer logs one sees the end.
+const COLUMNS_MAX: u64 = 32;
+
+/// So many columns are shown behind the end of the leader's log.
+const TAIL_MAX: u64 = 12;
+/// A group that is narrower keeps its title free: nodes are added where there is more room, or in the text.
+const ROOM_TO_ADD: f64 = 150.0;
+
+/// What the logs of a group have in common.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Span {
+    first: u64,
+    last: u64,
+    longest: u64,
+}
+
+/// The logs of one group.
+#[component]
+pub fn Logs(
+    /// The run.
+    player: Player,
+    /// The place of the cluster.
+    cluster: usize,
+    /// The box of the whole group.
+    #[prop(into)]
+    frame: Signal<Frame>,
+) -> impl IntoView {
+    let mine = move |fact: &&ReplicaFact| fact.cluster as usize == cluster;
+    let ids = Memo::new(move |_| {
+        replicas(player)
+            .with(|all| all.iter().filter(mine).map(|fact| fact.id.0).collect::<Vec<_>>())
+    });
+    let span = Memo::new(move |_| {
+        replicas(player).with(|all| {
+            let ends = || all.iter().filter(mine);
+            // What is in every snapshot is one block; a column of it is enough.
+            let least = ends().map(|fact| fact.snapshot).min().unwrap_or(0);
+            let longest = ends().map(|fact| fact.last).max().unwrap_or(0);
+            // A long tail that nobody else has may not push what all have out of sight.
+            let agreed = authority(all, cluster).map_or(longest, |fact| fact.last);
+            let (first, last) = window(least, longest.min(agreed + TAIL_MAX), COLUMNS_MAX);
+            Span { first, last, longest }
+        })
+    });
+    let under = RwSignal::new(None::<(u32, u64)>);
+    let words = Memo::new(move |_| {
+        let (id, index) = under.get()?;
+        replicas(player).with(|all| {
+            let fact = all.iter().find(|fact| fact.id.0 == id)?;
+            let row = row(fact, authority(all, cluster), index);
+            let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
+            Some(format!("{}: {}", fact.name, cell.words))
+        })
+    });
+    let enter = move |event: Event| {
+        if let Some(place) = place_of(&event) {
+            under.set(Some(place));
+        }
+    };
+    let choose = move |event: &Event| {
+        let Some((id, index)) = place_of(event) else { return };
+        event.stop_propagation();
+        let name = replicas(player).with_untracked(|all| {
+            all.iter().find(|fact| fact.id.0 == id).map(|fact| fact.name.clone())
+        });
+        if let Some(name) = name {
+            player.choose(Chosen::Entry(name, index), false);
+        }
+    };
+    let key = move |event: KeyboardEvent| {
+        if matches!(event.key().as_str(), "Enter" | " ") {
+            event.prevent_default();
+            choose(&event);
+        } else {
+            walk(&event);
+        }
+    };
+    // Of all cells one can be reached by Tab; arrows lead on.
+    let home = Memo::new(move |_| {
+        under.get().or_else(|| ids.with(|ids| ids.first().map(|id| (*id, span.get().last))))
+    });
+    let place = move || parts(frame.get(), ids.with(Vec::len)).1;
+    let has_room = Memo::new(move |_| place().height >= 1.0);
+    // A few columns have room for what their entries say.
+    let column = Memo::new(move |_| {
+        let span = span.get();
+        let columns = (span.last + 1 - span.first) as f64;
+        ((place().width - 80.0) / columns - 2.0).clamp(24.0, 88.0) as u32
+    });
+    let wide = Memo::new(move |_| column.get() >= 64);
+    let bounds = move || {
+        span.with(|span| shardlab_layout::group::shown(span.first, span.last, span.longest))
+    };
+    let above = move || parts(frame.get(), ids.with(Vec::len)).0;
+    let add = move |()| {
+        let name = player.read(|session| session.next_name(Some(cluster)));
+        player.act(&format!("join {name}"));
+    };
+    view! {
+        <div
+            class="group-tools"
+            class:narrow=move || above().width < 480.0
+            style:display=move || if above().width < ROOM_TO_ADD { "none" } else { "block" }
+            style:left=move || format!("{}px", short(above().x + if above().width < 480.0 { 4.0 } else { 12.0 }))
+            style:top=move || format!("{}px", short(above().y + 8.0))
+        >
+            <Button label="Add a node" icon="plus" class="small" role_name="group-add" on_press=add />
+        </div>
+        <Show when=move || has_room.get()><div
+            class="logs"
+            data-role="logs"
+            style:left=move || format!("{}px", short(place().x))
+            style:top=move || format!("{}px", short(place().y))
+            style:width=move || format!("{}px", short(place().width))
+            style:height=move || format!("{}px", short(place().height))
+        >
+            <div class="logs-scroll">
+                <div
+                    class="logs-grid"
+                    role="grid"
+                    aria-label="Logs"
+                    style=("--columns", move || { let span = span.get(); (span.last + 1 - span.first).to_string() })
+                    style=("--column", move || format!("{}px", column.get()))
+                    on:mouseover=move |event: MouseEvent| enter(event.into())
+                    on:focusin=move |event| enter(event.into())
+                    on:click=move |event: MouseEvent| choose(&event)
+                    on:keydown=key
+                >
+                    <div class="log-row head" role="row">
+                        <span role="columnheader" class="log-name">"Log"</span>
+                        {move || {
+                            let span = span.get();
+                            (span.first..=span.last).map(|index| view! { <span role="columnheader">{index.to_string()}</span> }).collect_view()
+                        }}
+                    </div>
+                    <For each=move || ids.get() key=|id| *id let:id>
+                        <LogRow player=player cluster=cluster id=id span=span home=home wide=wide />
+                    </For>
+                </div>
+            </div>
+            <p class="logs-told" data-role="cell-told">
+                {move || match words.get() {
+                    Some(words) => Either::Left(view! { <span>{words}". "</span> }),
+                    None => Either::Right(key_words()),
+                }}
+                <span class="quiet">{bounds}</span>
+            </p>
+        </div></Show>
+    }
+}
+
+/// What the cells mean, while none is looked at.
+fn key_words() -> impl IntoView {
+    const KEY: [(&str, &str); 5] = [
+        ("cell committed applied", "applied"),
+        ("cell committed", "committed"),
+        ("cell", "not yet"),
+        ("cell differs", "not the leader's"),
+        ("log-known", "the leader knows it is there"),
+    ];
+    let entry = |(class, words): (&'static str, &'static str)| {
+        view! { <span class="log-key"><i class=class></i>{words}</span> }
+    };
+    KEY.into_iter().map(entry).collect_view()
+}
+
+/// The log of one node.
+#[component]
+fn LogRow(
+    player: Player,
+    cluster: usize,
+    id: u32,
+    span: Memo<Span>,
+    home: Memo<Option<(u32, u64)>>,
+    wide: Memo<bool>,
+) -> impl IntoView {
+    let first = Memo::new(move |_| span.get().first);
+    let log = Memo::new(move |_| {
+        replicas(player).with(|all| {
+            let fact = all.iter().find(|fact| fact.id.0 == id)?;
+            let leader = all.iter().filter(|one| one.cluster as usize == cluster);
+            let leader = leader.filter(|one| one.leads()).max_by_key(|one| one.term);
+            let mut row = row(fact, leader, first.get());
+            row.cells.retain(|cell| cell.index <= span.get().last);
+            Some(row)
+        })
+    });
+    let chosen = Memo::new(move |_| {
+        let name = log.with(|log| log.as_ref().map(|log| log.name.clone()).unwrap_or_default());
+        player.chosen.with(|chosen| {
+            chosen.iter().find_map(|one| match one {
+                Chosen::Entry(of, index) if *of == name => Some(*index),
+                _ => None,
+            })
+        })
+    });
+    let name = Memo::new(move |_| {
+        log.read().as_ref().map(|log| short_name(&log.name).to_owned()).unwrap_or_default()
+    });
+    let term = Memo::new(move |_| {
+        replicas(player)
+            .with(|all| all.iter().find(|fact| fact.id.0 == id).map_or(0, |fact| fact.term))
+    });
+    let term = move || format!("t{}", term.get());
+    let down = player.see(move |scene| {
+        scene.nodes.iter().any(|node| node.id.0 == id && node.power == Power::Down)
+    });
+    let snapshot = Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot));
+    let progress = Memo::new(move |_| log.read().as_ref()?.known);
+    let indices = Memo::new(move |_| {
+        log.read().iter().flat_map(|log| &log.cells).map(|cell| cell.index).collect::<Vec<_>>()
+    });
+    view! {
+        <div class="log-row" role="row" data-log=name>
+            <span role="rowheader" class="log-name" class:fault=move || down.get()>{name}<small>{term}</small></span>
+            {move || snapshot_block(snapshot.get(), first.get())}
+            <For each=move || indices.get() key=|index| *index let:index>
+                <LogCell id=id index=index log=log first=first home=home chosen=chosen wide=wide />
+            </For>
+            {move || progress.get().map(|(matched, next)| progress_marks(matched, next, first.get()))}
+        </div>
+    }
+}
+
+/// One log entry. Its element lives as long as the entry is shown, which preserves keyboard focus.
+#[component]
+fn LogCell(
+    id: u32,
+    index: u64,
+    log: Memo<Option<Row>>,
+    first: Memo<u64>,
+    home: Memo<Option<(u32, u64)>>,
+    chosen: Memo<Option<u64>>,
+    wide: Memo<bool>,
+) -> impl IntoView {
+    let cell: Memo<Cell> = Memo::new(move |_| {
+        let log = log.read();
+        let mut cells = log.iter().flat_map(|log| &log.cells);
+        cells.find(|cell| cell.index == index).cloned().unwrap_or_default()
+    });
+    let description = move || cell.read().words.clone();
+    view! {
+        <span
+            role="gridcell"
+            class=move || cell.read().class.clone() + if chosen.get() == Some(index) { " chosen" } else { "" }
+            tabindex=move || if home.get() == Some((id, index)) { "0" } else { "-1" }
+            style:grid-column=move || grid_column(index, first.get()).to_string()
+            style=("--hue", move || hue(cell.read().term))
+            data-node=id
+            data-index=index
+            title=description
+            aria-label=description
+        >
+            <b>{move || cell.read().term}</b>
+            {move || wide.get().then(|| view! { <small>{cell.read().text.clone()}</small> })}
+        </span>
+    }
+}
+
+/// The grid column of a log index. Column 1 holds the node's name.
+fn grid_column(index: u64, first: u64) -> u64 {
+    (index + 2).saturating_sub(first).max(2)
+}
+
+/// A `grid-column` value that spans the visible entries up to and including `index`.
+fn columns_through(index: u64, first: u64) -> String {
+    format!("2/{}", grid_column(index, first) + 1)
+}
+
+/// The compacted prefix of a log, if it reaches the visible columns.
+fn snapshot_block(snapshot: u64, first: u64) -> impl IntoView {
+    (snapshot >= first).then(|| {
+        let label = format!("snapshot up to {snapshot}");
+        let title = label.clone();
+        view! { <span role="gridcell" class="log-snapshot" style:grid-column=columns_through(snapshot, first) title=title>{label}</span> }
+    })
+}
+
+/// The leader's view of a follower: a line up to `matchIndex` and a marker at `nextIndex`.
+fn progress_marks(matched: u64, next: u64, first: u64) -> impl IntoView {
+    let line = (matched >= first).then(|| {
+        view! { <i class="log-known" style:grid-column=columns_through(matched, first) aria-hidden="true"></i> }
+    });
+    let marker = (next >= first && next > matched + 1).then(|| {
+        view! { <i class="log-next" style:grid-column=grid_column(next, first).to_string() aria-hidden="true"></i> }
+    });
+    (line, marker)
+}
+
+/// The cell that an event is about: its node's number and its place.
+fn place_of(event: &Event) -> Option<(u32, u64)> {
+    // A pointer may be on the words in a cell.
+    let element = event.target()?.dyn_into::<web_sys::Element>().ok()?;
+    let element = element.closest("[data-index]").ok()??;
+    let index = element.get_attribute("data-index")?.parse().ok()?;
+    Some((element.get_attribute("data-node")?.parse().ok()?, index))
+}
+
+/// Arrows lead from cell to cell.
+fn walk(event: &KeyboardEvent) {
+    let Some((_, index)) = place_of(event) else { return };
+    let here = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
+    let Some(row) = here.and_then(|cell| cell.parent_element()) else { return };
+    let (row, index) = match event.key().as_str() {
+        "ArrowLeft" => (Some(row), index - 1),
+        "ArrowRight" => (Some(row), index + 1),
+        "ArrowUp" => (row.previous_element_sibling(), index),
+        "ArrowDown" => (row.next_element_sibling(), index),
+        _ => return,
+    };
+    event.prevent_default();
+    event.stop_propagation();
+    let cell = row.and_then(|row| row.query_selector(&format!("[data-index='{index}']")).ok()?);
+    if let Some(cell) = cell.and_then(|cell| cell.dyn_into::<web_sys::HtmlElement>().ok()) {
+        let _ = cell.focus();
+    }
+}

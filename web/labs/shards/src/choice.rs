@@ -1,0 +1,177 @@
+//! Cells of a heat map are chosen by a pointer or by keys: they can be looked at closer, and show the operations behind them.
+
+use leptos::prelude::*;
+use shardlab_lab_shards::heat::{Area, Map, Part};
+use shardlab_lab_shards::view_model;
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::views::event::EventList;
+use shardlab_ui::widgets::button::Button;
+use wasm_bindgen::JsCast;
+use web_sys::{Element, KeyboardEvent, PointerEvent};
+
+/// So many operations are listed.
+const LISTED: usize = 8;
+
+/// What is chosen of the map of a store.
+#[derive(Clone, Copy)]
+pub struct Choice {
+    player: Player,
+    cluster: usize,
+    map: Memo<Option<Map>>,
+    zoom: RwSignal<Option<Area>>,
+    area: RwSignal<Option<Area>>,
+    /// The column and row at which the choice began, and those up to which it goes.
+    corners: StoredValue<[[usize; 2]; 2]>,
+}
+
+impl Choice {
+    pub(super) fn new(
+        player: Player,
+        cluster: usize,
+        map: Memo<Option<Map>>,
+        zoom: RwSignal<Option<Area>>,
+    ) -> Self {
+        Self {
+            player,
+            cluster,
+            map,
+            zoom,
+            area: RwSignal::new(None),
+            corners: StoredValue::new([[0; 2]; 2]),
+        }
+    }
+
+    /// Chooses a cell, or all up to it. It is told the last one and how many columns and rows there are.
+    fn choose(self, widens: bool, cell: &dyn Fn(usize, usize, usize) -> usize) {
+        // The map would change under the hand.
+        self.player.pause();
+        let Some(map) = self.map.get_untracked() else { return };
+        let ([first, last], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
+        let next = [0, 1].map(|axis| cell(axis, last[axis], size[axis]).min(size[axis] - 1));
+        let first = if widens { [0, 1].map(|axis| first[axis].min(size[axis] - 1)) } else { next };
+        self.corners.set_value([first, next]);
+        let area = map.area(first, next);
+        if self.area.get_untracked() != area {
+            self.area.set(area);
+        }
+    }
+
+    fn point(self, event: &PointerEvent, widens: bool) {
+        let Some(frame) = event.current_target() else { return };
+        let frame = frame.unchecked_into::<Element>().get_bounding_client_rect();
+        let shares = [
+            (f64::from(event.client_x()) - frame.left()) / frame.width(),
+            (f64::from(event.client_y()) - frame.top()) / frame.height(),
+        ];
+        self.choose(widens, &|axis, _, size| (shares[axis] * size as f64) as usize);
+    }
+
+    fn key(self, event: &KeyboardEvent) {
+        let is_chosen = self.area.with_untracked(Option::is_some);
+        let go = |by: [isize; 2]| {
+            let step = |axis: usize, at: usize, _| {
+                at.saturating_add_signed(by[axis] * isize::from(is_chosen))
+            };
+            self.choose(event.shift_key() && is_chosen, &step);
+        };
+        match &*event.key() {
+            "ArrowLeft" => go([-1, 0]),
+            "ArrowRight" => go([1, 0]),
+            "ArrowUp" => go([0, -1]),
+            "ArrowDown" => go([0, 1]),
+            "Enter" if is_chosen => self.look(self.area.get_untracked()),
+            "Escape" if is_chosen || self.zoom.with_untracked(Option::is_some) => self.look(None),
+            _ => return,
+        }
+        event.prevent_default();
+        event.stop_propagation();
+    }
+
+    /// Shows an area alone, or everything.
+    fn look(self, area: Option<Area>) {
+        self.zoom.set(area);
+        self.area.set(None);
+        self.corners.set_value([[0; 2]; 2]);
+    }
+}
+
+/// Wraps a heat map so that its cells can be selected with the pointer or keyboard.
+#[component]
+pub(crate) fn SelectionFrame(choice: Choice, children: Children) -> impl IntoView {
+    let outline = move || {
+        let area = choice.area.get()?;
+        let map = choice.map.read();
+        let map = map.as_ref()?;
+        let [columns, rows] = map.cells(&area);
+        let percent =
+            |part: usize, total: usize| format!("{:.1}%", part as f64 * 100.0 / total as f64);
+        let [left, width] = [columns.start, columns.len()].map(|it| percent(it, map.columns()));
+        let [top, height] = [rows.start, rows.len()].map(|it| percent(it, map.rows.len()));
+        let is_visible = !columns.is_empty() && !rows.is_empty();
+        is_visible.then(|| view! { <i style:left=left style:width=width style:top=top style:height=height></i> })
+    };
+    view! {
+        <div class="heat-frame" data-role="heat-frame" tabindex="0" role="application"
+            aria-label="Heat map. Arrows choose a cell, with Shift several; Enter zooms in, Escape out."
+            on:keydown=move |event| choice.key(&event)
+            on:pointerdown=move |event| choice.point(&event, event.shift_key())
+            on:pointermove=move |event| if event.buttons() == 1 { choice.point(&event, true) }>
+            {children()}{outline}
+        </div>
+    }
+}
+
+/// Zoom buttons and the slowest operations in the selected cells.
+#[component]
+pub(crate) fn SelectionDetails(choice: Choice) -> impl IntoView {
+    let Choice { player, cluster, zoom, area, .. } = choice;
+    // Scanning the trace is too slow to repeat on every revision.
+    let operations = Memo::new(move |_| {
+        let Some(area) = area.get() else { return view_model::Operations::default() };
+        player.beat.track();
+        player.read(|session| view_model::operations(session, cluster, &area, LISTED))
+    });
+    let status = move || match (area.get(), zoom.get()) {
+        (Some(area), _) => said(&area, operations.read().count),
+        (None, Some(zoom)) => format!("{}.", named(&zoom)),
+        (None, None) => "Choose cells to see their operations.".to_owned(),
+    };
+    let events = Memo::new(move |_| operations.read().slowest.clone());
+    view! {
+        <p class="quiet" role="status" data-role="heat-chosen">{status}</p>
+        <div class="button-row">
+            <Button label="Zoom in" class="small" role_name="heat-in" disabled=Signal::derive(move || area.read().is_none())
+                on_press=move |()| choice.look(area.get_untracked()) />
+            <Button label="Zoom out" class="small" role_name="heat-out" disabled=Signal::derive(move || zoom.read().is_none())
+                on_press=move |()| choice.look(None) />
+        </div>
+        <div data-role="heat-operations"><EventList player events /></div>
+    }
+}
+
+fn named(area: &Area) -> String {
+    let part = match &area.part {
+        Part::Shards(one) if one.len() == 1 => format!("s{}", one.start),
+        Part::Shards(some) => format!("s{} to s{}", some.start, some.end - 1),
+        Part::Keys(first, next) => {
+            let first = if first.is_empty() { String::new() } else { format!(" from {first}") };
+            format!(
+                "Keys{first}{}",
+                next.as_ref().map(|it| format!(" before {it}")).unwrap_or_default()
+            )
+        }
+    };
+    format!("{part}, {} to {}", unit::time(area.from.0 as f64), unit::time(area.upto.0 as f64))
+}
+
+fn said(area: &Area, count: usize) -> String {
+    let many = match count {
+        0 => "no operation was open".to_owned(),
+        1 => "1 operation was open".to_owned(),
+        _ => {
+            format!("{} operations were open; the slowest are listed", unit::grouped(count as u64))
+        }
+    };
+    format!("{}: {many}.", named(area))
+}

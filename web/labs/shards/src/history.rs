@@ -1,0 +1,112 @@
+//! The panel of configurations: each with its reason, and what moved by it.
+
+use leptos::prelude::*;
+use shardlab_lab_shards::fact::{MoveFact, StoreFact};
+use shardlab_lab_shards::view_model;
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::views::chart::Tables;
+use shardlab_ui::widgets::focus::focus;
+
+use super::word;
+
+/// All configurations, the newest first.
+#[component]
+pub(crate) fn History(player: Player) -> impl IntoView {
+    let stores = player.watch(view_model::stores);
+    let keys = Memo::new(move |_| {
+        let stores = stores.read();
+        let keys = stores.iter().enumerate().flat_map(|(index, store)| {
+            store.configurations.iter().map(move |it| (index, it.number))
+        });
+        keys.collect::<Vec<_>>()
+    });
+    view! {
+        {move || word::best(&stores.read()).map(|text| view! { <p data-role="shards-best">{text}</p> })}
+        <ol id="configurations" tabindex="-1" class="configurations" data-role="configurations">
+            <For each=move || keys.get() key=|key| *key let((store, number))>
+                <Configuration player stores store number />
+            </For>
+        </ol>
+    }
+}
+
+#[component]
+fn Configuration(
+    player: Player,
+    stores: Memo<Vec<StoreFact>>,
+    store: usize,
+    number: u32,
+) -> impl IntoView {
+    let entry = Memo::new(move |_| {
+        let stores = stores.read();
+        let store = stores.get(store)?;
+        let configuration = store.configurations.iter().find(|it| it.number == number)?;
+        Some((store.name.clone(), configuration.clone()))
+    });
+    let heading = move || {
+        let (store, configuration) = entry.get()?;
+        let at = configuration.at.0;
+        let seek = move |_| {
+            player.pause();
+            player.seek(at);
+        };
+        Some(view! {
+            <b>{word::to_store(&store, &number.to_string())}</b>" "{configuration.reason}" "
+            <button type="button" class="link" on:click=seek>{unit::moment(at)}</button>
+        })
+    };
+    let moves = move || {
+        let (store, configuration) = entry.get()?;
+        Some(configuration.moves.iter().map(|it| row(player, &store, it)).collect_view())
+    };
+    view! {
+        <li data-role="configuration">
+            <p>{heading}</p>
+            <Show when=move || entry.read().as_ref().is_some_and(|(_, it)| !it.moves.is_empty())>
+                <Tables title="Moves">
+                    <table class="metrics">
+                        <thead><tr>
+                            <th scope="col">"Shard"</th><th scope="col">"Way"</th><th scope="col">"Size"</th>
+                            <th scope="col" title="How long nobody served it">"Dark"</th>
+                            <th scope="col" title="Keys that a client had to wait for, and the longest wait">"Waits"</th>
+                        </tr></thead>
+                        <tbody>{moves}</tbody>
+                    </table>
+                </Tables>
+            </Show>
+        </li>
+    }
+}
+
+/// A move, with what can be done about it while it is under way.
+fn row(player: Player, of: &str, fact: &MoveFact) -> impl IntoView + use<> {
+    let class = if word::orders(fact).is_empty() { "" } else { "waiting" };
+    let back =
+        fact.can_return.then(|| (format!("move {} to {}", fact.shard, fact.from), "Reverse"));
+    let orders =
+        word::orders(fact).iter().map(|(order, label)| (format!("{order} {}", fact.shard), *label));
+    let orders = orders.chain(back).map(|(order, label)| {
+        let order = word::to_store(of, &order);
+        let act = move |_| {
+            // This button is about to go.
+            focus("configurations");
+            player.act(&order);
+        };
+        let said = format!("{label} the move of {}", fact.shard);
+        view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{label}</button> }
+    });
+    view! {
+        <tr class=class data-role="shard-move">
+            <th scope="row">{fact.shard.clone()}</th>
+            <td>{format!("{} → {}", fact.from, fact.to)}</td>
+            <td>
+                {word::course(fact)}
+                {word::progress(fact).map(|said| view! { " "<small data-role="move-progress">{said}</small> })}
+                {orders.collect_view()}
+            </td>
+            <td>{unit::time(fact.dark.0 as f64)}</td>
+            <td>{word::waits(fact)}</td>
+        </tr>
+    }
+}

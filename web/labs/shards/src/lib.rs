@@ -1,0 +1,286 @@
+//! A sharded store: its groups with their shards, its machines with their replicas, and what became of every
+//! configuration.
+
+pub mod choice;
+pub mod heat;
+pub mod history;
+pub mod monitor;
+pub mod wires;
+pub mod word;
+
+use leptos::either::Either;
+use leptos::prelude::*;
+use shardlab_lab_shards::fact::{GroupFact, MachineFact, StoreFact, Tile};
+use shardlab_lab_shards::{Process, view_model};
+use shardlab_layout::yardstick::{ANSWERS, Yardstick};
+use shardlab_ui::lab::{Bench, Panel};
+use shardlab_ui::player::fact::{Form, Session};
+use shardlab_ui::player::{Chosen, Player};
+
+/// What sharded stores bring to the page.
+pub const BENCH: Bench = Bench {
+    parties: Session::of::<Process>,
+    sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
+    legend: &LEGEND,
+    charts: |player| view! { <heat::Charts player /> }.into_any(),
+    courses: &["latency", "throughput", "failed"],
+    panels: &[
+        Panel {
+            name: "configurations",
+            title: "Configurations and moves",
+            open: true,
+            view: |player, _| view! { <history::History player /> }.into_any(),
+        },
+        Panel {
+            name: "heat",
+            title: "Busy shards and keys over time",
+            open: true,
+            view: |player, _| view! { <heat::HeatPanel player /> }.into_any(),
+        },
+        Panel {
+            name: "monitor",
+            title: "Monitoring and alerts",
+            open: true,
+            view: |player, _| view! { <monitor::Monitor player /> }.into_any(),
+        },
+    ],
+    until: &[
+        "configured",
+        "shard-sent",
+        "shard-installed",
+        "shard-deleted",
+        "region-cut",
+        "region-joined",
+        "move-cancelled",
+        "adopted",
+        "leader",
+    ],
+    roles: &["leader", "candidate", "follower", "members"],
+    runs_on: true,
+    yardstick: Some(&MOVES),
+    first: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
+    ..Bench::PLAIN
+};
+
+/// How their shards move.
+const MOVES: Yardstick = Yardstick {
+    heads: &[
+        ("dark-time", "dark shard"),
+        ("key-dark", "dark key"),
+        ("p99", "p99"),
+        ("throughput", "answers"),
+        ("shard-bytes", "copied"),
+        ("turned-away", "refused"),
+    ],
+    always: true,
+    ..ANSWERS
+};
+
+/// What messages of a sharded store carry.
+const LEGEND: [(Form, &str); 5] = [
+    (Form::Ask, "request"),
+    (Form::Tell, "response"),
+    (Form::Data, "entries"),
+    (Form::Rule, "configuration"),
+    (Form::Block, "a shard"),
+];
+
+#[component]
+fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
+    let store = player.watch(move |session| view_model::store(session, cluster));
+    let picked = RwSignal::new(None);
+    let group_indices = move || 0..store.read().as_ref().map_or(0, |store| store.groups.len());
+    let machines = Memo::new(move |_| {
+        store.read().as_ref().map(|store| store.machines.clone()).unwrap_or_default()
+    });
+    let noun = Memo::new(move |_| store.read().as_ref().map_or("shard", word::shard));
+    view! {
+        <section class="sheet sharded" data-sheet="shards">
+            {move || store.read().as_ref().map(|store| overview(player, cluster, store, small))}
+            <ul class="shard-groups" aria-label="Groups with their shards">
+                <For each=group_indices key=|index| *index let:index>
+                    <Group player store index picked small />
+                </For>
+            </ul>
+            {(!small).then(|| view! {
+                <h4>"Machines, each with its replicas of groups"</h4>
+                <ul class="hosts" aria-label="Machines with their replicas">
+                    {move || machines.read().iter().map(|it| machine(player, it)).collect_view()}
+                </ul>
+                <p class="quiet">"A filled mark leads its group. Choose a "{noun}" to move it."</p>
+                <wires::Wires player cluster />
+            })}
+        </section>
+    }
+}
+
+fn overview(
+    player: Player,
+    cluster: usize,
+    fact: &StoreFact,
+    small: bool,
+) -> impl IntoView + use<> {
+    let (class, status) = word::state(fact);
+    view! {
+        <h3>{word::title(fact)}</h3>
+        <p class=format!("state {class}") data-role="shards-state">{status}</p>
+        {(!small).then(|| tools(player, cluster, fact))}
+        {(!small && !fact.reasons.is_empty()).then(|| view! {
+            <ul class="reasons" aria-label="Why the controller leaves things as they are" data-role="shards-reasons">
+                {fact.reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
+            </ul>
+        })}
+        {(!small).then(|| view! { <h4>{format!("Groups of replicas, each with the {}s that it serves", word::shard(fact))}</h4> })}
+    }
+}
+
+/// What can be done with a store as a whole.
+fn tools(player: Player, party: usize, fact: &StoreFact) -> impl IntoView + use<> {
+    let add = move |_| {
+        let name = player.read(|session| session.next_name(Some(party)));
+        player.act(&format!("join {name}"));
+    };
+    let (order, label) = word::throttle(fact);
+    view! {
+        <div class="button-row">
+            <button type="button" class="button small" data-role="add-machine" on:click=add>"Add a machine with a group"</button>
+            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.act(&order)>{label}</button>
+        </div>
+    }
+}
+
+/// The shard that is to be moved.
+type Picked = RwSignal<Option<String>>;
+
+/// A group's button. Moving and leaving share one element, which keeps focus when the action changes.
+#[derive(Clone, PartialEq)]
+struct GroupAction {
+    command: String,
+    /// The shard to move to the group; `None` makes the group leave.
+    shard: Option<String>,
+}
+
+impl GroupAction {
+    fn new(store: &StoreFact, group: &GroupFact, picked: Option<String>) -> Option<Self> {
+        let shard = picked.filter(|shard| {
+            group.takes_part && group.tiles.iter().all(|tile| tile.shard != *shard)
+        });
+        let command = match &shard {
+            Some(shard) => word::to_store(&store.name, &format!("move {shard} to {}", group.name)),
+            None if word::may_leave(store, group) => {
+                format!("leave {}", word::of_store(store, &group.name))
+            }
+            None => return None,
+        };
+        Some(Self { command, shard })
+    }
+
+    fn button(self, player: Player, group: &str, picked: Picked) -> impl IntoView + use<> {
+        let (role, text, label) = match &self.shard {
+            Some(shard) => ("move-shard", format!("Move {shard} here"), None),
+            None => ("group-leave", "Leave".to_owned(), Some(format!("Let {group} leave"))),
+        };
+        let on_click = move |_| {
+            if self.shard.is_some() {
+                picked.set(None);
+            }
+            player.act(&self.command);
+        };
+        view! { <button type="button" class="button small" data-role=role aria-label=label on:click=on_click>{text}</button> }
+    }
+}
+
+/// A replica group with its shards, rendered again only when that group changes.
+#[component]
+fn Group(
+    player: Player,
+    store: Memo<Option<StoreFact>>,
+    index: usize,
+    picked: Picked,
+    small: bool,
+) -> impl IntoView {
+    let state = Memo::new(move |_| {
+        let store = store.read();
+        let store = store.as_ref()?;
+        let group = store.groups.get(index)?;
+        Some((group.clone(), GroupAction::new(store, group, picked.get()).filter(|_| !small)))
+    });
+    move || state.get().map(|(group, action)| group_view(player, &group, action, picked, small))
+}
+
+fn group_view(
+    player: Player,
+    fact: &GroupFact,
+    action: Option<GroupAction>,
+    picked: Picked,
+    small: bool,
+) -> impl IntoView + use<> {
+    let button = action.map(|action| action.button(player, &fact.name, picked));
+    let tiles = fact.tiles.iter().map(|it| tile(it, picked, small));
+    view! {
+        <li data-role="shard-group" data-group=fact.name.clone() class:gone=!fact.takes_part>
+            <b>{fact.name.clone()}</b>
+            {(!small).then(|| view! { <small>{word::group(fact)}</small> })}
+            <span class="tiles">{tiles.collect_view()}{button}</span>
+        </li>
+    }
+}
+
+fn tile(fact: &Tile, picked: Picked, small: bool) -> impl IntoView + use<> {
+    let (class, said) = word::tile(fact);
+    let class = format!("tile {class}");
+    let shard = fact.shard.clone();
+    let words = view! {
+        {shard.clone()}
+        {word::way(fact).map(|way| view! { <small>{way}</small> })}
+        {fact.region.as_ref().filter(|_| !small).map(word::region).map(|(keys, weight)| view! {
+            <small data-role="region">{keys}<br/>{weight}</small>
+        })}
+        {word::locks(fact).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
+        <span class="hidden-words">{said.clone()}</span>
+    };
+    if small {
+        return Either::Left(view! { <span class=class title=said>{words}</span> });
+    }
+    let is_picked = picked.with(|it| it.as_ref() == Some(&shard));
+    let pick = {
+        let shard = shard.clone();
+        move |event: web_sys::MouseEvent| {
+            event.stop_propagation();
+            picked.set((!is_picked).then(|| shard.clone()));
+        }
+    };
+    Either::Right(view! {
+        <button type="button" class=class data-role="shard" data-shard=shard title=said aria-pressed=is_picked.to_string() on:click=pick>{words}</button>
+    })
+}
+
+/// A machine with its replicas: to be chosen, and then crashed, or cut off.
+fn machine(player: Player, fact: &MachineFact) -> impl IntoView + use<> {
+    let name = fact.name.clone();
+    let choose = move |event: web_sys::MouseEvent| {
+        event.stop_propagation();
+        player.choose(Chosen::Node(name.clone()), false);
+    };
+    let replicas = fact.replicas.iter().map(|it| {
+        let group = if fact.controls { "controller".to_owned() } else { it.group.clone() };
+        view! { <span class="replica" class:leads=it.leads>{group}{it.leads.then(|| view! { <span class="hidden-words">" leads"</span> })}</span> }
+    });
+    let drain = fact.is_drained.map(|is_drained| {
+        let (order, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
+        let (order, said) = (format!("{order} {}", fact.name), format!("{label} {}", fact.name));
+        view! { <button type="button" class="button small" data-role="drain" aria-label=said on:click=move |_| player.act(&order)>{label}</button> }
+    });
+    view! {
+        <li>
+            <button type="button" class="machine" class:off=!fact.is_up data-role="machine" data-node=fact.name.clone()
+                title=word::machine(fact) on:click=choose>
+                <b>{fact.name.clone()}</b>
+                {(!fact.is_up).then(|| view! { <small>"off"</small> })}
+                {(fact.is_drained == Some(true)).then(|| view! { <small>"drained"</small> })}
+                {replicas.collect_view()}
+            </button>
+            {drain}
+        </li>
+    }
+}

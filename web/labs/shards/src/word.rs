@@ -1,0 +1,351 @@
+//! What a sharded store is at, in the words of the page.
+
+use std::collections::BTreeSet;
+
+use shardlab_lab_shards::fact::{
+    GroupFact, MachineFact, MoveFact, Moving, Phase, RegionFact, Stand, StoreFact, Tile,
+};
+use shardlab_lab_shards::way::Way;
+use shardlab_layout::unit;
+
+/// What its shards are called: those that are ranges of keys are regions.
+#[must_use]
+pub fn shard(fact: &StoreFact) -> &'static str {
+    let mut tiles = fact.groups.iter().flat_map(|it| &it.tiles);
+    if tiles.any(|it| it.region.is_some()) { "region" } else { "shard" }
+}
+
+/// Its name, and how much there is of it.
+#[must_use]
+pub fn title(fact: &StoreFact) -> String {
+    let groups = fact.groups.iter().filter(|it| it.takes_part).count();
+    let tiles = fact.groups.iter().flat_map(|it| &it.tiles);
+    // One that moves has a tile at both groups.
+    let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
+    let s = if shards == 1 { "" } else { "s" };
+    let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
+    let size = format!("{shards} {}{s} on {groups}, moves {}", shard(fact), fact.way.word());
+    if fact.name.is_empty() { size } else { format!("{}: {size}", fact.name) }
+}
+
+/// What it is at, with the class of its ink.
+#[must_use]
+pub fn state(fact: &StoreFact) -> (&'static str, String) {
+    let Some(last) = fact.configurations.first() else {
+        return ("waiting", "The controller has no leader yet".to_owned());
+    };
+    let head = format!("Configuration {}: {}", last.number, last.reason);
+    let head = match fact.limit {
+        Some(limit) => {
+            format!("{head}. Copies take at most {}/s from each machine", unit::bytes(limit as f64))
+        }
+        None => head,
+    };
+    match fact.dark.as_slice() {
+        [] => ("good", format!("{head}. Every {} is served.", shard(fact))),
+        [one] => ("waiting", format!("{head}. Nobody serves {one}.")),
+        several => ("waiting", format!("{head}. Nobody serves {}.", several.join(" "))),
+    }
+}
+
+/// Who leads a group, and how far it is.
+#[must_use]
+pub fn group(fact: &GroupFact) -> String {
+    let leader = match &fact.leader {
+        Some(leader) => format!("led by {leader}"),
+        None => "nobody leads".to_owned(),
+    };
+    let gone = if fact.takes_part { "" } else { ", has left" };
+    format!("{leader}, configuration {}{gone}", fact.number)
+}
+
+/// What a group has to do with a shard: a class, and a sentence.
+#[must_use]
+pub fn tile(fact: &Tile) -> (&'static str, String) {
+    let other = fact.other.as_deref().unwrap_or("another group");
+    match fact.stand {
+        Stand::Served => ("served", "served here".to_owned()),
+        Stand::Awaited => ("awaited", format!("awaited from {other}")),
+        Stand::Given => ("given", format!("given to {other}, kept until it is there")),
+    }
+}
+
+/// Which keys of a shard are locked, if any.
+#[must_use]
+pub fn locks(fact: &Tile) -> Option<String> {
+    match fact.locked.as_slice() {
+        [] => None,
+        [one] => Some(format!("{one} locked")),
+        [one, other] => Some(format!("{one} and {other} locked")),
+        all => Some(format!("{} keys locked", all.len())),
+    }
+}
+
+/// The keys of a region, how large it is, and how busy.
+#[must_use]
+pub fn region(fact: &RegionFact) -> (String, String) {
+    let keys = match (fact.keys.0.as_str(), fact.keys.1.as_str()) {
+        ("", "") => "all keys".to_owned(),
+        ("", next) => format!("before {next}"),
+        (first, "") => format!("from {first} on"),
+        (first, next) => format!("{first} – {next}"),
+    };
+    let old = match fact.versions {
+        0 => String::new(),
+        count => format!(" with {}", unit::amount(count as f64, "old versions")),
+    };
+    let requests = if fact.load == 1 { "request" } else { "requests" };
+    (keys, format!("{}{old}, {} {requests}/s", unit::bytes(fact.bytes as f64), fact.load))
+}
+
+/// What a move is at.
+fn phase(phase: Phase, part: u64) -> String {
+    match phase {
+        Phase::Waiting => "to move".to_owned(),
+        Phase::Copying => format!("copying {part} %"),
+        Phase::CatchingUp => "catching up".to_owned(),
+        Phase::Switching => "switching".to_owned(),
+        Phase::Fetching => format!("fetching {part} %"),
+        Phase::CleaningUp => "cleaning up".to_owned(),
+    }
+}
+
+/// Where a shard comes from or goes to, in a few signs, and what its move is at.
+#[must_use]
+pub fn way(fact: &Tile) -> Option<String> {
+    let arrow = if fact.stand == Stand::Given { '→' } else { '←' };
+    let other = fact.other.as_ref().map(|other| format!("{arrow} {other}"));
+    let all: Vec<String> =
+        other.into_iter().chain(fact.phase.map(|it| phase(it.0, it.1))).collect();
+    (!all.is_empty()).then(|| all.join(", "))
+}
+
+/// A machine with its replicas, as it is read aloud.
+#[must_use]
+pub fn machine(fact: &MachineFact) -> String {
+    let each = fact.replicas.iter().map(|it| match it.leads {
+        true => format!("leads {}", it.group),
+        false => it.group.clone(),
+    });
+    match fact.is_up {
+        true => format!("{}: {}", fact.name, each.collect::<Vec<_>>().join(", ")),
+        false => format!("{}: off", fact.name),
+    }
+}
+
+/// How far a move is.
+#[must_use]
+pub fn course(fact: &MoveFact) -> String {
+    let (keys, bytes) = fact.size;
+    let size = format!("{}, {}", unit::amount(keys as f64, "keys"), unit::bytes(bytes as f64));
+    let size = match fact.verified {
+        (false, 0) => size,
+        (true, 0) => format!("{size}, verified"),
+        (false, _) => format!("a copy differed; {size}"),
+        (true, bad) => format!("{size}, copy {} verified", bad + 1),
+    };
+    match (fact.state, fact.is_dark, bytes) {
+        (Moving::Over, ..) => size,
+        (Moving::Cancelled, ..) => "cancelled".to_owned(),
+        (_, _, 0) => "not begun".to_owned(),
+        (_, true, _) => format!("{size} so far"),
+        (_, false, _) => format!("{size} so far, still served"),
+    }
+}
+
+/// How much of a copy has come, how fast it goes, and when it will be there; nothing once it is over.
+#[must_use]
+pub fn progress(fact: &MoveFact) -> Option<String> {
+    let part = phase(fact.phase?, fact.part);
+    match fact.state {
+        Moving::Over | Moving::Cancelled => None,
+        Moving::Paused => Some(format!("{part}, stands still")),
+        Moving::Goes => {
+            let rate = format!("{part}, {}/s", unit::bytes(fact.rate as f64));
+            Some(match fact.left {
+                Some(left) if fact.part < 100 => {
+                    format!("{rate}, {} left", unit::time(left.0 as f64))
+                }
+                _ => rate,
+            })
+        }
+    }
+}
+
+/// A statement that is for one store alone.
+#[must_use]
+pub fn to_store(name: &str, statement: &str) -> String {
+    if name.is_empty() { statement.to_owned() } else { format!("{name}: {statement}") }
+}
+
+/// The name by which a text knows a group of that store.
+#[must_use]
+pub fn of_store(fact: &StoreFact, group: &str) -> String {
+    if fact.name.is_empty() { group.to_owned() } else { format!("{}.{group}", fact.name) }
+}
+
+/// True if a group takes part, and is not the last one that does.
+#[must_use]
+pub fn may_leave(fact: &StoreFact, group: &GroupFact) -> bool {
+    group.takes_part && fact.groups.iter().any(|it| it.takes_part && it.name != group.name)
+}
+
+/// The statement that puts a limit on copies or takes it off, and what stands on its button.
+#[must_use]
+pub fn throttle(fact: &StoreFact) -> (String, &'static str) {
+    let (rate, label) = match fact.limit {
+        None => ("100kB/s", "Limit moves to 100 kB/s"),
+        Some(_) => ("off", "Lift the limit on moves"),
+    };
+    (to_store(&fact.name, &format!("throttle-moves {rate}")), label)
+}
+
+/// What can be done about a move now: the word of each order, and what stands on its button.
+#[must_use]
+pub fn orders(fact: &MoveFact) -> &'static [(&'static str, &'static str)] {
+    match fact.state {
+        Moving::Goes => &[("pause-move", "Pause"), ("cancel-move", "Cancel")],
+        Moving::Paused => &[("resume-move", "Resume"), ("cancel-move", "Cancel")],
+        Moving::Cancelled | Moving::Over => &[],
+    }
+}
+
+/// How many keys clients had to wait for, and how long.
+#[must_use]
+pub fn waits(fact: &MoveFact) -> String {
+    match fact.waits {
+        (0, _) => "none".to_owned(),
+        (count, longest) => format!("{count}, up to {}", unit::time(longest.0 as f64)),
+    }
+}
+
+/// The longest time for which somebody could not have a key because its shard moved.
+fn darkest(fact: &StoreFact) -> Option<u64> {
+    let moves = fact.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
+    moves.map(|it| it.dark.max(it.waits.1).0).max()
+}
+
+/// Which of several stores was dark for the shortest time, and why; nothing if they move shards in the same way.
+#[must_use]
+pub fn best(stores: &[StoreFact]) -> Option<String> {
+    let mut times: Vec<(u64, &StoreFact)> = Vec::new();
+    for store in stores {
+        times.push((darkest(store)?, store));
+    }
+    let (least, best) = times.iter().min_by_key(|(time, _)| *time)?;
+    if stores.iter().all(|store| store.way == best.way) {
+        return None;
+    }
+    let others = times.iter().filter(|(_, store)| store.name != best.name);
+    let others: Vec<String> = others
+        .map(|(time, store)| format!("{} with {}", store.name, unit::time(*time as f64)))
+        .collect();
+    let why = match best.way {
+        Way::StopCopy => "little had to be copied after its old owner stopped",
+        Way::CatchUp => {
+            "it copied while the old owner served, and only the last writes came after that"
+        }
+        Way::OnDemand => "its new owner served at once, and fetched what clients asked for",
+        Way::DualWrite => "both owners had each write, and nothing was to be caught up",
+        Way::AtomicSlot => "writes waited until the stream was through",
+    };
+    let time = unit::time(*least as f64);
+    Some(format!(
+        "Shortest in the dark: {} with {time}, as {why}. Then {}.",
+        best.name,
+        others.join(", ")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_lab_shards::{LAB, view_model};
+    use shardlab_runtime::lab::Registry;
+    use shardlab_ui::player::fact::Session;
+
+    static LABS: Registry = Registry::new(&[&LAB]);
+
+    #[test]
+    fn a_move_says_how_far_it_is_and_what_can_be_done() {
+        let text = "network latency 1ms, bandwidth 1MB/s\n\
+                    shards a: 6 machines, 2 groups, 2 shards, moves catch-up\n\
+                    load 400 keys, values 2kB\nat 1s move s0 to g2\nat 1500ms pause-move s0\n\
+                    at 2s resume-move s0\nend 4s";
+        let mut session = Session::open(LABS, text);
+        while !session.compute(10_000) {}
+        let mut at = |millis: u64| {
+            session.seek(shardlab_ui::player::fact::Time(millis * 1_000));
+            let fact = view_model::store(&session, 0).expect("it is there");
+            let all = fact.configurations.into_iter().flat_map(|it| it.moves);
+            all.last().expect("a shard moves")
+        };
+        let going = at(1_400);
+        let said = progress(&going).expect("it is under way");
+        assert!(said.contains(" left") && said.contains("/s"), "{said}");
+        assert!(said.starts_with("copying "), "{said}");
+        assert_eq!(orders(&going)[0], ("pause-move", "Pause"));
+        let paused = at(1_900);
+        assert!(progress(&paused).is_some_and(|said| said.ends_with("stands still")));
+        assert_eq!(orders(&paused)[0], ("resume-move", "Resume"));
+        let done = at(4_000);
+        assert_eq!((progress(&done), orders(&done).len()), (None, 0));
+        assert!(done.can_return && !going.can_return);
+    }
+
+    #[test]
+    fn a_store_says_who_has_what() {
+        let text = "shards a: 4 machines, 2 groups, 6 shards\nat 1s join g3\nend 2s";
+        let mut session = Session::open(LABS, text);
+        while !session.compute(10_000) {}
+        session.seek(session.end());
+        let fact = view_model::store(&session, 0).expect("it is there");
+        assert_eq!(title(&fact), "a: 6 shards on 3 groups, moves stop-copy");
+        let (class, said) = state(&fact);
+        assert_eq!(class, "good");
+        assert!(said.starts_with("Configuration 3: g3 is ready for its share"), "{said}");
+        assert_eq!(fact.configurations[0].moves.len(), 2);
+        let tiles: usize = fact.groups.iter().map(|it| it.tiles.len()).sum();
+        assert_eq!((fact.groups.len(), tiles, fact.machines.len()), (3, 6, 7));
+        assert!(group(&fact.groups[0]).contains("led by"));
+        assert!(machine(&fact.machines[0]).contains("n1: "));
+    }
+
+    #[test]
+    fn a_lock_is_shown_where_its_key_lies_unless_a_cut_has_lost_it() {
+        let text = include_str!("../../../../static/scenarios/shards/region-locks.lab");
+        let shown = |text: &str, at: u64| {
+            let mut session = Session::open(LABS, text);
+            while !session.compute(10_000) {}
+            session.seek(shardlab_ui::player::fact::Time(at * 1_000));
+            let fact = view_model::store(&session, 0).expect("it is there");
+            let of = |group: &GroupFact| {
+                let tiles = group.tiles.iter().filter_map(|it| Some((&it.shard, locks(it)?)));
+                tiles
+                    .map(|(shard, locks)| format!("{} {shard}: {locks}", group.name))
+                    .collect::<Vec<_>>()
+            };
+            fact.groups.iter().flat_map(of).collect::<String>()
+        };
+        let all = [800, 1_080, 1_250, 1_900, 2_400].map(|at| shown(text, at));
+        assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
+        assert_eq!(shown(&format!("{text}bug split-unlocks"), 1_250), "");
+    }
+
+    #[test]
+    fn a_region_is_called_so_and_says_which_keys_it_has() {
+        let text = "shards 3 machines, 2 groups, 1 region\nload 90 keys\nend 2s";
+        let mut session = Session::open(LABS, text);
+        while !session.compute(10_000) {}
+        session.seek(session.end());
+        let fact = view_model::store(&session, 0).expect("it is there");
+        assert_eq!(title(&fact), "1 region on 2 groups, moves stop-copy");
+        assert!(state(&fact).1.ends_with("Every region is served."));
+        let said = |first: &str, next: &str| {
+            let keys = (first.to_owned(), next.to_owned());
+            region(&RegionFact { keys, bytes: 2_000, load: 7, versions: 0 }).0
+        };
+        assert_eq!([said("", ""), said("", "m")], ["all keys", "before m"]);
+        assert_eq!([said("m", ""), said("c", "m")], ["from m on", "c – m"]);
+    }
+}

@@ -1,0 +1,185 @@
+//! A plan as a tree, with what was expected of each step and what came; and two runs of a query side by side.
+
+use leptos::either::Either;
+use leptos::prelude::*;
+use shardlab_lab_sql::cost::Share;
+use shardlab_lab_sql::show::{FORCED, PlanLine, StatementFact};
+use shardlab_lab_sql::view_model::{self, Baseline, CostComparison};
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use wasm_bindgen::JsCast;
+use web_sys::{Element, HtmlElement, MouseEvent};
+
+use super::ask;
+
+fn cells(texts: &[String]) -> impl IntoView + use<> {
+    texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()
+}
+
+/// The plan of a statement, optionally compared with another execution. The default baseline is the latest execution of
+/// the same query with a different plan.
+#[component]
+pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementFact>>) -> impl IntoView {
+    let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
+    let baselines = player.watch(move |session| {
+        seq.get().map(|seq| view_model::baselines(session, seq)).unwrap_or_default()
+    });
+    // The user's choice, and the statement for which it was made.
+    let (choice, chosen_for) = (RwSignal::new(None::<u32>), RwSignal::new(None));
+    let baseline = Memo::new(move |_| {
+        let choice = (chosen_for.get() == seq.get()).then(|| choice.get());
+        let matches = |it: &&Baseline| choice.map_or(it.plan_changed, |seq| seq == Some(it.seq));
+        baselines.read().iter().rfind(matches).cloned()
+    });
+    let baseline_seq = move || baseline.read().as_ref().map(|it| it.seq);
+    let name = move || baseline.read().as_ref().map(baseline_name).unwrap_or_default();
+    let other = player.watch(move |session| view_model::statement(session, baseline_seq()?));
+    let costs = player
+        .watch(move |session| view_model::compare_costs(session, baseline_seq()?, seq.get()?));
+    let choose = move |event| {
+        choice.set(event_target_value(&event).parse().ok());
+        chosen_for.set(seq.get_untracked());
+    };
+    view! {
+        <Show when=move || baseline_seq().is_some()>
+            <CostTable title=Signal::derive(move || format!("{} → this run", name()))
+                rows=Signal::derive(move || costs.get().into_iter().collect()) />
+        </Show>
+        <PlanTable player title="Plan" statement other />
+        <Show when=move || baseline_seq().is_some()>
+            <PlanTable player title=Signal::derive(move || format!("Plan of {}", name())) statement=other other=statement />
+        </Show>
+        <Show when=move || !baselines.read().is_empty()>
+            <select class="field" aria-label="Compare with" data-role="sql-beside" on:change=choose>
+                <option value="" prop:selected=move || baseline_seq().is_none()>"Compare with…"</option>
+                <For each=move || baselines.get() key=Baseline::clone let:option>
+                    <option value=option.seq prop:selected=move || baseline_seq() == Some(option.seq)>
+                        {format!("{}: {}", baseline_name(&option), option.text)}
+                    </option>
+                </For>
+            </select>
+        </Show>
+    }
+}
+
+fn baseline_name(baseline: &Baseline) -> String {
+    format!("{} {} at {}", baseline.cluster, baseline.client, unit::time(baseline.at.0 as f64))
+}
+
+#[component]
+fn Table(
+    role: &'static str,
+    title: Signal<String>,
+    columns: [&'static str; 4],
+    children: Children,
+) -> impl IntoView {
+    let columns = columns.map(|name| view! { <th scope="col">{name}</th> });
+    view! {
+        <div class="sql-plan" tabindex="0" role="group" aria-label=title data-role=role>
+            <table>
+                <thead><tr><th scope="col">{title}</th>{columns.collect_view()}</tr></thead>
+                <tbody>{children()}</tbody>
+            </table>
+        </div>
+    }
+}
+
+/// A plan tree. Steps that are missing from the plan of `other` are highlighted.
+#[component]
+fn PlanTable(
+    player: Player,
+    #[prop(into)] title: Signal<String>,
+    statement: Memo<Option<StatementFact>>,
+    other: Memo<Option<StatementFact>>,
+) -> impl IntoView {
+    // Either memo may derive from the other. An effect that reads the derived one first can miss an update; a memo cannot.
+    let plans = Memo::new(move |_| Some((statement.get()?, other.get())));
+    view! {
+        <Table role="sql-plan" title columns=["Estimate", "Rows", "Moved", "Time"]>
+            {move || plans.get().map(|(statement, other)| plan_rows(player, &statement, other.as_ref()))}
+        </Table>
+    }
+}
+
+fn plan_rows(
+    player: Player,
+    fact: &StatementFact,
+    other: Option<&StatementFact>,
+) -> impl IntoView + use<> {
+    let most = fact.plan.iter().filter_map(|it| it.share).map(|it| it.bytes).max().unwrap_or(0);
+    let line = |line: &PlanLine| {
+        let is_new = other.is_some_and(|it| it.plan.iter().all(|it| it.text != line.text));
+        let text = line.text.clone();
+        let text = if is_new && line.rejected.is_none() {
+            Either::Left(view! { <mark>{text}</mark> })
+        } else {
+            Either::Right(text)
+        };
+        let force = line.rejected.filter(|_| fact.is_repeatable).map(|word| {
+            let text = format!("set join_strategy = {word};\n{}", fact.text);
+            let force = move |event: MouseEvent| {
+                // This button goes with its plan.
+                let button = event.target().map(JsCast::unchecked_into::<Element>);
+                if let Some(sheet) = button.and_then(|it| it.closest(".sheet").ok()?) {
+                    let _ = sheet.unchecked_into::<HtmlElement>().focus();
+                }
+                ask::run(player, FORCED, &text);
+                player.run_until("forced, after row", &[]);
+            };
+            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {word}")}</button> }
+        });
+        let (mut figures, mut flow) = (<[String; 4]>::default(), 0);
+        let text = match line.share {
+            Some(it) => {
+                let rows = line.parts.iter().map(|part| part.rows).sum();
+                figures = [
+                    unit::grouped(line.estimate),
+                    unit::grouped(rows),
+                    unit::bytes(it.bytes as f64),
+                    unit::time(it.took.0 as f64),
+                ];
+                flow = it.bytes * 100 / most.max(1);
+                Either::Left(
+                    view! { <details><summary>{text}</summary><ul>{line.parts.iter().map(part).collect_view()}</ul></details> },
+                )
+            }
+            None => Either::Right(text),
+        };
+        let (depth, flow) = (line.depth.min(12).to_string(), format!("{flow}%"));
+        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--flow", flow)>{text}{force}</th>{cells(&figures)}</tr> }
+    };
+    fact.plan.iter().map(line).collect_view()
+}
+
+/// What a shard made of a step.
+fn part(it: &Share) -> impl IntoView + use<> {
+    let (read, gave, took) =
+        (unit::rows(it.work), unit::grouped(it.rows), unit::time(it.took.0 as f64));
+    view! { <li>{format!("n{} read {read} and gave {gave}, in {took}", it.at + 1)}</li> }
+}
+
+/// What queries cost before and after; what is a tenth less, or more, is marked.
+#[component]
+pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>) -> impl IntoView {
+    let row = |costs: &CostComparison| {
+        let cell = |at: usize| {
+            let (old, new) = (costs.before[at], costs.after[at]);
+            let shown =
+                |it: u64| [unit::count, unit::count, unit::bytes, unit::time][at](it as f64);
+            let class = if new * 11 < old * 10 {
+                "good"
+            } else if old * 11 < new * 10 {
+                "fault"
+            } else {
+                ""
+            };
+            view! { <td>{shown(old)}" → "<b class=class>{shown(new)}</b></td> }
+        };
+        view! { <tr><th scope="row"><code>{costs.text.clone()}</code></th>{(0..4).map(cell).collect_view()}</tr> }
+    };
+    view! {
+        <Table role="sql-compared" title columns=["Shards", "Rows read", "Moved", "Time"]>
+            {move || rows.read().iter().map(row).collect_view()}
+        </Table>
+    }
+}

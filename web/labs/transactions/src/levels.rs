@@ -1,0 +1,150 @@
+//! All levels of all products in one table: Hermitage's anomalies, or sessions that somebody pastes. Each cell is a run and a
+//! link to it. One level is computed in each frame.
+
+use leptos::html;
+use leptos::prelude::*;
+use shardlab_lab_transactions::columns;
+use shardlab_lab_transactions::fact::DatabaseFact;
+use shardlab_lab_transactions::hermitage::{self, ANOMALIES};
+use shardlab_lab_transactions::level::LEVELS;
+use shardlab_lab_transactions::outcome::Outcome;
+use shardlab_lab_transactions::view_model;
+use shardlab_runtime::lab::Registry;
+use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::link_of;
+use shardlab_ui::views::chart::Tables;
+
+use super::{orders, word};
+
+/// What is played if nothing is pasted.
+const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite x = 11 | write x = 12\ncommit       | commit";
+
+#[derive(Clone)]
+struct Cell {
+    class: &'static str,
+    said: String,
+    beside: String,
+    href: String,
+}
+
+#[derive(Default)]
+struct Table {
+    /// The pasted sessions; nothing for Hermitage.
+    pasted: Option<String>,
+    /// The cells of the levels that are computed.
+    rows: Vec<Vec<Cell>>,
+    problem: String,
+}
+
+fn played(labs: Registry, text: &str) -> Option<DatabaseFact> {
+    let mut session = Session::open(labs, text);
+    while !session.compute(10_000) {}
+    session.seek(session.end());
+    view_model::databases(&session).pop()
+}
+
+impl Table {
+    /// Computes the next level; nothing if there is none, or it does not run.
+    fn advance(&mut self, labs: Registry) -> Option<()> {
+        let (_, level, _) = *LEVELS.get(self.rows.len())?;
+        let href = |text: &str| format!("#{}", link_of(text));
+        if let Some(pasted) = &self.pasted {
+            let (rows, steps) = columns::read(pasted);
+            let text = hermitage::scenario(level, rows, &steps);
+            let wrong =
+                Session::open(labs, &text).diagnostics().first().map(|it| it.message.clone());
+            if wrong.is_some() || steps.is_empty() {
+                self.problem =
+                    wrong.unwrap_or_else(|| "There is no step in it, such as: read x".to_owned());
+                return None;
+            }
+            let fact = played(labs, &text)?;
+            let outcome = Outcome::of(&fact);
+            self.rows.push(vec![Cell {
+                class: orders::ink(&outcome),
+                said: outcome.text(),
+                beside: word::price(&fact),
+                href: href(&text),
+            }]);
+            return Some(());
+        }
+        let cells = (0..ANOMALIES.len()).map(|column| {
+            let cell = hermitage::cell(level, column, |text| played(labs, text))?;
+            let class = match cell.mark {
+                hermitage::Prevented::Always => "good",
+                hermitage::Prevented::Sometimes => "waiting",
+                hermitage::Prevented::Never => "fault",
+            };
+            let beside = cell.published.map(|mark| format!("({mark})")).unwrap_or_default();
+            Some(Cell { class, said: cell.mark.sign().to_owned(), beside, href: href(&cell.text) })
+        });
+        self.rows.push(cells.collect::<Option<_>>()?);
+        Some(())
+    }
+}
+
+/// Computes one row per frame until the table is complete or unmounted.
+fn compute_rows(labs: Registry, table: RwSignal<Table>) {
+    if table.try_update(|table| table.advance(labs)).flatten().is_some() {
+        request_animation_frame(move || compute_rows(labs, table));
+    }
+}
+
+/// The field, the two buttons and the table.
+#[component]
+pub(crate) fn Levels(labs: Registry) -> impl IntoView {
+    let (shown, area) = (RwSignal::new(Table::default()), NodeRef::<html::Textarea>::new());
+    let start = move |pasted: Option<String>| {
+        shown.set(Table { pasted, ..Table::default() });
+        compute_rows(labs, shown);
+    };
+    let own = move |_| {
+        let text = area.get_untracked().map(|area| area.value());
+        start(text.filter(|text| !text.trim().is_empty()).or_else(|| Some(EXAMPLE.to_owned())));
+    };
+    let error = move || view! { <p class="state fault" role="status">{move || shown.read().problem.clone()}</p> };
+    view! {
+        <section class="sheet interleaving" data-sheet="levels">
+            <details>
+                <summary>"Every level of every product"</summary>
+                <textarea class="field pasted" rows="5" spellcheck="false" aria-label="Sessions as columns" data-role="levels-pasted"
+                    placeholder=EXAMPLE node_ref=area></textarea>
+                <div class="button-row">
+                    <button type="button" class="button small" data-role="levels-start" on:click=own>"Run these sessions"</button>
+                    <button type="button" class="button small" data-role="hermitage-start" on:click=move |_| start(None)>"Compute the Hermitage table"</button>
+                </div>
+                <Show when=move || !shown.read().rows.is_empty() fallback=error>
+                    {move || shown.read().pasted.is_none().then(legend)}
+                    <Tables title="Levels">
+                        <table class="metrics" data-role="levels">{move || shown.with(table)}</table>
+                    </Tables>
+                </Show>
+            </details>
+        </section>
+    }
+}
+
+fn legend() -> impl IntoView {
+    let mut text = "✓ prevented, — not prevented. In brackets: what Martin Kleppmann's Hermitage has published (CC BY 4.0).".to_owned();
+    for (_, level, _) in LEVELS {
+        for reason in ANOMALIES.iter().filter_map(|anomaly| hermitage::reason(*level, anomaly)) {
+            text.extend([" ", reason, "."]);
+        }
+    }
+    view! { <p><small>{text}</small></p> }
+}
+
+fn table(table: &Table) -> impl IntoView + use<> {
+    let columns: &[&str] = if table.pasted.is_some() { &["Outcome"] } else { &ANOMALIES };
+    let columns = columns.iter().map(|name| view! { <th scope="col">{*name}</th> });
+    let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, (level, _)))| {
+        let cells = cells.iter().cloned().map(|Cell { class, said, beside, href }| {
+            view! { <td class=class><a class="link" href=href target="_blank">{said}</a>" "<small>{beside}</small></td> }
+        });
+        view! { <tr><th scope="row">{format!("{} {level}", product.word())}</th>{cells.collect_view()}</tr> }
+    });
+    view! {
+        <thead><tr><th scope="col">"Level"</th>{columns.collect_view()}</tr></thead>
+        <tbody>{rows.collect_view()}</tbody>
+    }
+}

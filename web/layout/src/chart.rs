@@ -1,0 +1,573 @@
+//! Charts: axes with round ticks, lines that break where nothing was measured, names at their ends that stand apart,
+//! and fields of squares.
+
+use std::fmt::Write as _;
+
+use super::point::short;
+use super::timeline::step;
+use super::unit;
+
+/// An axis: amounts over a stretch of pixels, which may run backwards.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Axis {
+    /// The amount at the first pixel.
+    pub low: f64,
+    /// The amount at the last pixel.
+    pub high: f64,
+    /// Whether equal ratios are equally long.
+    pub log: bool,
+    /// The first pixel.
+    pub from: f64,
+    /// The last pixel.
+    pub to: f64,
+}
+
+/// The largest of 1, 2 or 5 times a power of ten that is not above `value`.
+fn round_down(value: f64) -> f64 {
+    let power = crate::decade(value);
+    let below = [5.0, 2.0].into_iter().find(|factor| factor * power <= value * 1.000_001);
+    power * below.unwrap_or(1.0)
+}
+
+impl Axis {
+    /// An axis that holds all values and ends at round amounts; a straight one begins at zero.
+    #[must_use]
+    pub fn fit(values: impl Iterator<Item = f64>, log: bool, from: f64, to: f64) -> Self {
+        let known = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
+        let ends = known.fold(None, |ends: Option<(f64, f64)>, value| {
+            Some(ends.map_or((value, value), |(low, high)| (low.min(value), high.max(value))))
+        });
+        let (low, high) = ends.unwrap_or((1.0, 1.0));
+        let high = if high > 0.0 { high } else { 1.0 };
+        let top = round_up(high);
+        if log {
+            let low = round_down(low);
+            Self { low, high: top.max(low * 10.0), log, from, to }
+        } else {
+            Self { low: 0.0, high: top, log, from, to }
+        }
+    }
+
+    fn share(self, value: f64) -> f64 {
+        if self.log {
+            let value = value.max(f64::MIN_POSITIVE);
+            f64::log10(value / self.low) / f64::log10(self.high / self.low)
+        } else {
+            (value - self.low) / (self.high - self.low)
+        }
+    }
+
+    /// The pixel of an amount, held on the axis.
+    #[must_use]
+    pub fn at(self, value: f64) -> f64 {
+        self.from + self.share(value.min(self.high)).clamp(0.0, 1.0) * (self.to - self.from)
+    }
+
+    /// The amount at a pixel, held on the axis.
+    #[must_use]
+    pub fn value(self, pixel: f64) -> f64 {
+        let share = ((pixel - self.from) / (self.to - self.from)).clamp(0.0, 1.0);
+        if self.log {
+            self.low * f64::exp(share * f64::log10(self.high / self.low) * core::f64::consts::LN_10)
+        } else {
+            self.low + share * (self.high - self.low)
+        }
+    }
+
+    /// Round amounts at least `gap` pixels apart.
+    #[must_use]
+    pub fn ticks(self, gap: f64) -> Vec<f64> {
+        let room = ((self.to - self.from).abs() / gap).max(1.0);
+        if !self.log {
+            let step = step_of((self.high - self.low) / room);
+            let count = ((self.high - self.low) / step * 1.000_001) as u32;
+            return (0..=count.min(100)).map(|at| self.low + f64::from(at) * step).collect();
+        }
+        let decades = f64::log10(self.high / self.low);
+        // One, two or five of a decade, or every so many decades.
+        let factors: &[f64] = match room / decades {
+            many if many >= 3.0 => &[1.0, 2.0, 5.0],
+            many if many >= 2.0 => &[1.0, 3.0],
+            _ => &[1.0],
+        };
+        let stride = (decades / room).ceil().max(1.0) as i32;
+        let first = self.low.log10().floor() as i32;
+        let last = self.high.log10().ceil() as i32;
+        let powers = (first..=last).filter(|power| (power - first) % stride == 0);
+        let all = powers.flat_map(|power| factors.iter().map(move |by| by * 10_f64.powi(power)));
+        all.filter(|value| self.low * 0.999 <= *value && *value <= self.high * 1.001).collect()
+    }
+}
+
+/// The smallest of 1, 2 or 5 times a power of ten that is not below `value`.
+fn round_up(value: f64) -> f64 {
+    let below = round_down(value);
+    if below >= value * 0.999_999 {
+        return below;
+    }
+    let power = crate::decade(below * 1.000_001);
+    let next = [2.0, 5.0, 10.0].into_iter().map(|by| by * power).find(|next| *next > below * 1.01);
+    next.unwrap_or(power * 10.0)
+}
+
+/// A step between ticks; also below one.
+fn step_of(least: f64) -> f64 {
+    if least >= 1.0 { step(least) } else { round_up(least.max(1e-9)) }
+}
+
+/// What an axis counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Measure {
+    /// What it is, with its unit if ticks do not say it.
+    pub title: &'static str,
+    /// The unit, as [`unit::amount`] takes it.
+    pub unit: &'static str,
+    /// Whether equal ratios are equally long.
+    pub log: bool,
+}
+
+impl Measure {
+    /// An amount of it as people read it.
+    #[must_use]
+    pub fn told(self, value: f64) -> String {
+        match value {
+            0.0 => "0".to_owned(),
+            _ => unit::amount(value, self.unit),
+        }
+    }
+
+    /// The head of its column in a file.
+    fn head(self) -> String {
+        match self.unit {
+            "" => self.title.to_owned(),
+            unit => format!("{} ({unit})", self.title),
+        }
+    }
+
+    /// An amount in that column, to the millionth of its unit.
+    fn cell(self, value: f64) -> String {
+        let by = if self.unit == "%" { 1e8 } else { 1e6 };
+        ((value * by).round() / 1e6).to_string()
+    }
+}
+
+/// A line of a chart.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Line {
+    /// Whose it is.
+    pub name: String,
+    /// Its color, by its place in the sequence.
+    pub color: usize,
+    /// Where and how much, from left to right; nothing where nothing was measured.
+    pub points: Vec<(f64, Option<f64>)>,
+}
+
+impl Line {
+    /// What held at a place: the last point not after it.
+    #[must_use]
+    pub fn value_at(&self, x: f64) -> Option<f64> {
+        let after = self.points.partition_point(|point| point.0 <= x);
+        self.points.get(after.max(1) - 1).and_then(|point| point.1)
+    }
+}
+
+/// What a chart shows.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Plot {
+    /// What one learns from it, in a line.
+    pub title: String,
+    /// What runs to the right.
+    pub across: Measure,
+    /// What runs upwards.
+    pub up: Measure,
+    /// The lines.
+    pub lines: Vec<Line>,
+    /// Stretches to shade: from and to.
+    pub shades: Vec<(f64, f64)>,
+    /// What is expected.
+    pub bands: Vec<Band>,
+}
+
+/// What a text expects of the lines of a chart.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Band {
+    /// The name of the one line that it is about; nothing if it is about all.
+    pub of: Option<String>,
+    /// The least.
+    pub low: f64,
+    /// The most; it may be infinite.
+    pub high: f64,
+}
+
+impl Plot {
+    /// What it shows and what is expected, in words.
+    #[must_use]
+    pub fn legend(&self) -> String {
+        let told = |Band { of, low, high }: &Band| {
+            let (whose, told) =
+                (of.as_ref().map(|of| format!("{of} ")), |it: &f64| self.up.told(*it));
+            whose.unwrap_or_default()
+                + &match (*low > 0.0, high.is_finite()) {
+                    (true, true) => format!("{} to {}", told(low), told(high)),
+                    (false, true) => format!("below {}", told(high)),
+                    (_, false) => format!("above {}", told(low)),
+                }
+        };
+        let shows = format!("{} by {}", self.up.title, self.across.title);
+        let shows = if self.shades.is_empty() { shows } else { format!("{shows}, faults shaded") };
+        match self.bands.iter().map(told).collect::<Vec<_>>().join(", ") {
+            none if none.is_empty() => shows,
+            bands => format!("{shows}; expected of a whole run: {bands}"),
+        }
+    }
+
+    /// The axes on a sheet of that width and height.
+    #[must_use]
+    pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> (Axis, Axis) {
+        let points = || self.lines.iter().flat_map(|line| &line.points);
+        let mut across = Axis::fit(points().map(|point| point.0), self.across.log, left, right);
+        // A run ends where it does, not at a round moment.
+        across.high = points().map(|point| point.0).fold(0.0, f64::max).max(across.low * 2.0);
+        across.high = across.high.max(f64::MIN_POSITIVE);
+        let up = Axis::fit(points().filter_map(|point| point.1), self.up.log, bottom, top);
+        (across, up)
+    }
+
+    /// Whether it is a cloud of points, each with a name.
+    #[must_use]
+    pub fn is_cloud(&self) -> bool {
+        self.lines.iter().all(|line| line.points.len() == 1)
+    }
+
+    /// Where each line ends, in pixels.
+    #[must_use]
+    pub fn ends(&self, across: Axis, up: Axis) -> Vec<(f64, f64)> {
+        let end = |line: &Line| {
+            let known = line.points.iter().rev().find_map(|(x, y)| Some((*x, (*y)?)));
+            known.map_or((across.to, up.from), |(x, y)| (across.at(x), up.at(y)))
+        };
+        self.lines.iter().map(end).collect()
+    }
+
+    /// How many later lines run over a line for a while: as much broader it has to be to be seen beneath them.
+    #[must_use]
+    pub fn covered(&self, at: usize) -> usize {
+        let Some(own) = self.lines.get(at) else { return 0 };
+        let covers = |other: &&Line| {
+            let pairs = own.points.iter().zip(&other.points);
+            let same: Vec<bool> = pairs.map(|(one, two)| one.1.is_some() && one == two).collect();
+            same.windows(2).any(|two| two == [true, true])
+        };
+        self.lines[at + 1..].iter().filter(covers).count()
+    }
+
+    /// What stands at a place, in words: all lines, or the nearest point of a cloud.
+    #[must_use]
+    pub fn read(&self, at: f64) -> String {
+        let told = |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.up.told(y));
+        if self.is_cloud() {
+            let away = |line: &&Line| (line.points[0].0 - at).abs();
+            let near = self.lines.iter().min_by(|one, other| away(one).total_cmp(&away(other)));
+            return near.map_or_else(String::new, |line| {
+                let (x, y) = line.points[0];
+                let (across, up) = (self.across, self.up);
+                format!(
+                    "{}: {} {}, {} {}",
+                    line.name,
+                    across.title,
+                    across.told(x),
+                    up.title,
+                    told(y)
+                )
+            });
+        }
+        let lines =
+            self.lines.iter().map(|line| format!("{} {}", line.name, told(line.value_at(at))));
+        format!("{}: {}", self.across.told(at), lines.collect::<Vec<_>>().join(", "))
+    }
+
+    /// The points as a table: a line for each place and a column for each line, empty where that has no point there. Of a
+    /// cloud, a line for each point.
+    #[must_use]
+    pub fn table(&self) -> Vec<Vec<String>> {
+        let (across, up) = (self.across, self.up);
+        let cell = |y: Option<f64>| y.map_or_else(String::new, |y| up.cell(y));
+        if self.is_cloud() {
+            let row = |line: &Line| {
+                vec![line.name.clone(), across.cell(line.points[0].0), cell(line.points[0].1)]
+            };
+            let head = vec!["name".to_owned(), across.head(), up.head()];
+            return core::iter::once(head).chain(self.lines.iter().map(row)).collect();
+        }
+        let mut head = vec![across.head()];
+        head.extend(self.lines.iter().map(|line| format!("{}: {}", line.name, up.head())));
+        let mut places: Vec<f64> = Vec::new();
+        for line in &self.lines {
+            for (x, _) in &line.points {
+                if let Err(at) = places.binary_search_by(|place| place.total_cmp(x)) {
+                    places.insert(at, *x);
+                }
+            }
+        }
+        let row = |x: f64| {
+            let own =
+                |line: &Line| cell(line.points.iter().rfind(|it| it.0 == x).and_then(|it| it.1));
+            core::iter::once(across.cell(x)).chain(self.lines.iter().map(own)).collect()
+        };
+        core::iter::once(head).chain(places.into_iter().map(row)).collect()
+    }
+}
+
+/// The path of a line; a gap where nothing was measured, a dot for a point alone.
+#[must_use]
+pub fn path(points: &[(f64, Option<f64>)], across: Axis, up: Axis) -> String {
+    let mut path = String::new();
+    let mut pen = 'M';
+    for (x, y) in points {
+        let Some(y) = y.filter(|y| y.is_finite()) else {
+            pen = 'M';
+            continue;
+        };
+        let _ = write!(path, "{pen}{} {}", short(across.at(*x)), short(up.at(y)));
+        if pen == 'M' {
+            path.push_str("h0");
+        }
+        pen = 'L';
+    }
+    path
+}
+
+/// Places for names that want to stand at `wanted`, none closer than `gap` to the next, all between `low` and `high`.
+#[must_use]
+pub fn apart(wanted: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
+    let mut order: Vec<usize> = (0..wanted.len()).collect();
+    order.sort_by(|a, b| wanted[*a].total_cmp(&wanted[*b]));
+    let mut places = wanted.to_vec();
+    let mut least = low;
+    for at in &order {
+        places[*at] = places[*at].max(least);
+        least = places[*at] + gap;
+    }
+    let mut most = high;
+    for at in order.iter().rev() {
+        places[*at] = places[*at].min(most);
+        most = places[*at] - gap;
+    }
+    places
+}
+
+/// Places for the names of a cloud's points: beside the point if there is room, else above, below or a little off;
+/// nothing where every place is taken. The places are of the left edge and the middle; none lies on the numbers of the axis.
+#[must_use]
+pub fn cloud(
+    points: &[(f64, f64)],
+    widths: &[f64],
+    (least, right): (f64, f64),
+) -> Vec<Option<(f64, f64)>> {
+    const TALL: f64 = 13.0;
+    let mut taken: Vec<(f64, f64, f64)> = points.iter().map(|(x, y)| (x - 4.0, *y, 8.0)).collect();
+    let place = |((x, y), wide): (&(f64, f64), &f64)| {
+        let beside = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
+        let sides = beside.into_iter().flat_map(|by| [(8.0, by), (-8.0 - wide, by)]);
+        let free = sides.map(|(by_x, by_y)| (x + by_x, y + by_y)).find(|(left, middle)| {
+            let apart = |(from, at, width): &(f64, f64, f64)| {
+                (middle - at).abs() >= TALL - 2.0 || left + wide <= *from || from + width <= *left
+            };
+            *left >= least && left + wide <= right && taken.iter().all(apart)
+        })?;
+        taken.push((free.0, free.1, *wide));
+        Some(free)
+    };
+    points.iter().zip(widths).map(place).collect()
+}
+
+/// How many shades a field of squares has.
+pub const SHADES: usize = 5;
+
+/// A path for each shade of a field: rows of squares by how much of the most they have, the palest first. What has
+/// nothing has no square. Shades are for equal parts of the most, or, if amounts lie far apart, each for up to half of
+/// the next.
+#[must_use]
+pub fn field(
+    rows: &[&[u64]],
+    columns: usize,
+    (width, height): (f64, f64),
+    wide_apart: bool,
+) -> [String; SHADES] {
+    let most = rows.iter().flat_map(|row| row.iter()).max().copied().unwrap_or(0).max(1);
+    let (wide, tall) = (width / columns.max(1) as f64, height / rows.len().max(1) as f64);
+    let mut paths: [String; SHADES] = Default::default();
+    for (row, cells) in rows.iter().enumerate() {
+        let shade = |cell: u64| match cell {
+            0 => 0,
+            _ if wide_apart => SHADES.saturating_sub((most / cell).ilog2() as usize).max(1),
+            _ => (u128::from(cell) * SHADES as u128).div_ceil(u128::from(most)) as usize,
+        };
+        let mut from = 0;
+        while from < cells.len() {
+            // Equal neighbours are one square.
+            let of = shade(cells[from]);
+            let same = cells[from..].iter().take_while(|cell| shade(**cell) == of).count();
+            if of > 0 {
+                let (x, y) = (short(from as f64 * wide), short(row as f64 * tall));
+                let (across, down) = (short(same as f64 * wide), short((tall - 1.0).max(0.5)));
+                let _ = write!(paths[of - 1], "M{x} {y}h{across}v{down}h-{across}z");
+            }
+            from += same;
+        }
+    }
+    paths
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_legend_says_what_is_expected_of_whom() {
+        let band = |of: Option<&str>, low, high| Band { of: of.map(String::from), low, high };
+        let plot = Plot {
+            across: Measure { title: "time", unit: "us", log: false },
+            up: Measure { title: "latency", unit: "us", log: true },
+            bands: vec![
+                band(Some("a"), 800e3, f64::INFINITY),
+                band(Some("b"), 0.0, 200e3),
+                band(None, 1e3, 2e6),
+            ],
+            ..Plot::default()
+        };
+        assert_eq!(
+            plot.legend(),
+            "latency by time; expected of a whole run: a above 800 ms, b below 200 ms, 1 ms to 2 s"
+        );
+        let up = Axis::fit([1e3, 1e6].into_iter(), true, 200.0, 10.0);
+        assert_eq!([0.0, f64::INFINITY].map(|edge| up.at(edge)), [200.0, 10.0]);
+    }
+
+    #[test]
+    fn axes_end_at_round_amounts() {
+        let axis = Axis::fit([3.0, 17.0].into_iter(), false, 0.0, 100.0);
+        assert_eq!((axis.low, axis.high), (0.0, 20.0));
+        assert_eq!(axis.ticks(24.0), [0.0, 5.0, 10.0, 15.0, 20.0]);
+        let log = Axis::fit([0.0, 300.0, 42_000.0].into_iter(), true, 200.0, 0.0);
+        assert_eq!((log.low, log.high), (200.0, 50_000.0));
+        assert_eq!(log.ticks(80.0), [1_000.0, 10_000.0]);
+        assert_eq!(Axis::fit([].into_iter(), true, 0.0, 1.0).high, 10.0);
+        assert_eq!(Axis::fit([f64::NAN, 0.0].into_iter(), false, 0.0, 1.0).high, 1.0);
+    }
+
+    #[test]
+    fn a_pixel_and_its_amount_agree() {
+        for log in [false, true] {
+            let axis = Axis::fit([10.0, 1_000.0].into_iter(), log, 300.0, 20.0);
+            for value in [10.0, 55.0, 999.0] {
+                assert!((axis.value(axis.at(value)) / value - 1.0).abs() < 1e-6);
+            }
+            assert_eq!(axis.at(1e9), 20.0);
+        }
+    }
+
+    #[test]
+    fn round_amounts_are_found_from_both_sides() {
+        for (value, below, above) in [
+            (1.0, 1.0, 1.0),
+            (17.0, 10.0, 20.0),
+            (0.3, 0.2, 0.5),
+            (7.0, 5.0, 10.0),
+            (99.0, 50.0, 100.0),
+        ] {
+            assert!((round_down(value) - below).abs() < 1e-9, "{value}");
+            assert!((round_up(value) - above).abs() < 1e-9, "{value}: {}", round_up(value));
+        }
+    }
+
+    #[test]
+    fn a_line_breaks_where_nothing_was_measured() {
+        let axis = Axis { low: 0.0, high: 10.0, log: false, from: 0.0, to: 10.0 };
+        let points = [(0.0, Some(1.0)), (1.0, Some(2.0)), (2.0, None), (3.0, Some(4.0))];
+        assert_eq!(path(&points, axis, axis), "M0 1h0L1 2M3 4h0");
+    }
+
+    #[test]
+    fn names_stand_apart_in_their_order() {
+        assert_eq!(apart(&[5.0, 5.0, 6.0], 10.0, 0.0, 100.0), [5.0, 15.0, 25.0]);
+        assert_eq!(apart(&[99.0, 98.0], 10.0, 0.0, 100.0), [100.0, 90.0]);
+    }
+
+    #[test]
+    fn names_of_points_do_not_cover_each_other() {
+        let points = [(50.0, 50.0), (52.0, 52.0), (90.0, 50.0)];
+        let places = cloud(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
+        assert_eq!(places[0], Some((58.0, 50.0)));
+        assert_eq!(places[2], Some((62.0, 36.0)), "the edge leaves it the left side");
+        assert!(places.iter().flatten().all(|place| place.0 + 20.0 <= 100.0));
+        let crowd = vec![(50.0, 50.0); 40];
+        assert!(cloud(&crowd, &[20.0; 40], (0.0, 100.0)).contains(&None));
+        assert!(cloud(&crowd, &[20.0; 40], (40.0, 100.0)).iter().flatten().all(|it| it.0 >= 40.0));
+    }
+
+    #[test]
+    fn a_field_has_a_path_for_each_shade() {
+        let shades = field(&[&[0, 10, 10, 2], &[5, 0, 0, 0]], 4, (40.0, 20.0), false);
+        assert_eq!(shades[4], "M10 0h20v9h-20z");
+        assert_eq!(shades[0], "M30 0h10v9h-10z");
+        assert_eq!(shades[2], "M0 10h10v9h-10z");
+        let shades = field(&[&[1_000, 900, 240, 1]], 4, (40.0, 10.0), true);
+        assert_eq!(shades[4], "M0 0h20v9h-20z");
+        assert_eq!((&*shades[2], &*shades[0]), ("M20 0h10v9h-10z", "M30 0h10v9h-10z"));
+    }
+
+    #[test]
+    fn a_line_that_others_cover_is_known() {
+        let line = |values: [f64; 4]| Line {
+            name: String::new(),
+            color: 0,
+            points: (0..4).map(|at| (f64::from(at), Some(values[at as usize]))).collect(),
+        };
+        let lines = vec![
+            line([9.0, 9.0, 9.0, 4.0]),
+            line([9.0, 9.0, 5.0, 4.0]),
+            line([9.0, 1.0, 5.0, 1.0]),
+        ];
+        let plot = Plot { lines, ..Plot::default() };
+        assert_eq!([0, 1, 2].map(|at| plot.covered(at)), [1, 0, 0], "lines may cross");
+    }
+
+    #[test]
+    fn a_table_has_a_line_for_each_place() {
+        let line = |name: &str, points| Line { name: name.into(), color: 0, points };
+        let plot = Plot {
+            title: String::new(),
+            across: Measure { title: "time", unit: "us", log: false },
+            up: Measure { title: "p99", unit: "us", log: false },
+            lines: vec![
+                line("a", vec![(0.0, Some(1.5)), (2.0, None)]),
+                line("b", vec![(1.0, Some(7.0))]),
+            ],
+            shades: Vec::new(),
+            bands: Vec::new(),
+        };
+        assert_eq!(plot.read(1.0), "1 µs: a 1.5 µs, b 7 µs");
+        assert_eq!(plot.read(2.0), "2 µs: a –, b 7 µs");
+        let table = plot.table();
+        assert_eq!(table[0], ["time (us)", "a: p99 (us)", "b: p99 (us)"]);
+        assert_eq!(
+            table[1..],
+            [["0", "1.5", ""], ["1", "", "7"], ["2", "", ""]],
+            "nothing is made up"
+        );
+        let cloud = Plot {
+            across: Measure { title: "keys moved", unit: "%", log: false },
+            up: Measure { title: "load", unit: "", log: false },
+            lines: vec![
+                line("ring", vec![(0.10558, Some(1.1))]),
+                line("modulo", vec![(0.89, Some(1.0))]),
+            ],
+            ..plot
+        };
+        assert_eq!(
+            cloud.table(),
+            [["name", "keys moved (%)", "load"], ["ring", "10.558", "1.1"], ["modulo", "89", "1"]]
+        );
+    }
+}

@@ -1,0 +1,184 @@
+//! Points, boxes and the few pieces of circle arithmetic that every picture needs.
+
+use std::f64::consts::{FRAC_PI_2, TAU};
+
+/// A place on the stage, in pixels, y downwards.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Point {
+    /// Pixels from the left.
+    pub x: f64,
+    /// Pixels from the top.
+    pub y: f64,
+}
+
+impl Point {
+    /// The point at `x`, `y`.
+    #[must_use]
+    pub const fn new(x: f64, y: f64) -> Self {
+        Self { x, y }
+    }
+
+    /// The point `radius` away from this one at `angle`, where zero is twelve o'clock and the
+    /// angle grows clockwise.
+    #[must_use]
+    pub fn polar(self, angle: f64, radius: f64) -> Self {
+        let turned = angle - FRAC_PI_2;
+        Self::new(self.x + turned.cos() * radius, self.y + turned.sin() * radius)
+    }
+
+    /// The point a share `t` of the way to `other`.
+    #[must_use]
+    pub fn toward(self, other: Self, t: f64) -> Self {
+        Self::new(self.x + (other.x - self.x) * t, self.y + (other.y - self.y) * t)
+    }
+
+    /// The distance to `other`.
+    #[must_use]
+    pub fn distance(self, other: Self) -> f64 {
+        let (x, y) = (self.x - other.x, self.y - other.y);
+        (x * x + y * y).sqrt()
+    }
+}
+
+/// A box on the stage.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Frame {
+    /// Left edge.
+    pub x: f64,
+    /// Top edge.
+    pub y: f64,
+    /// Width.
+    pub width: f64,
+    /// Height.
+    pub height: f64,
+}
+
+impl Frame {
+    /// The middle of the box.
+    #[must_use]
+    pub fn center(self) -> Point {
+        Point::new(self.x + self.width / 2.0, self.y + self.height / 2.0)
+    }
+}
+
+/// Splits a stage into `count` boxes, in rows and columns such that the smallest side is largest.
+#[must_use]
+pub fn split(width: f64, height: f64, count: usize) -> Vec<Frame> {
+    if count == 0 {
+        return Vec::new();
+    }
+    let columns = (1..=count)
+        .max_by(|&a, &b| side(width, height, count, a).total_cmp(&side(width, height, count, b)))
+        .unwrap_or(1);
+    let rows = count.div_ceil(columns);
+    let (cell_width, cell_height) = (width / columns as f64, height / rows as f64);
+    (0..count)
+        .map(|index| {
+            let (row, column) = (index / columns, index % columns);
+            let in_row = if row + 1 == rows { count - row * columns } else { columns };
+            let indent = (columns - in_row) as f64 * cell_width / 2.0;
+            Frame {
+                x: indent + column as f64 * cell_width,
+                y: row as f64 * cell_height,
+                width: cell_width,
+                height: cell_height,
+            }
+        })
+        .collect()
+}
+
+fn side(width: f64, height: f64, count: usize, columns: usize) -> f64 {
+    (width / columns as f64).min(height / count.div_ceil(columns) as f64)
+}
+
+/// The angle of a position on a ring of 2^64 places.
+#[must_use]
+pub fn angle(position: u64) -> f64 {
+    position as f64 / 18_446_744_073_709_551_616.0 * TAU
+}
+
+/// A number as short as a picture needs it: a tenth of a pixel.
+#[must_use]
+pub fn short(value: f64) -> String {
+    fixed(value, 1)
+}
+
+/// A number with at most so many decimals, and none that are zero. Numbers that no screen can show
+/// are held to what an `i64` can.
+#[must_use]
+pub fn fixed(value: f64, decimals: u32) -> String {
+    let mut text = String::with_capacity(8);
+    push_fixed(&mut text, value, decimals);
+    text
+}
+
+/// Appends the same to a text. Paths have thousands of numbers, and `format!` is slow at them.
+pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
+    let parts = (value * 10_i64.pow(decimals) as f64).round() as i64;
+    let (mut left, mut decimals) = (parts.unsigned_abs(), decimals as usize);
+    while decimals > 0 && left % 10 == 0 {
+        (left, decimals) = (left / 10, decimals - 1);
+    }
+    let (mut digits, mut count) = ([0; 20], 0);
+    while left > 0 || count <= decimals {
+        digits[count] = b'0' + (left % 10) as u8;
+        (left, count) = (left / 10, count + 1);
+    }
+    if parts < 0 {
+        text.push('-');
+    }
+    for at in (0..count).rev() {
+        if at + 1 == decimals {
+            text.push('.');
+        }
+        text.push(char::from(digits[at]));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_have_no_idle_decimals() {
+        let said = [0.0, -0.004, 0.05, -0.5, 12.0, 100.1, 3.256, f64::NAN].map(|it| fixed(it, 2));
+        assert_eq!(said, ["0", "0", "0.05", "-0.5", "12", "100.1", "3.26", "0"]);
+        assert_eq!(fixed(f64::NEG_INFINITY, 0), i64::MIN.to_string());
+    }
+
+    #[test]
+    fn twelve_o_clock_is_zero_and_it_runs_clockwise() {
+        let center = Point::new(100.0, 100.0);
+        let top = center.polar(0.0, 50.0);
+        let right = center.polar(TAU / 4.0, 50.0);
+        assert!(top.distance(Point::new(100.0, 50.0)) < 1e-9);
+        assert!(right.distance(Point::new(150.0, 100.0)) < 1e-9);
+    }
+
+    #[test]
+    fn two_boxes_stand_side_by_side_on_a_wide_stage_and_above_each_other_on_a_phone() {
+        let wide = split(1000.0, 500.0, 2);
+        assert_eq!((wide[0].y, wide[1].y), (0.0, 0.0));
+        let tall = split(360.0, 600.0, 2);
+        assert_eq!((tall[0].x, tall[1].x), (0.0, 0.0));
+        assert!(split(10.0, 10.0, 0).is_empty());
+    }
+
+    #[test]
+    fn a_last_row_that_is_not_full_is_centered() {
+        let three = split(800.0, 800.0, 3);
+        assert_eq!(three.len(), 3);
+        assert!(three[2].x > 0.0);
+    }
+
+    #[test]
+    fn short_numbers() {
+        assert_eq!(short(12.0), "12");
+        assert_eq!(short(12.345), "12.3");
+        assert_eq!(short(-0.04), "0");
+        assert_eq!(short(-0.25), "-0.3");
+        assert_eq!(fixed(1.5, 3), "1.5");
+        assert_eq!(fixed(1.005, 3), "1.005");
+        assert_eq!(fixed(f64::NAN, 1), "0");
+    }
+}

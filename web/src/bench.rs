@@ -1,0 +1,64 @@
+//! Exports for the browser benchmarks and end-to-end tests.
+
+use shardlab::LABS;
+use shardlab::session::{Time, measure};
+use std::arch::wasm32::memory_size;
+use wasm_bindgen::prelude::*;
+
+/// Bytes of a page of wasm memory.
+const PAGE: usize = 65_536;
+
+/// Runs a ping workload on the bare simulation kernel. Returns the number of events.
+#[wasm_bindgen]
+#[must_use]
+pub fn bench_kernel(nodes: u32, events: u32) -> f64 {
+    measure::ping(nodes, u64::from(events)).0 as f64
+}
+
+/// Runs a scenario for at least `events` events. Returns the actual number.
+#[wasm_bindgen]
+#[must_use]
+pub fn bench_session(text: &str, events: u32) -> f64 {
+    f64::from(measure::computed(LABS, text, events).event_count())
+}
+
+/// Runs four queries over a million orders. Returns the best time of each in milliseconds.
+#[wasm_bindgen]
+#[must_use]
+pub fn bench_sql(rounds: u32) -> Vec<f64> {
+    let clock = web_sys::window().and_then(|window| window.performance());
+    let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
+    let (mut orders, mut least) = (shardlab::sql::measure::Orders::new(1), vec![f64::MAX; 4]);
+    for at in 0..4 * rounds as usize {
+        let began = now();
+        if orders.ask(at % 4) {
+            least[at % 4] = least[at % 4].min(now() - began);
+        }
+    }
+    least
+}
+
+/// Runs a scenario for at least `events` events, then seeks to each of `moments`, given as fractions
+/// of the run. Returns the event count, the wasm memory size in bytes, and each seek time in milliseconds.
+#[wasm_bindgen]
+#[must_use]
+pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
+    let mut session = measure::computed(LABS, text, events);
+    let mut result = vec![f64::from(session.event_count()), 0.0];
+    let clock = web_sys::window().and_then(|window| window.performance());
+    let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
+    let front = session.front().0 as f64;
+    for share in moments {
+        let began = now();
+        session.seek(Time((front * share) as u64));
+        result.push(now() - began);
+    }
+    result[1] = (memory_size(0) * PAGE) as f64;
+    result
+}
+
+/// Panics, so that tests can check the crash screen.
+#[wasm_bindgen]
+pub fn fall_on_purpose(words: &str) {
+    panic!("{words}");
+}

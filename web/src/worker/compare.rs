@@ -1,0 +1,53 @@
+//! Measures every placement strategy on the same keys.
+
+#![expect(clippy::disallowed_methods, reason = "lookups are timed on the worker's own machines")]
+
+use std::hint::black_box;
+
+use shardlab::LABS;
+use shardlab::labs::placement::{Process, screen};
+use shardlab::session::{Session, Time};
+use shardlab_layout::unit;
+use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
+
+use super::{now_ms, respond};
+
+const EVENTS_PER_STEP: u32 = 12_500;
+const TIMED_LOOKUPS: usize = 100_000;
+
+pub(super) fn run(job: CompareJob) {
+    let mut session = Session::open_in_steps_with(LABS, &job.scenario, job.files.into_files());
+    session.seek(Time(job.at_micros));
+    while session.is_underway() {
+        session.compute(EVENTS_PER_STEP);
+        if let Some(progress) = session.preparing() {
+            respond::<CompareJob>(CompareResponse::Placing {
+                percent: (progress.done * 100 / progress.all.max(1)) as u32,
+                finished: progress.surveys as u32,
+            });
+        }
+    }
+    let clusters = session.of::<Process>();
+    respond::<CompareJob>(CompareResponse::Total(clusters.len() as u32));
+    for cluster in clusters {
+        let Some(row) = screen::row(session.site(cluster)) else { continue };
+        let elapsed_ms = best_time_ms(|| screen::lookups(session.site(cluster), TIMED_LOOKUPS));
+        let lookup_ns = elapsed_ms * 1e6 / TIMED_LOOKUPS as f64;
+        let columns = row.cells.iter().map(|cell| (cell.shown(), cell.millionths as f64));
+        let lookup = (format!("{} ns", unit::digits(lookup_ns)), lookup_ns);
+        let (cells, values) = columns.chain([lookup]).unzip();
+        let row = Row { name: row.name, strategy: row.strategy.into(), cells, values };
+        respond::<CompareJob>(CompareResponse::Row(row));
+    }
+    respond::<CompareJob>(CompareResponse::Done);
+}
+
+/// Takes the best of three timings, because the worker may share its core.
+fn best_time_ms<T>(work: impl Fn() -> T) -> f64 {
+    let time = |_| {
+        let started = now_ms();
+        black_box(work());
+        now_ms() - started
+    };
+    (0..3).map(time).fold(f64::INFINITY, f64::min)
+}

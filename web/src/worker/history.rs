@@ -1,0 +1,65 @@
+//! Checks an imported history.
+
+use std::cell::RefCell;
+
+use shardlab::session::Trial;
+use shardlab_worker::history::{HistoryJob, HistoryResponse, ImportError, Selection, story};
+
+use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
+
+/// Checker work per step at first; adapts until a step takes about one report interval.
+const INITIAL_BUDGET: u64 = 200_000;
+const MAX_EXCERPT_CHARS: usize = 160;
+
+thread_local! {
+    static CHECKED: RefCell<Option<Trial>> = const { RefCell::new(None) };
+}
+
+pub(super) async fn run(job: HistoryJob) {
+    let started = now_ms();
+    let mut trial = match parse(&job) {
+        Ok(trial) => trial,
+        Err(error) => return respond::<HistoryJob>(HistoryResponse::Invalid(error)),
+    };
+    let mut budget = INITIAL_BUDGET;
+    loop {
+        let step_started = now_ms();
+        if trial.advance(budget) {
+            break;
+        }
+        let step_ms = now_ms() - step_started;
+        if step_ms < REPORT_INTERVAL_MS / 2.0 {
+            budget = budget.saturating_mul(2);
+        } else if step_ms > REPORT_INTERVAL_MS * 2.0 {
+            budget = budget.div_ceil(2);
+        }
+        let (done, total) = trial.progress();
+        respond::<HistoryJob>(HistoryResponse::Progress { done, total });
+        yield_now().await;
+    }
+    let story = story(trial.fact(None, true));
+    respond::<HistoryJob>(HistoryResponse::Checked { story, elapsed_ms: now_ms() - started });
+    CHECKED.set(Some(trial));
+}
+
+pub(super) fn select(selection: &Selection) {
+    CHECKED.with_borrow(|trial| {
+        let Some(trial) = trial else { return };
+        let fact = trial.fact(selection.key.as_deref(), selection.counterexample_only);
+        respond::<HistoryJob>(HistoryResponse::Selected(story(fact)));
+    });
+}
+
+fn parse(job: &HistoryJob) -> Result<Trial, ImportError> {
+    let bytes = job.bytes.0.to_vec();
+    // Each growth of wasm memory can trigger a garbage collection, so grow it once up front.
+    let mut reserve = Vec::<u8>::new();
+    let _ = reserve.try_reserve(bytes.len().saturating_mul(4));
+    drop(std::hint::black_box(reserve));
+
+    Trial::open(job.format.as_deref().unwrap_or_default(), &bytes).map_err(|(line, message)| {
+        let text = String::from_utf8_lossy(&bytes);
+        let source = text.lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
+        ImportError { line, excerpt: source.chars().take(MAX_EXCERPT_CHARS).collect(), message }
+    })
+}

@@ -1,0 +1,63 @@
+//! The jobs that run inside the web worker. See [`shardlab_worker`] for the protocol.
+
+mod compare;
+mod family;
+mod history;
+mod rehearsal;
+mod shrink;
+mod sweep;
+
+use js_sys::{Function, Promise};
+use shardlab_worker::{Job, Request, encode};
+use wasm_bindgen::prelude::*;
+use wasm_bindgen_futures::JsFuture;
+
+/// The minimum time between progress reports, each of which updates the page.
+const REPORT_INTERVAL_MS: f64 = 100.0;
+
+#[wasm_bindgen]
+extern "C" {
+    #[wasm_bindgen(js_name = postMessage)]
+    fn post_message(message: &JsValue);
+
+    #[wasm_bindgen(js_name = setTimeout)]
+    fn set_timeout(callback: &Function);
+
+    #[wasm_bindgen(js_namespace = performance, js_name = now)]
+    fn now_ms() -> f64;
+}
+
+/// Reports panics to the page as job errors.
+pub fn set_panic_hook() {
+    std::panic::set_hook(Box::new(|panic| {
+        console_error_panic_hook::hook(panic);
+        post_message(&encode(&Err::<(), _>(panic.to_string())));
+    }));
+}
+
+/// Runs one request. Called by `static/worker.js`.
+///
+/// # Errors
+/// If the message is not a [`Request`].
+#[wasm_bindgen(skip_typescript)]
+pub async fn handle_worker_request(message: JsValue) -> Result<(), JsValue> {
+    match serde_wasm_bindgen::from_value(message)? {
+        Request::Sweep(job) => sweep::run(job).await,
+        Request::Shrink(job) => shrink::run(job).await,
+        Request::Family(job) => family::run(job).await,
+        Request::Compare(job) => compare::run(job),
+        Request::Rehearsal(job) => rehearsal::run(&job),
+        Request::History(job) => history::run(job).await,
+        Request::HistorySelection(selection) => history::select(&selection),
+    }
+    Ok(())
+}
+
+fn respond<J: Job>(response: J::Response) {
+    post_message(&encode(&Ok::<_, String>(response)));
+}
+
+/// Returns to the event loop. Browsers may let a terminated worker run on for seconds otherwise.
+async fn yield_now() {
+    let _ = JsFuture::from(Promise::new(&mut |resolve, _| set_timeout(&resolve))).await;
+}

@@ -1,0 +1,34 @@
+//! Runs a scenario with many seeds.
+
+use shardlab::LABS;
+use shardlab::session::{Session, with_seed};
+use shardlab_js::report;
+use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
+
+use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
+
+pub(super) async fn run(job: SweepJob) {
+    let files = job.files.into_files();
+    let mut batch = Vec::new();
+    let mut next_report = 0.0;
+    for seed in job.seeds {
+        let mut session = Session::open_with(LABS, &with_seed(&job.scenario, seed), files.clone());
+        session.run_through();
+        batch.push(summarize(seed, &session));
+        if now_ms() >= next_report {
+            respond::<SweepJob>(SweepResponse::Batch(std::mem::take(&mut batch)));
+            yield_now().await;
+            next_report = now_ms() + REPORT_INTERVAL_MS;
+        }
+    }
+    respond::<SweepJob>(SweepResponse::Batch(batch));
+    respond::<SweepJob>(SweepResponse::Done);
+}
+
+fn summarize(seed: u64, session: &Session) -> SeedReport {
+    let report::SeedReport { holds, failed, broken, undecided, untested, truncated, .. } =
+        report::SeedReport::of(seed, session);
+    let error = session.diagnostics().into_iter().find(|diagnostic| !diagnostic.mild);
+    let error = error.map(|diagnostic| diagnostic.message);
+    SeedReport { seed, holds, failed, broken, undecided, untested, truncated, error }
+}

@@ -1,0 +1,149 @@
+//! Behavior common to all labs: routing, seeds, focus and cleanup.
+
+use leptos::prelude::{document, window};
+use shardlab::session::link_of;
+use wasm_bindgen_test::wasm_bindgen_test;
+
+use crate::page::{self, click, expect_clock, expect_count, expect_scenario, wait_until};
+
+const RING: &str = "\
+title    Four nodes
+end      60s
+ring     4 nodes, 8 vnodes
+load     100 keys \"user:{n}\"
+traffic  c: 10/s
+";
+
+async fn open_paused(scenario: &str) {
+    page::open(&format!("#{}&at=1000000", link_of(scenario))).await;
+    expect_scenario(scenario).await;
+    expect_clock(1_000_000).await;
+}
+
+async fn expect_url_of(scenario: &str) {
+    let link = link_of(scenario);
+    wait_until("the URL to update", || window().location().hash().unwrap().contains(&link)).await;
+}
+
+#[wasm_bindgen_test]
+async fn back_and_forward_switch_pages() {
+    let history = window().history().unwrap();
+    page::open("#").await;
+    click(".card[data-scenario=txn-deadlock] a").await;
+    page::find(".editor-field").await;
+    let scenario = page::scenario();
+    // Replacing the gallery name with the full link must not add a history entry.
+    expect_url_of(&scenario).await;
+
+    history.back().unwrap();
+    page::find(".hero").await;
+    expect_count(".lab", 0).await;
+    history.forward().unwrap();
+    expect_scenario(&scenario).await;
+    page::close().await;
+}
+
+#[wasm_bindgen_test]
+async fn back_and_forward_step_through_edits() {
+    let history = window().history().unwrap();
+    let edited = RING.replace("4 nodes", "5 nodes");
+    open_paused(RING).await;
+    page::fill(".editor-field", &edited).await;
+    expect_url_of(&edited).await;
+
+    history.back().unwrap();
+    expect_scenario(RING).await;
+    expect_count("[data-role=storage]", 4).await;
+    history.forward().unwrap();
+    expect_scenario(&edited).await;
+    expect_count("[data-role=storage]", 5).await;
+    page::close().await;
+}
+
+#[wasm_bindgen_test]
+async fn published_links_open() {
+    let fixture = include_str!("../../../tests/golden/links.txt");
+    let entries: Vec<_> = fixture.split("\nlink ").skip(1).collect();
+    assert!(!entries.is_empty());
+    for entry in entries {
+        let (link, indented) = entry.split_once('\n').unwrap();
+        let lines = indented.split_inclusive('\n').filter_map(|line| line.strip_prefix("  "));
+        page::open(&format!("#{link}&at=1000")).await;
+        expect_scenario(&lines.collect::<String>()).await;
+        expect_clock(1_000).await;
+        page::close().await;
+    }
+}
+
+#[wasm_bindgen_test]
+async fn link_restores_the_selection_and_view() {
+    page::open(&format!("#{}&at=1500000&sel=n2&view=messages", link_of(RING))).await;
+    page::find("[data-role=node-panel][data-node=n2]").await;
+    page::find("[data-role=spacetime]").await;
+    page::close().await;
+}
+
+#[wasm_bindgen_test]
+async fn new_seed_is_an_undoable_edit() {
+    let seed = || -> Option<u64> {
+        page::scenario().lines().find_map(|line| line.strip_prefix("seed")?.trim().parse().ok())
+    };
+    open_paused(RING).await;
+    let mut seeds = Vec::new();
+    for _ in 0..2 {
+        click("[data-role=new-seed]").await;
+        wait_until("a seed line", || seed().is_some()).await;
+        seeds.push(seed());
+        click("[data-role=undo]").await;
+        expect_scenario(RING).await;
+    }
+    assert_ne!(seeds[0], seeds[1]);
+    page::close().await;
+}
+
+#[wasm_bindgen_test]
+async fn focus_survives_playback() {
+    const RAFT: &str = "raft 3 nodes\ntraffic c: 10/s\nend 20s\n";
+    const SHARDS: &str = "shards 3 machines, 2 groups, 4 shards\ntraffic c: 10/s\nend 20s\n";
+    const COMMIT: &str = "transfers 3 shards, 6 accounts = 100, 1 clients, two-phase\nend 10s\n";
+    for (scenario, selector) in [
+        (RING, "[data-role=play]"),
+        (RING, "[data-role=storage][data-node=n1]"),
+        (RING, "[data-role=node-panel] [data-role=crash]"),
+        (RAFT, "[data-role=replica][data-node=n1]"),
+        (SHARDS, "[data-shard=s0]"),
+        (COMMIT, "[data-role=bank-node]"),
+    ] {
+        page::open(&format!("#{}&at=1000000&sel=n1&view=nodes", link_of(scenario))).await;
+        expect_clock(1_000_000).await;
+        let focused = page::focus(selector).await;
+        page::press("k").await;
+        wait_until("playback", || page::clock() > Some(2_000_000)).await;
+        assert_eq!(document().active_element(), Some(focused), "{selector} lost the focus");
+        page::close().await;
+    }
+}
+
+#[wasm_bindgen_test]
+async fn unmounting_leaves_nothing_running() {
+    /// Longer than any of the application's intervals.
+    const IDLE_MS: u32 = 1_000;
+    page::unmount().await;
+    let listeners = page::global_listeners();
+    for url in ["#".to_owned(), format!("#{}", link_of(RING))] {
+        page::open(&url).await;
+        page::find("[data-role=storage]").await;
+        let callbacks = page::timer_callbacks();
+        wait_until("animation frames", || page::timer_callbacks() > callbacks + 10).await;
+        assert_ne!(page::global_listeners(), listeners);
+        page::close().await;
+
+        // Pending timeouts may still fire once.
+        page::sleep(IDLE_MS).await;
+        let callbacks = page::timer_callbacks();
+        page::sleep(IDLE_MS).await;
+        assert_eq!(page::timer_callbacks(), callbacks, "a timer outlived {url}");
+        assert_eq!(page::global_listeners(), listeners);
+        expect_count(".lab, .hero", 0).await;
+    }
+}

@@ -1,0 +1,178 @@
+//! One case per lab: its view, an interaction, the share link and the trace hash.
+
+use include_dir::{Dir, include_dir};
+use shardlab::session::Session;
+use shardlab_web::LABS;
+use wasm_bindgen_test::wasm_bindgen_test;
+
+use crate::package::trace_hash;
+use crate::page::{
+    self, click, expect_clock, expect_count, expect_scenario, expect_text, fill, press,
+};
+
+static SCENARIOS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../static/scenarios");
+static SNAPSHOTS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../tests/tests/snapshots");
+
+/// A gallery scenario, opened paused at `start_ms`.
+struct Case {
+    lab: &'static str,
+    name: &'static str,
+    start_ms: u64,
+}
+
+/// Declares a test for each lab, which interacts through the function of the same name.
+macro_rules! cases {
+    ($($lab:ident: $name:literal at $start_ms:literal,)*) => {
+        const CASES: &[Case] = &[$($lab::CASE),*];
+        $(mod $lab {
+            use super::*;
+
+            pub(super) const CASE: Case = Case { lab: stringify!($lab), name: $name, start_ms: $start_ms };
+
+            #[wasm_bindgen_test]
+            async fn interacts_and_shares() {
+                CASE.run($lab).await;
+            }
+
+            #[wasm_bindgen_test]
+            fn trace_hash_matches_native() {
+                assert_eq!(trace_hash(CASE.scenario()), CASE.native_hash());
+            }
+        })*
+    };
+}
+
+cases! {
+    commit: "commit-in-doubt" at 1_000,
+    ids: "ids-snowflake-limit" at 1_000,
+    placement: "paper-heirs" at 500,
+    quorum: "quorum-siblings" at 3_000,
+    raft: "raft-bug-figure-8" at 500,
+    ring: "racks" at 1_000,
+    shards: "shards-bug-delete-early" at 900,
+    sql: "sql-one-shard" at 4_000,
+    storage: "storage-bug-ack" at 400,
+    transactions: "txn-deadlock" at 6_500,
+}
+
+impl Case {
+    fn scenario(&self) -> &'static str {
+        let file = SCENARIOS.get_file(format!("{}/{}.lab", self.lab, self.name));
+        file.unwrap().contents_utf8().unwrap()
+    }
+
+    /// The trace hash that the native gallery test pins.
+    fn native_hash(&self) -> &'static str {
+        let file = SNAPSHOTS.get_file(format!("suites__gallery__{}_traces.snap", self.lab));
+        let words = file.unwrap().contents_utf8().unwrap().split_whitespace();
+        words.skip_while(|word| *word != self.name).nth(1).unwrap()
+    }
+
+    async fn run(&self, interact: impl AsyncFn()) {
+        let start = self.start_ms * 1_000;
+        page::open(&format!("#gallery={}&at={start}&view=nodes", self.name)).await;
+        expect_scenario(self.scenario()).await;
+        expect_clock(start).await;
+        interact().await;
+
+        if !page::all("[data-role=play][aria-label=Pause]").is_empty() {
+            click("[data-role=play]").await;
+        }
+        let link = page::share().await;
+        let (scenario, time) = (page::scenario(), page::clock().unwrap());
+        page::close().await;
+
+        page::open(&link).await;
+        expect_scenario(&scenario).await;
+        expect_clock(time).await;
+        assert_eq!(page::share().await, link);
+        page::close().await;
+    }
+}
+
+#[wasm_bindgen_test]
+fn every_registered_lab_has_a_case() {
+    assert_eq!(LABS.views.len(), LABS.engines.iter().count(), "a lab has no view");
+    let sessions: Vec<_> =
+        CASES.iter().map(|case| Session::open(LABS.engines, case.scenario())).collect();
+    for view in LABS.views {
+        assert!(sessions.iter().any(|session| view.is_in(session)), "no case for `{}`", view.first);
+    }
+}
+
+async fn commit() {
+    const IN_DOUBT: &str = "[data-sheet=transfers] .tile.doubt";
+    expect_count(IN_DOUBT, 2).await;
+    click("[data-role=resolve]").await;
+    press("ArrowRight").await;
+    expect_count(IN_DOUBT, 1).await;
+}
+
+async fn ids() {
+    expect_count("[data-sheet=ids]", 2).await;
+    expect_text("[data-sheet=ids]", "rush: snowflake").await;
+    click("[data-role=section-ids] .fold-head button").await;
+    fill("[data-role=id]", "1541815603606036480").await;
+    expect_text("[data-role=id-reading]", "2022-06-28").await;
+}
+
+async fn placement() {
+    expect_count("[data-role=survey-node]", 40).await;
+    click("[data-role=add-node]").await;
+    page::find("[data-role=survey-node][data-node='many.n21']").await;
+}
+
+async fn quorum() {
+    expect_text("[data-role=copies] tbody", "milk, bread").await;
+    expect_text("[data-role=copies] tbody", "milk, eggs").await;
+    fill("[data-role=copies-key]", "wishlist").await;
+    expect_text("[data-role=copies-said]", "wishlist").await;
+    expect_text("[data-role=copies] tbody", "nothing").await;
+}
+
+async fn raft() {
+    expect_count("[data-role=replica]", 5).await;
+    page::find("[data-role=logs]").await;
+    click("[data-role=group-add]").await;
+    expect_count("[data-role=replica]", 6).await;
+}
+
+async fn ring() {
+    const CRASHED: &str = "[data-role=storage][data-state*=crashed]";
+    expect_count("[data-role=storage]", 12).await;
+    expect_count(CRASHED, 0).await;
+    click("[data-role=storage][data-node='aware.n5']").await;
+    click("[data-role=node-panel] [data-role=crash]").await;
+    page::find(&format!("{CRASHED}[data-node='aware.n5']")).await;
+}
+
+async fn shards() {
+    expect_count("[data-role=shard]", 4).await;
+    click("[data-group=g2] [data-shard=s3]").await;
+    click("[data-role=move-shard]").await;
+    press("End").await;
+    page::find("[data-group=g1] [data-shard=s3]").await;
+}
+
+async fn sql() {
+    expect_text("[data-role=sql-tables]", "orders").await;
+    fill("[data-role=sql-text]", "select max(customer) * 2 from orders where customer = 432").await;
+    click("[data-role=sql-run]").await;
+    expect_count("[data-role=sql-answer] td", 1).await;
+    expect_text("[data-role=sql-answer] td", "864").await;
+}
+
+/// The storage view has no controls, so this case changes the engine in the editor.
+async fn storage() {
+    expect_text("[data-role=engine-drawing]", "memtable").await;
+    fill(".editor-field", &page::scenario().replace("lsm levelled", "btree")).await;
+    expect_text("[data-sheet=engine] h3", "B-tree").await;
+}
+
+async fn transactions() {
+    expect_text("[data-role=interleaving]", "deadlock").await;
+    expect_count("[data-role=order-map] a", 0).await;
+    click("[data-role=orders-start]").await;
+    // Two transactions of three steps each have 20 interleavings.
+    expect_count("[data-role=order-map] a", 20).await;
+}

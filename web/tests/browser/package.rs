@@ -1,0 +1,84 @@
+//! The exports of the JavaScript package.
+
+use js_sys::{Array, Reflect};
+use shardlab_js as api;
+use wasm_bindgen::{JsCast, JsValue};
+use wasm_bindgen_test::wasm_bindgen_test;
+
+const TEXT: &str = "\
+title    A small ring
+seed     7
+end      2s
+ring     3 nodes, 16 vnodes, 2 replicas
+load     100 keys \"user:{n}\"
+at 1s    crash n2
+expect   lost = 0
+";
+
+fn field(value: &JsValue, name: &str) -> JsValue {
+    Reflect::get(value, &JsValue::from_str(name)).expect("an object has fields")
+}
+
+fn string_field(value: &JsValue, name: &str) -> String {
+    field(value, name).as_string().unwrap_or_default()
+}
+
+/// Runs a scenario to its end and returns the trace hash.
+pub(crate) fn trace_hash(scenario: &str) -> String {
+    string_field(&api::run(&scenario.into()).expect("a report"), "hash")
+}
+
+#[wasm_bindgen_test]
+fn run_returns_a_report() {
+    let report = api::run(&TEXT.into()).expect("a report");
+    assert_eq!(string_field(&report, "title"), "A small ring");
+    assert_eq!(field(&report, "ok").as_bool(), Some(true));
+    assert!(field(&report, "events").as_f64().is_some_and(|count| count > 10.0));
+    let verdicts = Array::from(&field(&report, "verdicts"));
+    assert_eq!(verdicts.length(), 1);
+    assert!(string_field(&verdicts.get(0), "text").contains("lost = 0"));
+    assert!(Array::from(&field(&report, "metrics")).length() > 0);
+}
+
+#[wasm_bindgen_test]
+fn trace_hash_depends_on_the_seed() {
+    assert_eq!(trace_hash(TEXT), trace_hash(TEXT));
+    assert_eq!(trace_hash(TEXT).len(), 16);
+    assert_ne!(trace_hash(TEXT), trace_hash(&TEXT.replace("seed     7", "seed     8")));
+}
+
+#[wasm_bindgen_test]
+fn parse_reports_the_line_and_a_suggestion() {
+    let parsed = api::parse(&"title x\nring 3 nodes\nat 1s crush n1\n".into()).expect("an answer");
+    let problems = Array::from(&field(&parsed, "diagnostics"));
+    assert_eq!(problems.length(), 1);
+    let problem = problems.get(0);
+    assert_eq!(field(&problem, "line").as_f64(), Some(3.0));
+    assert_eq!(string_field(&problem, "suggestion"), "crash");
+}
+
+#[wasm_bindgen_test]
+fn sweep_reports_every_seed() {
+    let seeds = Array::from(&api::sweep(&TEXT.into(), 1.0, 6.0).expect("reports"));
+    assert_eq!(seeds.length(), 5);
+    let numbers: Vec<f64> = seeds.iter().filter_map(|seed| field(&seed, "seed").as_f64()).collect();
+    assert_eq!(numbers, [1.0, 2.0, 3.0, 4.0, 5.0]);
+}
+
+#[wasm_bindgen_test]
+fn invalid_arguments_throw() {
+    for wrong in [JsValue::UNDEFINED, JsValue::from_f64(5.0), JsValue::from(Array::new())] {
+        for result in [api::run(&wrong), api::parse(&wrong), api::sweep(&wrong, 0.0, 1.0)] {
+            assert!(result.is_err_and(|error| error.is_instance_of::<js_sys::TypeError>()));
+        }
+    }
+    for (from, to) in [(5.0, 1.0), (-1.0, 2.0), (0.0, f64::NAN), (0.5, 2.0), (0.0, 1e9)] {
+        let refused = api::sweep(&TEXT.into(), from, to);
+        assert!(
+            refused.is_err_and(|error| error.is_instance_of::<js_sys::RangeError>()),
+            "{from}..{to}"
+        );
+    }
+    let report = api::run(&"rng 3 nodes".into()).expect("a report");
+    assert_eq!(field(&report, "ok").as_bool(), Some(false));
+}

@@ -1,0 +1,132 @@
+//! Persistence: messages leave a fading trace on a canvas under the marks, as on an oscilloscope, so
+//! that traffic too fast to follow is still seen. Crowds of flights are painted here too.
+
+use leptos::html;
+use leptos::prelude::*;
+
+use super::flights::MARKS_MAX;
+use super::plan::Plan;
+use crate::paint::glow::{Painter, Stroke};
+use crate::player::Player;
+use crate::player::fact::{Form, NodeId, PathFact, Session};
+use shardlab_layout::chord::{Chord, progress};
+use shardlab_layout::point::{Frame, Point, short};
+
+/// The canvas of one cluster.
+#[component]
+pub fn Glow(
+    /// The run.
+    player: Player,
+    /// Which cluster.
+    cluster: usize,
+    /// The box it has.
+    frame: Memo<Frame>,
+    /// Whether it is part of a miniature.
+    small: bool,
+) -> impl IntoView {
+    let plan = Plan::watch(player, cluster, frame, small);
+    let node = NodeRef::<html::Canvas>::new();
+    let painter = StoredValue::new_local(None::<Painter>);
+    let bounds = Memo::new(move |_| {
+        plan.with(|plan| {
+            let place = &plan.place;
+            let far = |at: Point| place.center.distance(at) + place.node_radius;
+            let crowd = plan.crowd.iter().map(|crowd| crowd.1);
+            let clients = plan.inside.iter().map(|one| one.1).chain(crowd);
+            let clients = clients.filter(|_| plan.grouped);
+            let ends = place.nodes.iter().map(|spot| spot.at).chain(clients);
+            let reach = ends.map(far).fold(place.radius, f64::max);
+            (place.center.x - reach, place.center.y - reach, reach * 2.0)
+        })
+    });
+    Effect::new(move || {
+        let Some(canvas) = node.get() else { return };
+        painter.set_value(Painter::new(&canvas, bounds.get().2));
+    });
+    let traffic = player.shared(Traffic::watch);
+    Effect::new(move || {
+        let (left, top, _) = bounds.get();
+        let rushed = player.rushed.get();
+        let strokes = traffic.with(|Traffic { now, paths, arrived }| {
+            // In a crowd whole chords would cover each other.
+            let dot = paths.len() > MARKS_MAX || rushed;
+            plan.with_untracked(|plan| {
+                let stroke = |from: NodeId, to: NodeId, form: Form, way: Option<f64>| {
+                    let (a, b) = (plan.marks.get(&from.0)?, plan.marks.get(&to.0)?);
+                    let chord = Chord::between(a.0, a.1, b.0, b.1, 3.0);
+                    let at = way.map_or(chord.end, |way| chord.at(way));
+                    Some(Stroke {
+                        start: (chord.start.x - left, chord.start.y - top),
+                        at: (at.x - left, at.y - top),
+                        form: form.ink().word(),
+                        dot: dot && way.is_some(),
+                    })
+                };
+                let flying = paths.iter().filter_map(|it| {
+                    stroke(it.from, it.to, it.form, Some(progress(it.left.0, it.due.0, *now)))
+                });
+                let whole = arrived.iter().filter_map(|it| stroke(it.0, it.1, it.2, None));
+                flying.chain(whole).collect::<Vec<Stroke>>()
+            })
+        });
+        painter.try_update_value(|painter| {
+            if let Some(painter) = painter {
+                // After a leap in time nothing is left of what was.
+                let clear =
+                    !player.playing.get_untracked() || player.reduced_motion.get_untracked();
+                painter.paint(&strokes, small, clear);
+            }
+        });
+    });
+    view! {
+        <canvas
+            class="glow"
+            node_ref=node
+            aria-hidden="true"
+            style:left=move || format!("{}px", short(bounds.get().0))
+            style:top=move || format!("{}px", short(bounds.get().1))
+        ></canvas>
+    }
+}
+
+/// What all canvases of a run paint in a frame.
+#[derive(PartialEq)]
+struct Traffic {
+    now: u64,
+    paths: Vec<PathFact>,
+    /// Messages that came and went between two frames are seen too: as a whole chord, once.
+    arrived: Vec<(NodeId, NodeId, Form)>,
+}
+
+impl Traffic {
+    fn watch(player: Player) -> Memo<Self> {
+        let last = StoredValue::new(0_u32);
+        Memo::new(move |_| {
+            let now = player.clock.get();
+            player.text.track();
+            player.rushed.track();
+            let (mut arrived, seen) = arrivals(player, last.get_value());
+            last.set_value(seen);
+            // Many on one link are one line.
+            arrived.sort_by_key(|it| (it.0, it.1));
+            arrived.dedup_by_key(|it| (it.0, it.1));
+            Self { now, paths: player.read(Session::paths), arrived }
+        })
+    }
+}
+
+/// Events looked through for arrivals in one frame, at most.
+const EVENTS_MAX: u32 = 160;
+
+/// The messages that arrived since the event numbered `since`, as pairs of node numbers with
+/// their forms, and the number up to which was looked. After a leap in time there is nothing to show.
+fn arrivals(player: Player, since: u32) -> (Vec<(NodeId, NodeId, Form)>, u32) {
+    player.read(|session| {
+        let end = session.seq_after(session.now());
+        if !player.playing.get_untracked() || since > end || since == 0 {
+            return (Vec::new(), end);
+        }
+        let start = since.max(end.saturating_sub(EVENTS_MAX));
+        (session.arrivals(start, end - start), end)
+    })
+}

@@ -1,0 +1,47 @@
+//! Boxes of the document that stand over a drawing, as marks of its picture: the legend, and what tenants need for theirs.
+
+use leptos::prelude::window;
+use wasm_bindgen::JsCast;
+use web_sys::Element;
+
+use shardlab_layout::point::short;
+
+/// The entries of a legend as SVG, laid out as on the screen, from that height on.
+pub(super) fn legend(legend: &Element, top: f64) -> String {
+    let entry = |item: &Element, left: f64| {
+        let (at, shape) = (item.get_bounding_client_rect(), item.query_selector("path").ok()??);
+        let style = |of: &Element, name| {
+            window().get_computed_style(of).ok()??.get_property_value(name).ok()
+        };
+        let y = top + at.top() - legend.get_bounding_client_rect().top() + at.height() / 2.0;
+        Some(format!(
+            r#"<g transform="translate({} {})"><path d="{}" style="fill:{};stroke:{}"/><text x="11" y="4" style="fill:{};font:12px system-ui,sans-serif">{}</text></g>"#,
+            short(at.left() - left + 15.0),
+            short(y),
+            shape.get_attribute("d")?,
+            style(&shape, "fill")?,
+            style(&shape, "stroke")?,
+            style(item, "color")?,
+            words(item),
+        ))
+    };
+    let left = legend.get_bounding_client_rect().left();
+    let shown = all(legend, "li").into_iter().filter(|it| it.client_width() > 0);
+    shown.filter_map(|item| entry(&item, left)).collect()
+}
+
+/// The elements of a kind within another.
+#[must_use]
+pub fn all(within: &Element, selector: &str) -> Vec<Element> {
+    let Ok(found) = within.query_selector_all(selector) else { return Vec::new() };
+    (0..found.length()).filter_map(|at| found.get(at)?.dyn_into().ok()).collect()
+}
+
+/// The words of a box and of what is in it, one behind the other, as SVG takes them.
+#[must_use]
+pub fn words(one: &Element) -> String {
+    let children = one.child_nodes();
+    let parts = (0..children.length()).filter_map(|at| children.get(at)?.text_content());
+    let parts: Vec<String> = parts.filter(|words| !words.trim().is_empty()).collect();
+    parts.join(" ").replace('&', "&amp;").replace('<', "&lt;")
+}

@@ -1,0 +1,64 @@
+//! Trace export.
+
+use shardlab_runtime::session::{EventFact, Session};
+
+/// Formats the trace as a JSON array with one event per line.
+#[must_use]
+pub fn trace_json(session: &Session) -> String {
+    let mut text = String::from("[\n");
+    let mut from = 0;
+    loop {
+        let events = session.events(from, 4096);
+        let Some(last) = events.last() else { break };
+        let next = last.seq + 1;
+        for event in &events {
+            if text.len() > 2 {
+                text.push_str(",\n");
+            }
+            text.push_str(&event_json(event));
+        }
+        from = next;
+    }
+    text.push_str("\n]\n");
+    text
+}
+
+fn event_json(event: &EventFact) -> String {
+    let cause = event.cause.map_or_else(|| "null".to_owned(), |cause| cause.to_string());
+    format!(
+        "{{\"seq\":{},\"at_us\":{},\"place\":{},\"cause\":{cause},\"kind\":{},\"text\":{}}}",
+        event.seq,
+        event.at.0,
+        json_string(&event.place),
+        json_string(event.kind),
+        json_string(&event.text),
+    )
+}
+
+fn json_string(text: &str) -> String {
+    let mut out = String::with_capacity(text.len() + 2);
+    out.push('"');
+    for character in text.chars() {
+        match character {
+            '"' => out.push_str("\\\""),
+            '\\' => out.push_str("\\\\"),
+            '\n' => out.push_str("\\n"),
+            control if (control as u32) < 0x20 => {
+                out.push_str(&format!("\\u{:04x}", control as u32));
+            }
+            other => out.push(other),
+        }
+    }
+    out.push('"');
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::json_string;
+
+    #[test]
+    fn escapes_special_characters() {
+        assert_eq!(json_string("a\"b\\c\n\u{1}"), "\"a\\\"b\\\\c\\n\\u0001\"");
+    }
+}

@@ -1,0 +1,27 @@
+//! The sign at a node's shoulder that says what it does by shape: it stands beside the name, never on it.
+
+use leptos::prelude::*;
+use shardlab_layout::point::short;
+
+/// A sign at a node of some radius; an empty sign is none.
+#[component]
+pub fn Badge(
+    /// The radius of the node.
+    radius: Memo<f64>,
+    /// What it shows.
+    #[prop(into)]
+    sign: Signal<&'static str>,
+) -> impl IntoView {
+    let size = move || (radius.get() * 0.45).clamp(5.5, 7.5);
+    let away = move || (radius.get() * 0.76).max(size() + 4.0);
+    view! {
+        <Show when=move || !sign.get().is_empty()>
+            <g class="node-badge" style:transform=move || format!("translate({0}px,-{0}px)", short(away()))>
+                <circle r=move || short(size())></circle>
+                <text text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", short(size() * 1.4))>
+                    {move || sign.get()}
+                </text>
+            </g>
+        </Show>
+    }
+}

@@ -1,0 +1,66 @@
+//! The panel that lists every key; it stands beside the work, not over it.
+
+use leptos::prelude::*;
+use web_sys::KeyboardEvent;
+
+use super::icon::Icon;
+
+/// A list of keys and what they do, shown while `open`.
+#[component]
+pub fn KeyHelp(
+    /// Whether it shows.
+    open: RwSignal<bool>,
+    /// The keys and what each does.
+    keys: Vec<(&'static str, &'static str)>,
+) -> impl IntoView {
+    view! {
+        <Show when=move || open.get()>
+            <aside class="keys" aria-label="Keys" data-role="keys">
+                <div class="keys-head">
+                    <h2>"Keys"</h2>
+                    <button
+                        type="button"
+                        class="button plain icon small"
+                        aria-label="Close the keys"
+                        on:click=move |_| open.set(false)
+                    >
+                        <Icon name="cross" />
+                    </button>
+                </div>
+                <dl>
+                    {keys
+                        .iter()
+                        .map(|(key, what)| {
+                            view! {
+                                <div>
+                                    <dt>{key.split(' ').map(|one| view! { <kbd>{one}</kbd> " " }).collect_view()}</dt>
+                                    <dd>{*what}</dd>
+                                </div>
+                            }
+                        })
+                        .collect_view()}
+                </dl>
+            </aside>
+        </Show>
+    }
+}
+
+/// Where a key leads among `count` things that are one stop of the keyboard: arrows to the next and the one before,
+/// by pages a tenth of them. Then the event is done with.
+pub fn walk(event: &KeyboardEvent, at: Option<usize>, count: usize) -> Option<usize> {
+    let (last, page) = (count.checked_sub(1)?, (count / 10).max(1));
+    let on = |by: usize| at.map_or(0, |at| (at + by).min(last));
+    let back = |by: usize| at.map_or(last, |at| at.saturating_sub(by));
+    let next = match event.key().as_str() {
+        "ArrowRight" | "ArrowUp" => on(1),
+        "ArrowLeft" | "ArrowDown" => back(1),
+        "PageUp" => on(page),
+        "PageDown" => back(page),
+        "Home" => 0,
+        "End" => last,
+        _ => return None,
+    };
+    event.prevent_default();
+    event.stop_propagation();
+    Some(next)
+}

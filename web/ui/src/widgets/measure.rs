@@ -1,0 +1,50 @@
+//! Element size and visibility as signals.
+
+use leptos::html::ElementType;
+use leptos::prelude::*;
+use leptos_use_intersection_observer::use_intersection_observer;
+use leptos_use_resize_observer::use_resize_observer;
+use wasm_bindgen::JsCast;
+use web_sys::Element;
+
+/// The client width and height of an element, in whole pixels; zero until it is mounted.
+#[must_use]
+pub fn size_of<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Memo<(f64, f64)> {
+    observe_size(element(node))
+}
+
+/// Whether an element intersects the viewport.
+#[must_use]
+pub fn in_sight<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Memo<bool> {
+    observe_visibility(element(node))
+}
+
+type Target = Signal<Option<Element>, LocalStorage>;
+
+fn element<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Target {
+    Signal::derive_local(move || node.get().map(JsCast::unchecked_into))
+}
+
+fn observe_size(target: Target) -> Memo<(f64, f64)> {
+    let size = RwSignal::new((0.0, 0.0));
+    let resized = Trigger::new();
+    use_resize_observer(target, move |_, _| resized.notify());
+    // Also measures on mount, without waiting for the observer's first callback.
+    Effect::new(move || {
+        resized.track();
+        if let Some(element) = target.get() {
+            size.set((element.client_width().into(), element.client_height().into()));
+        }
+    });
+    Memo::new(move |_| size.get())
+}
+
+fn observe_visibility(target: Target) -> Memo<bool> {
+    let visible = RwSignal::new(false);
+    use_intersection_observer(target, move |entries, _| {
+        if let Some(entry) = entries.last() {
+            visible.try_set(entry.is_intersecting());
+        }
+    });
+    Memo::new(move |_| visible.get())
+}

@@ -1,0 +1,6 @@
+//! Media queries.
+
+pub use leptos_use_media_query::use_media_query;
+
+/// Matches when the user has asked the system to minimize animation.
+pub const REDUCED_MOTION: &str = "(prefers-reduced-motion: reduce)";

@@ -1,0 +1,20 @@
+//! The "new random seed" control.
+
+use leptos::prelude::*;
+
+use super::button::Button;
+use crate::player::Player;
+use crate::player::fact::Edit;
+
+/// Writes a seed from the browser's entropy source into the scenario, as an edit that can be undone.
+#[component]
+pub fn NewSeed(
+    /// The run to reseed.
+    player: Player,
+) -> impl IntoView {
+    let reseed = move |()| match getrandom::u32() {
+        Ok(seed) => player.rewrite(&Edit::Seed(seed.into())),
+        Err(error) => leptos::logging::error!("could not draw a random seed: {error}"),
+    };
+    view! { <Button label="New random seed" icon="dice" bare=true class="plain" role_name="new-seed" on_press=reseed /> }
+}

@@ -1,0 +1,101 @@
+//! A border between two panels that can be dragged, moved with arrows, and is remembered.
+
+use leptos::ev;
+use leptos::html;
+use leptos::prelude::*;
+use leptos_use_event_listener::use_event_listener;
+use web_sys::{KeyboardEvent, PointerEvent};
+
+use super::store::use_stored;
+
+/// The width of a resizable panel.
+#[derive(Clone, Copy)]
+pub struct PanelWidth {
+    /// The current width.
+    pub pixels: Memo<f64>,
+    limits: (f64, f64),
+    store: WriteSignal<String>,
+}
+
+impl PanelWidth {
+    /// A width stored under `name`. Until the user sets it, it is `default` in a window of at least 1440 pixels and
+    /// shrinks in proportion in a narrower one.
+    #[must_use]
+    pub fn stored(name: &str, default: f64, limits @ (min, max): (f64, f64)) -> Self {
+        let (stored, store) = use_stored(name);
+        let resized = Trigger::new();
+        let _ = use_event_listener(window(), ev::resize, move |_| resized.notify());
+        let pixels = Memo::new(move |_| {
+            if let Ok(width) = stored.read().parse::<i32>() {
+                return f64::from(width).clamp(min, max);
+            }
+            resized.track();
+            let window = window().inner_width().ok().and_then(|width| width.as_f64());
+            (default * window.unwrap_or(1440.0) / 1440.0).clamp(min, default)
+        });
+        Self { pixels, limits, store }
+    }
+}
+
+/// The border of a panel that stands on the `side` given; dragging it changes `width`.
+#[component]
+pub fn Border(
+    /// What it resizes, in words.
+    label: &'static str,
+    /// The width it changes.
+    width: PanelWidth,
+    /// Whether the panel stands on the right of the border.
+    #[prop(optional)]
+    right: bool,
+) -> impl IntoView {
+    let PanelWidth { pixels: width, limits, store } = width;
+    let held = RwSignal::new(None::<(f64, f64)>);
+    let node = NodeRef::<html::Div>::new();
+    let sign = if right { -1.0 } else { 1.0 };
+    let change = move |next: f64| {
+        store.set((next.clamp(limits.0, limits.1) as i32).to_string());
+    };
+    let down = move |event: PointerEvent| {
+        if let Some(element) = node.get_untracked() {
+            let _ = element.set_pointer_capture(event.pointer_id());
+        }
+        held.set(Some((f64::from(event.client_x()), width.get_untracked())));
+    };
+    let drag = move |event: PointerEvent| {
+        if let Some((x, before)) = held.get_untracked() {
+            change(before + (f64::from(event.client_x()) - x) * sign);
+        }
+    };
+    let release = move |_: PointerEvent| {
+        held.set(None);
+    };
+    let key = move |event: KeyboardEvent| {
+        let by = match event.key().as_str() {
+            "ArrowLeft" => -16.0,
+            "ArrowRight" => 16.0,
+            _ => return,
+        };
+        event.prevent_default();
+        event.stop_propagation();
+        change(width.get_untracked() + by * sign);
+    };
+    view! {
+        <div
+            class="border"
+            class:held=move || held.get().is_some()
+            node_ref=node
+            role="separator"
+            tabindex="0"
+            aria-orientation="vertical"
+            aria-label=label
+            aria-valuemin=(limits.0 as i64).to_string()
+            aria-valuemax=(limits.1 as i64).to_string()
+            aria-valuenow=move || (width.get() as i64).to_string()
+            on:pointerdown=down
+            on:pointermove=drag
+            on:pointerup=release
+            on:pointercancel=release
+            on:keydown=key
+        ></div>
+    }
+}

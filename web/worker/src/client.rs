@@ -1,0 +1,154 @@
+//! The page's handle to a web worker.
+
+use std::fmt;
+
+use leptos::prelude::*;
+use serde::Serialize;
+use wasm_bindgen::closure::Closure;
+use wasm_bindgen::{JsCast, JsValue};
+use web_sys::{MessageEvent, WorkerOptions, WorkerType};
+
+use crate::{Job, Request, encode};
+
+const LOAD_FAILED: &str = "The worker could not be started.";
+const MALFORMED_RESPONSE: &str = "The worker answered in words that this page does not know.";
+
+/// A failure of the worker itself, such as a load error or a panic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WorkerError(String);
+
+impl fmt::Display for WorkerError {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for WorkerError {}
+
+/// Runs one job at a time, each on a new thread.
+///
+/// The thread is terminated on [`stop`](Self::stop), on an error, and when the reactive owner
+/// of the handle is cleaned up. No response is delivered after that, so callbacks can safely use
+/// signals of the same owner.
+#[derive(Clone, Copy)]
+pub struct Worker {
+    connection: StoredValue<Option<Connection>, LocalStorage>,
+    running: RwSignal<bool>,
+    error: RwSignal<Option<WorkerError>>,
+}
+
+impl Default for Worker {
+    fn default() -> Self {
+        Self {
+            connection: StoredValue::new_local(None),
+            running: RwSignal::new(false),
+            error: RwSignal::new(None),
+        }
+    }
+}
+
+impl Worker {
+    /// Starts `job` in place of the current one. Call [`stop`](Self::stop) after its last response.
+    pub fn start<J: Job>(self, job: J, on_response: impl Fn(J::Response) + 'static) {
+        self.reset();
+        let on_message = Closure::new(move |event: MessageEvent| {
+            match serde_wasm_bindgen::from_value::<Result<J::Response, String>>(event.data()) {
+                Ok(Ok(response)) => on_response(response),
+                Ok(Err(message)) => self.fail(&message),
+                Err(_) => self.fail(MALFORMED_RESPONSE),
+            }
+        });
+        let on_error = Closure::new(move || self.fail(LOAD_FAILED));
+        let Some(connection) = Connection::open(on_message, on_error) else {
+            return self.fail(J::UNAVAILABLE);
+        };
+        self.connection.set_value(Some(connection));
+        self.running.set(true);
+        self.send(&job.into_request());
+    }
+
+    /// Sends a follow-up request to the current job, if there is one.
+    pub fn send(self, request: &Request) {
+        let sent = self.connection.with_value(|open| open.as_ref().map(|open| open.post(request)));
+        if let Some(Err(error)) = sent {
+            self.fail(&String::from(error.unchecked_into::<js_sys::Error>().message()));
+        }
+    }
+
+    /// Terminates the thread.
+    pub fn stop(self) {
+        self.connection.set_value(None);
+        self.running.set(false);
+    }
+
+    /// Terminates the thread and clears the error.
+    pub fn reset(self) {
+        self.stop();
+        self.error.set(None);
+    }
+
+    /// Whether the thread is alive. Reactive.
+    #[must_use]
+    pub fn is_running(self) -> bool {
+        self.running.get()
+    }
+
+    /// The error that ended the last job. Reactive.
+    #[must_use]
+    pub fn error(self) -> Option<WorkerError> {
+        self.error.get()
+    }
+
+    fn fail(self, message: &str) {
+        self.stop();
+        self.error.set(Some(WorkerError(message.to_owned())));
+    }
+}
+
+/// The first message to a worker: the URLs of the page's JavaScript bindings and wasm module.
+#[derive(Serialize)]
+struct Bootstrap {
+    module: String,
+    wasm: String,
+}
+
+/// A thread and its event handlers. Dropping the connection terminates the thread.
+struct Connection {
+    worker: web_sys::Worker,
+    _on_message: Closure<dyn Fn(MessageEvent)>,
+    _on_error: Closure<dyn Fn()>,
+}
+
+impl Connection {
+    fn open(
+        on_message: Closure<dyn Fn(MessageEvent)>,
+        on_error: Closure<dyn Fn()>,
+    ) -> Option<Self> {
+        // The build writes the content-hashed file names into this element.
+        let link = document().query_selector("link[rel=engine]").ok()??;
+        let script = link.get_attribute("data-worker")?;
+        let module = link.get_attribute("data-module")?;
+        let wasm = link.get_attribute("href")?;
+
+        let options = WorkerOptions::new();
+        options.set_type(WorkerType::Module);
+        let worker = web_sys::Worker::new_with_options(&script, &options).ok()?;
+        worker.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
+        worker.set_onerror(Some(on_error.as_ref().unchecked_ref()));
+        let connection = Self { worker, _on_message: on_message, _on_error: on_error };
+        connection.post(&Bootstrap { module, wasm }).ok()?;
+        Some(connection)
+    }
+
+    fn post(&self, message: &impl Serialize) -> Result<(), JsValue> {
+        self.worker.post_message(&encode(message))
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.worker.set_onmessage(None);
+        self.worker.set_onerror(None);
+        self.worker.terminate();
+    }
+}

@@ -1,0 +1,58 @@
+//! Messages for comparing placement strategies.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Attachments, Job, Request};
+
+/// Measures every placement of a scenario.
+#[derive(Serialize, Deserialize)]
+pub struct CompareJob {
+    /// The scenario source.
+    pub scenario: String,
+    /// The scenario's files.
+    pub files: Attachments,
+    /// The simulated time at which to measure.
+    pub at_micros: u64,
+}
+
+impl Job for CompareJob {
+    type Response = CompareResponse;
+
+    const UNAVAILABLE: &str =
+        "This browser gives no worker, so nothing can be measured in a worker.";
+
+    fn into_request(self) -> Request {
+        Request::Compare(self)
+    }
+}
+
+/// A response to a [`CompareJob`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum CompareResponse {
+    /// Keys are being placed.
+    Placing {
+        /// Progress over all placements.
+        percent: u32,
+        /// The number of placements that have all their keys.
+        finished: u32,
+    },
+    /// The number of rows that will follow.
+    Total(u32),
+    /// The next measured placement.
+    Row(Row),
+    /// All placements are measured.
+    Done,
+}
+
+/// The measurements of one placement.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Row {
+    /// The placement's name in the scenario.
+    pub name: String,
+    /// The strategy's keyword.
+    pub strategy: String,
+    /// The formatted value of each column.
+    pub cells: Vec<String>,
+    /// The sort key of each column.
+    pub values: Vec<f64>,
+}

@@ -1,0 +1,78 @@
+//! Messages for running a family: scenarios that differ in one parameter or in the seed.
+
+use serde::{Deserialize, Serialize};
+use shardlab_runtime::session::MetricFact;
+
+use crate::{Attachments, Job, Request};
+
+/// Runs each variant of a scenario and reports its metrics.
+#[derive(Serialize, Deserialize)]
+pub struct FamilyJob {
+    /// The scenario source.
+    pub scenario: String,
+    /// The scenario's files.
+    pub files: Attachments,
+    /// The variants to run.
+    pub variants: Variants,
+}
+
+impl Job for FamilyJob {
+    type Response = FamilyResponse;
+
+    fn into_request(self) -> Request {
+        Request::Family(self)
+    }
+}
+
+/// A response to a [`FamilyJob`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum FamilyResponse {
+    /// The number of members that will follow.
+    Total(u32),
+    /// The next finished run.
+    Member(Member),
+    /// All variants have run.
+    Done,
+}
+
+/// The way in which the members of a family differ.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub enum Variants {
+    /// One member for each value of the scenario's `vary` statement.
+    Parameter,
+    /// One member for each seed from 1 to this number.
+    Seeds(u32),
+}
+
+/// The result of one variant.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Member {
+    /// The parameter value or seed, as written.
+    pub value: String,
+    /// The value as a number, if it is numeric.
+    pub amount: Option<f64>,
+    /// The scenario source of this variant.
+    pub scenario: String,
+    /// The metrics at the end of the run.
+    pub metrics: Vec<Metric>,
+}
+
+impl Member {
+    /// Finds a cluster's metric. Names are qualified only in scenarios with several clusters.
+    #[must_use]
+    pub fn metric(&self, name: &str, cluster: &str) -> Option<&Metric> {
+        let qualified = MetricFact::named(name, Some(cluster));
+        self.metrics.iter().find(|metric| metric.name == qualified || metric.name == name)
+    }
+}
+
+/// One measurement of a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Metric {
+    /// The name, possibly qualified by a cluster.
+    pub name: String,
+    /// The value in the metric's base unit.
+    pub value: f64,
+    /// The value with its unit, for display.
+    pub formatted: String,
+}

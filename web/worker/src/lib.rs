@@ -1,0 +1,84 @@
+//! The messages of the web worker, and the client that views use to run jobs in it.
+//!
+//! A worker loads the same wasm module as the page. The first message gives `static/worker.js`
+//! the module's URLs, and every later one is a [`Request`]. The worker replies with a stream of
+//! `Result<Job::Response, String>`. The jobs are implemented in `shardlab-web`, which has the labs.
+
+mod client;
+pub mod compare;
+pub mod family;
+pub mod history;
+pub mod rehearsal;
+pub mod shrink;
+pub mod sweep;
+
+use std::rc::Rc;
+
+use js_sys::Uint8Array;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use shardlab_runtime::session::source::Files;
+use wasm_bindgen::JsValue;
+
+pub use client::{Worker, WorkerError};
+
+/// A request that starts a job.
+pub trait Job {
+    /// The progress reports and results of the job.
+    type Response: Serialize + DeserializeOwned;
+
+    /// The error shown where workers cannot be created, such as in a sandboxed frame.
+    const UNAVAILABLE: &str = "This browser gives no worker, so nothing can be run in a worker.";
+
+    /// Wraps the job for sending.
+    fn into_request(self) -> Request;
+}
+
+/// A message from the page to the worker.
+#[derive(Serialize, Deserialize)]
+pub enum Request {
+    /// Runs a scenario with many seeds.
+    Sweep(sweep::SweepJob),
+    /// Minimizes a failing scenario.
+    Shrink(shrink::ShrinkJob),
+    /// Measures variants of a scenario.
+    Family(family::FamilyJob),
+    /// Compares placement strategies.
+    Compare(compare::CompareJob),
+    /// Runs a slow SQL statement.
+    Rehearsal(rehearsal::RehearsalJob),
+    /// Checks an imported history.
+    History(history::HistoryJob),
+    /// Selects another part of the history that this worker has checked.
+    HistorySelection(history::Selection),
+}
+
+/// Serializes a message. 64-bit integers become `BigInt`s, so that seeds stay exact.
+#[must_use]
+pub fn encode(message: &impl Serialize) -> JsValue {
+    let serializer =
+        serde_wasm_bindgen::Serializer::new().serialize_large_number_types_as_bigints(true);
+    message.serialize(&serializer).expect("messages contain only plain data")
+}
+
+/// Bytes that are sent as one typed array instead of an array of numbers.
+#[derive(Serialize, Deserialize)]
+pub struct Bytes(#[serde(with = "serde_wasm_bindgen::preserve")] pub Uint8Array);
+
+/// The names and contents of the files from which a scenario loads keys.
+#[derive(Serialize, Deserialize)]
+pub struct Attachments(Vec<(String, Bytes)>);
+
+impl Attachments {
+    /// Copies the files out of wasm memory.
+    #[must_use]
+    pub fn new(files: &Files) -> Self {
+        Self(files.iter().map(|(name, bytes)| (name.clone(), Bytes(bytes[..].into()))).collect())
+    }
+
+    /// Copies the files into wasm memory.
+    #[must_use]
+    pub fn into_files(self) -> Rc<Files> {
+        Rc::new(self.0.into_iter().map(|(name, bytes)| (name, bytes.0.to_vec().into())).collect())
+    }
+}

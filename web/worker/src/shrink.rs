@@ -1,0 +1,37 @@
+//! Messages of scenario minimization.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Attachments, Job, Request};
+
+/// Finds the shortest scenario in which an expectation still fails.
+#[derive(Serialize, Deserialize)]
+pub struct ShrinkJob {
+    /// The scenario source.
+    pub scenario: String,
+    /// The scenario's files.
+    pub files: Attachments,
+    /// The failing expectation as written in the scenario.
+    pub expectation: String,
+}
+
+impl Job for ShrinkJob {
+    type Response = ShrinkResponse;
+
+    const UNAVAILABLE: &str = "This browser gives no worker, so nothing can be shrunk here.";
+
+    fn into_request(self) -> Request {
+        Request::Shrink(self)
+    }
+}
+
+/// A response to a [`ShrinkJob`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ShrinkResponse {
+    /// The number of candidates run so far.
+    pub attempts: u32,
+    /// The number of removable statements that remain.
+    pub statements: u32,
+    /// The minimized scenario. Only the last response has it.
+    pub minimized: Option<String>,
+}
