@@ -117,7 +117,8 @@ async fn focus_survives_playback() {
         page::open(&format!("#{}&at=1000000&sel=n1&view=nodes", link_of(scenario))).await;
         expect_clock(1_000_000).await;
         let focused = page::focus(selector).await;
-        page::press("k").await;
+        // A synthetic click does not move the focus.
+        click("[data-role=play]").await;
         wait_until("playback", || page::clock() > Some(2_000_000)).await;
         assert_eq!(document().active_element(), Some(focused), "{selector} lost the focus");
         page::close().await;

@@ -6,9 +6,7 @@ use shardlab_web::LABS;
 use wasm_bindgen_test::wasm_bindgen_test;
 
 use crate::package::trace_hash;
-use crate::page::{
-    self, click, expect_clock, expect_count, expect_scenario, expect_text, fill, press,
-};
+use crate::page::{self, click, expect_clock, expect_count, expect_scenario, expect_text, fill};
 
 static SCENARIOS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../static/scenarios");
 static SNAPSHOTS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../tests/tests/snapshots");
@@ -49,7 +47,7 @@ cases! {
     quorum: "quorum-siblings" at 3_000,
     raft: "raft-bug-figure-8" at 500,
     ring: "racks" at 1_000,
-    shards: "shards-bug-delete-early" at 900,
+    shards: "shards-atomic-slot" at 2_000,
     sql: "sql-one-shard" at 4_000,
     storage: "storage-bug-ack" at 400,
     transactions: "txn-deadlock" at 6_500,
@@ -75,9 +73,7 @@ impl Case {
         expect_clock(start).await;
         interact().await;
 
-        if !page::all("[data-role=play][aria-label=Pause]").is_empty() {
-            click("[data-role=play]").await;
-        }
+        page::set_playing(false).await;
         let link = page::share().await;
         let (scenario, time) = (page::scenario(), page::clock().unwrap());
         page::close().await;
@@ -104,7 +100,6 @@ async fn commit() {
     const IN_DOUBT: &str = "[data-sheet=transfers] .tile.doubt";
     expect_count(IN_DOUBT, 2).await;
     click("[data-role=resolve]").await;
-    press("ArrowRight").await;
     expect_count(IN_DOUBT, 1).await;
 }
 
@@ -147,11 +142,11 @@ async fn ring() {
 }
 
 async fn shards() {
-    expect_count("[data-role=shard]", 4).await;
-    click("[data-group=g2] [data-shard=s3]").await;
+    expect_count("[data-role=shard]", 2).await;
+    click("[data-group=g2] [data-shard=s1]").await;
     click("[data-role=move-shard]").await;
-    press("End").await;
-    page::find("[data-group=g1] [data-shard=s3]").await;
+    page::set_playing(true).await;
+    page::find("[data-group=g1] [data-shard=s1]").await;
 }
 
 async fn sql() {

@@ -9,7 +9,7 @@ use leptos::prelude::*;
 use shardlab_app::App;
 use shardlab_web::LABS;
 use wasm_bindgen::prelude::*;
-use web_sys::{Element, Event, HtmlElement, HtmlTextAreaElement, KeyboardEvent, MouseEvent};
+use web_sys::{Element, Event, HtmlElement, HtmlTextAreaElement, MouseEvent};
 
 const TIMEOUT_MS: f64 = 30_000.0;
 const INDEX_HTML: &str = include_str!("../../../static/index.html");
@@ -145,15 +145,12 @@ pub(crate) async fn focus(selector: &str) -> Element {
     element
 }
 
-/// Presses one of the lab's keyboard shortcuts.
-pub(crate) async fn press(key: &str) {
-    let event = KeyboardEvent::new("keydown").unwrap();
-    event
-        .init_keyboard_event_with_bubbles_arg_and_cancelable_arg_and_view_arg_and_key_arg(
-            "keydown", true, true, None, key,
-        )
-        .unwrap();
-    find(".lab").await.dispatch_event(&event).unwrap();
+/// Starts or pauses playback. Some commands start it by themselves.
+pub(crate) async fn set_playing(playing: bool) {
+    let button = find("[data-role=play]").await;
+    if (button.get_attribute("aria-label").unwrap() == "Pause") != playing {
+        button.unchecked_ref::<HtmlElement>().click();
+    }
 }
 
 /// Clicks Share and returns the link that it copied.
