@@ -1,9 +1,12 @@
 // Downloads and starts the wasm module, showing progress. Also provides the error and crash screens, which must work
 // without the module and preserve the user's scenario.
 
-/** Written by Trunk (`href`, `data-module`) and its post-build hook (`data-bytes`). */
+/** Written by Trunk (`href`, `data-module`) and its post-build hook (the other attributes). */
 const engine = document.querySelector("link[rel=engine]");
 const bindingsUrl = new URL(engine.dataset.module, document.baseURI);
+/** Release builds have the labs in a second wasm file, which the start page does not wait for. */
+const mainFile = { url: engine.href, size: Number(engine.dataset.bytes), offset: 0 };
+const labsFile = engine.dataset.labs && { url: engine.dataset.labs, size: Number(engine.dataset.labsBytes), offset: mainFile.size };
 const statusLine = document.getElementById("shell-said");
 const progressBar = document.getElementById("shell-done");
 
@@ -77,31 +80,33 @@ async function offerRetry() {
   retryOffered = true;
   const retry = async () => {
     // Replace damaged copies in the HTTP cache, which a plain reload would reuse.
-    await Promise.allSettled([engine.href, bindingsUrl].map((url) => fetch(url, { cache: "reload" })));
+    const urls = [bindingsUrl, mainFile.url, labsFile?.url].filter(Boolean);
+    await Promise.allSettled(urls.map((url) => fetch(url, { cache: "reload" })));
     location.reload();
   };
   const text = await linkedScenario();
   statusLine.after(reloadButton("Try again", retry), text && scenarioField(text));
 }
 
-async function fetchWasm(onProgress) {
-  const response = await fetch(engine.href);
+async function fetchWasm({ url, size, offset }, onProgress) {
+  const response = await fetch(url);
   if (!response.ok) throw new Error(`${response.url.split("/").pop()}: ${response.status} ${response.statusText}`);
   // Content-Length is the compressed size, while the stream yields decompressed bytes.
-  const bytes = new Uint8Array(Number(engine.dataset.bytes));
+  const bytes = new Uint8Array(size);
   let received = 0;
   for await (const chunk of chunks(response.body)) {
     if (received + chunk.length > bytes.length) throw new WebAssembly.LinkError("module is too long");
     bytes.set(chunk, received);
     received += chunk.length;
-    onProgress(received / bytes.length);
+    const needsLabs = labsFile && (offset > 0 || location.hash);
+    onProgress((offset + received) / (mainFile.size + (needsLabs ? labsFile.size : 0)));
   }
   if (received < bytes.length) throw new WebAssembly.CompileError("module is truncated");
   return bytes;
 }
 
-/** Fetches the JavaScript bindings and the module in parallel, reporting progress and stalls. */
-async function download() {
+/** Fetches the JavaScript bindings and a wasm file in parallel, reporting progress and stalls. */
+async function download(file) {
   let lastProgress = performance.now();
   let settled = false;
   const onProgress = (fraction) => {
@@ -118,7 +123,7 @@ async function download() {
     offerRetry();
   }, 1000);
   try {
-    return await Promise.all([import(bindingsUrl), fetchWasm(onProgress)]);
+    return await Promise.all([import(bindingsUrl), fetchWasm(file, onProgress)]);
   } finally {
     settled = true;
     clearInterval(watchdog);
@@ -127,10 +132,14 @@ async function download() {
 
 async function start() {
   if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
-  const [bindings, bytes] = await download();
+  const [bindings, bytes] = await download(mainFile);
   // Runs `main`, which mounts the application. Compilation is not streamed because Firefox sometimes misses the end of
   // a stream written by a script.
   await bindings.default({ module_or_path: bytes });
+  // The splitter's loader takes the bytes from here; see xtask/src/bin/wasm_split.rs.
+  if (labsFile) [, globalThis.shardlabLabsBytes] = await download(labsFile);
+  await bindings.load_labs();
+  delete globalThis.shardlabLabsBytes;
   // `shardlab` has the API of the JavaScript package.
   const { run, parse, sweep, version } = bindings;
   Object.assign(globalThis, { wasmBindings: bindings, shardlab: { run, parse, sweep, version } });

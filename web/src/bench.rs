@@ -1,12 +1,9 @@
 //! Exports for the browser benchmarks and end-to-end tests.
 
-use shardlab::LABS;
 use shardlab::session::{Time, measure};
-use std::arch::wasm32::memory_size;
 use wasm_bindgen::prelude::*;
 
-/// Bytes of a page of wasm memory.
-const PAGE: usize = 65_536;
+use crate::labs::{engines, loaded};
 
 /// Runs a ping workload on the bare simulation kernel. Returns the number of events.
 #[wasm_bindgen]
@@ -19,13 +16,17 @@ pub fn bench_kernel(nodes: u32, events: u32) -> f64 {
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_session(text: &str, events: u32) -> f64 {
-    f64::from(measure::computed(LABS, text, events).event_count())
+    f64::from(measure::computed(engines(), text, events).event_count())
 }
 
 /// Runs four queries over a million orders. Returns the best time of each in milliseconds.
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_sql(rounds: u32) -> Vec<f64> {
+    (loaded().time_sql)(rounds)
+}
+
+pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
     let (mut orders, mut least) = (shardlab::sql::measure::Orders::new(1), vec![f64::MAX; 4]);
@@ -43,7 +44,7 @@ pub fn bench_sql(rounds: u32) -> Vec<f64> {
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
-    let mut session = measure::computed(LABS, text, events);
+    let mut session = measure::computed(engines(), text, events);
     let mut result = vec![f64::from(session.event_count()), 0.0];
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
@@ -53,7 +54,7 @@ pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
         session.seek(Time((front * share) as u64));
         result.push(now() - began);
     }
-    result[1] = (memory_size(0) * PAGE) as f64;
+    result[1] = shardlab_ui::shell::memory_bytes().into();
     result
 }
 

@@ -1,31 +1,17 @@
 //! The Shardlab page: the application with all labs registered.
 
-#[cfg(target_arch = "wasm32")]
 pub mod bench;
+pub mod console;
+pub mod labs;
 pub mod preview;
 pub mod worker;
 
+use leptos::html;
 use leptos::prelude::*;
 use shardlab_app::App;
-use shardlab_ui::lab::Labs;
 use shardlab_ui::shell;
 
-/// All labs. Stage layers and panels appear in the order of `views`.
-pub static LABS: Labs = Labs {
-    engines: shardlab::LABS,
-    views: &[
-        &shardlab_ui_placement::BENCH,
-        &shardlab_ui_ring::BENCH,
-        &shardlab_ui_quorum::BENCH,
-        &shardlab_ui_raft::BENCH,
-        &shardlab_ui_ids::BENCH,
-        &shardlab_ui_transactions::BENCH,
-        &shardlab_ui_storage::BENCH,
-        &shardlab_ui_sql::BENCH,
-        &shardlab_ui_shards::BENCH,
-        &shardlab_ui_commit::BENCH,
-    ],
-};
+pub use labs::LABS;
 
 /// Mounts the application in place of the static start page.
 pub fn start() {
@@ -34,8 +20,22 @@ pub fn start() {
         shell::fall(&panic.to_string());
     }));
     shardlab_ui::executor::init();
-    mount_to_body(|| view! { <App labs=&LABS /> });
+    mount_to_body(Page);
     if let Some(shell) = document().get_element_by_id("shell") {
         shell.remove();
     }
+}
+
+/// The application. A lab link shows the loader's status line until [`labs::load_labs`] completes.
+#[component]
+pub fn Page() -> impl IntoView {
+    let all_labs = Signal::derive(|| Some(labs::LOADED.get()?.labs));
+    // `static/load.mjs` keeps writing progress and errors to this element.
+    let status = StoredValue::new_local(document().query_selector(".shell-load").ok().flatten());
+    let loading = move || {
+        let main = NodeRef::<html::Main>::new();
+        main.on_load(move |main| _ = status.get_value().map(|status| main.append_child(&status)));
+        view! { <main class="shell-body" node_ref=main></main> }
+    };
+    view! { <App start_page_labs=&labs::START_PAGE all_labs=all_labs loading=loading /> }
 }

@@ -8,5 +8,5 @@ use web_sys::HtmlElement;
 #[wasm_bindgen(js_name = mountPreview)]
 #[must_use]
 pub fn mount_preview(parent: HtmlElement, scenario: &str, card: bool) -> Capture {
-    Capture::mount(&crate::LABS, parent, scenario, card)
+    Capture::mount(crate::labs::loaded().labs, parent, scenario, card)
 }

@@ -118,3 +118,9 @@ pub fn files(dir: &Path) -> Result<Vec<PathBuf>> {
     found.sort();
     Ok(found)
 }
+
+/// Replaces the first `from` in a generated file, and fails if there is none.
+pub fn replace_once(text: &str, from: &str, to: &str) -> Result<String> {
+    ensure!(text.contains(from), "expected `{from}` in the built file");
+    Ok(text.replacen(from, to, 1))
+}

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use leptos::either::EitherOf3;
+use leptos::context::Provider;
+use leptos::either::EitherOf4;
 use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
@@ -16,7 +17,6 @@ use shardlab_ui::player::run::wall;
 use shardlab_ui::player::{Player, StageMode};
 use shardlab_ui::url::{self, Address};
 use shardlab_ui::widgets::notice::{Notice, Tone};
-use wasm_bindgen::JsCast;
 
 use crate::pages::choose::Choose;
 use crate::pages::gallery::Gallery;
@@ -53,10 +53,15 @@ impl Route {
 /// The application.
 #[component]
 pub fn App(
-    /// The labs to offer.
-    labs: &'static Labs,
+    /// The labs that the start page runs.
+    start_page_labs: &'static Labs,
+    /// All labs, once they have loaded.
+    all_labs: Signal<Option<&'static Labs>>,
+    /// Shown in place of a lab until then.
+    #[prop(into)]
+    loading: ViewFn,
 ) -> impl IntoView {
-    provide_context(labs);
+    provide_context(start_page_labs);
     provide_context(OpenHistoryImport(RwSignal::new(false)));
     // Changes only when the user navigates: history calls do not fire `hashchange`.
     let (address, set_address) = signal(url::present());
@@ -80,14 +85,19 @@ pub fn App(
             if let Some(y) = scroll {
                 request_animation_frame(move || scroll_to(y, SCROLL_RETRIES));
             }
-            EitherOf3::A(view! { <Gallery returning=scroll.is_some() search=search /> })
+            EitherOf4::A(view! { <Gallery returning=scroll.is_some() search=search /> })
         }
         Route::ChooseKey => {
             document().set_title("Which shard key? · Shardlab");
             scroll_to(0.0, 0);
-            EitherOf3::B(view! { <Choose /> })
+            EitherOf4::B(view! { <Choose /> })
         }
-        Route::Lab => EitherOf3::C(view! { <LabRoute address=address /> }),
+        Route::Lab => match all_labs.get() {
+            Some(labs) => {
+                EitherOf4::C(view! { <Provider value=labs><LabRoute address=address /></Provider> })
+            }
+            None => EitherOf4::D(loading.run()),
+        },
     }
 }
 
@@ -211,8 +221,7 @@ fn scroll_to(y: f64, retries: u32) {
 }
 
 fn reload_if_memory_is_large() {
-    let memory = wasm_bindgen::memory().unchecked_into::<js_sys::WebAssembly::Memory>();
-    if memory.buffer().unchecked_into::<js_sys::ArrayBuffer>().byte_length() > RELOAD_ABOVE_BYTES {
+    if shardlab_ui::shell::memory_bytes() > RELOAD_ABOVE_BYTES {
         let _ = window().location().reload();
     }
 }

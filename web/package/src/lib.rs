@@ -1,85 +1,29 @@
-//! The engine as a JavaScript package: a text goes in, a report comes out.
-//!
-//! The page exports the same functions, so that its tests use them too. `js/` has what makes a
-//! package of them: the entries, the types, and what is told to its readers.
+//! The JavaScript package. `js/` has its entry points, types and README.
 
-pub mod report;
-
-use js_sys::{RangeError, TypeError};
-use serde::Serialize;
 use shardlab::LABS;
-use shardlab::session::{Session, with_seed};
 use wasm_bindgen::prelude::*;
 
-use report::{Parsed, Report, SeedReport};
-
-/// Seeds of one call of `sweep`, at most.
-const SEEDS_MAX: u32 = 100_000;
-
-/// A session that knows its whole run.
-fn complete(text: &str) -> Session {
-    let mut session = Session::open(LABS, text);
-    session.run_through();
-    session
-}
-
-/// A value as a plain object of JavaScript.
-///
-/// # Errors
-/// When it cannot be given to JavaScript.
-pub fn to_js<T: Serialize>(value: &T) -> Result<JsValue, JsValue> {
-    let serializer = serde_wasm_bindgen::Serializer::json_compatible();
-    value.serialize(&serializer).map_err(|error| JsValue::from_str(&error.to_string()))
-}
-
-/// The words of what should be a text. JavaScript may hand over anything, and the page must survive it.
-fn words(text: &JsValue) -> Result<String, JsValue> {
-    let refuse =
-        || TypeError::new("A scenario is a text: a string, such as \"ring 4 nodes\".").into();
-    text.as_string().ok_or_else(refuse)
-}
-
-/// Runs a text to its end and reports.
-///
-/// # Errors
-/// When it is no text, or the report cannot be given to JavaScript.
+/// Runs a scenario to its end and returns a report.
 #[wasm_bindgen]
 pub fn run(text: &JsValue) -> Result<JsValue, JsValue> {
-    to_js(&Report::of(&complete(&words(text)?)))
+    shardlab_js_api::run(LABS, text)
 }
 
-/// Reads a text and says what was understood.
-///
-/// # Errors
-/// When it is no text, or the answer cannot be given to JavaScript.
+/// Parses a scenario and returns its metadata and diagnostics.
 #[wasm_bindgen]
 pub fn parse(text: &JsValue) -> Result<JsValue, JsValue> {
-    to_js(&Parsed::of(&Session::open(LABS, &words(text)?)))
+    shardlab_js_api::parse(LABS, text)
 }
 
-/// Runs a text with many seeds.
-///
-/// # Errors
-/// When it is no text or no range of seeds, or the reports cannot be given to JavaScript.
+/// Runs a scenario with each seed in `from..to`.
 #[wasm_bindgen]
 pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
-    let text = words(text)?;
-    let is_seed =
-        |number: f64| number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
-    if !is_seed(from) || !is_seed(to) || to < from || to - from > f64::from(SEEDS_MAX) {
-        let told =
-            format!("Seeds are whole numbers from one up to another, at most {SEEDS_MAX} of them.");
-        return Err(RangeError::new(&told).into());
-    }
-    let reports: Vec<SeedReport> = (from as u64..to as u64)
-        .map(|seed| SeedReport::of(seed, &complete(&with_seed(&text, seed))))
-        .collect();
-    to_js(&reports)
+    shardlab_js_api::sweep(LABS, text, from, to)
 }
 
-/// The version of the engine.
+/// The engine version.
 #[wasm_bindgen]
 #[must_use]
 pub fn version() -> String {
-    env!("CARGO_PKG_VERSION").to_owned()
+    shardlab_js_api::version()
 }

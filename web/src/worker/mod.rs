@@ -41,7 +41,12 @@ pub fn set_panic_hook() {
 /// If the message is not a [`Request`].
 #[wasm_bindgen(skip_typescript)]
 pub async fn handle_worker_request(message: JsValue) -> Result<(), JsValue> {
-    match serde_wasm_bindgen::from_value(message)? {
+    (crate::labs::loaded().run_job)(serde_wasm_bindgen::from_value(message)?).await;
+    Ok(())
+}
+
+pub(crate) async fn run_job(request: Request) {
+    match request {
         Request::Sweep(job) => sweep::run(job).await,
         Request::Shrink(job) => shrink::run(job).await,
         Request::Family(job) => family::run(job).await,
@@ -50,7 +55,6 @@ pub async fn handle_worker_request(message: JsValue) -> Result<(), JsValue> {
         Request::History(job) => history::run(job).await,
         Request::HistorySelection(selection) => history::select(&selection),
     }
-    Ok(())
 }
 
 fn respond<J: Job>(response: J::Response) {

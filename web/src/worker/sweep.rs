@@ -2,7 +2,7 @@
 
 use shardlab::LABS;
 use shardlab::session::{Session, with_seed};
-use shardlab_js::report;
+use shardlab_js_api::report;
 use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};

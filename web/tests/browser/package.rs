@@ -1,7 +1,8 @@
 //! The exports of the JavaScript package.
 
 use js_sys::{Array, Reflect};
-use shardlab_js as api;
+use shardlab_web::console as api;
+use shardlab_web::labs::load_labs;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_test::wasm_bindgen_test;
 
@@ -29,7 +30,8 @@ pub(crate) fn trace_hash(scenario: &str) -> String {
 }
 
 #[wasm_bindgen_test]
-fn run_returns_a_report() {
+async fn run_returns_a_report() {
+    load_labs().await;
     let report = api::run(&TEXT.into()).expect("a report");
     assert_eq!(string_field(&report, "title"), "A small ring");
     assert_eq!(field(&report, "ok").as_bool(), Some(true));
@@ -41,14 +43,16 @@ fn run_returns_a_report() {
 }
 
 #[wasm_bindgen_test]
-fn trace_hash_depends_on_the_seed() {
+async fn trace_hash_depends_on_the_seed() {
+    load_labs().await;
     assert_eq!(trace_hash(TEXT), trace_hash(TEXT));
     assert_eq!(trace_hash(TEXT).len(), 16);
     assert_ne!(trace_hash(TEXT), trace_hash(&TEXT.replace("seed     7", "seed     8")));
 }
 
 #[wasm_bindgen_test]
-fn parse_reports_the_line_and_a_suggestion() {
+async fn parse_reports_the_line_and_a_suggestion() {
+    load_labs().await;
     let parsed = api::parse(&"title x\nring 3 nodes\nat 1s crush n1\n".into()).expect("an answer");
     let problems = Array::from(&field(&parsed, "diagnostics"));
     assert_eq!(problems.length(), 1);
@@ -58,7 +62,8 @@ fn parse_reports_the_line_and_a_suggestion() {
 }
 
 #[wasm_bindgen_test]
-fn sweep_reports_every_seed() {
+async fn sweep_reports_every_seed() {
+    load_labs().await;
     let seeds = Array::from(&api::sweep(&TEXT.into(), 1.0, 6.0).expect("reports"));
     assert_eq!(seeds.length(), 5);
     let numbers: Vec<f64> = seeds.iter().filter_map(|seed| field(&seed, "seed").as_f64()).collect();
@@ -66,7 +71,8 @@ fn sweep_reports_every_seed() {
 }
 
 #[wasm_bindgen_test]
-fn invalid_arguments_throw() {
+async fn invalid_arguments_throw() {
+    load_labs().await;
     for wrong in [JsValue::UNDEFINED, JsValue::from_f64(5.0), JsValue::from(Array::new())] {
         for result in [api::run(&wrong), api::parse(&wrong), api::sweep(&wrong, 0.0, 1.0)] {
             assert!(result.is_err_and(|error| error.is_instance_of::<js_sys::TypeError>()));

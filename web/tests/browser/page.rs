@@ -6,8 +6,7 @@ use std::cell::RefCell;
 use include_dir::{Dir, include_dir};
 use js_sys::{Date, Reflect};
 use leptos::prelude::*;
-use shardlab_app::App;
-use shardlab_web::LABS;
+use shardlab_web::Page;
 use wasm_bindgen::prelude::*;
 use web_sys::{Element, Event, HtmlElement, HtmlTextAreaElement, MouseEvent};
 
@@ -37,8 +36,9 @@ pub(crate) async fn open(url: &str) {
     take_errors();
     window().local_storage().unwrap().unwrap().clear().unwrap();
     window().history().unwrap().push_state_with_url(&JsValue::NULL, "", Some(url)).unwrap();
+    shardlab_web::labs::load_labs().await;
     let handle = leptos::mount::mount_to(document().body().unwrap(), || {
-        view! { <style>{stylesheet()}</style> <App labs=&LABS /> }
+        view! { <style>{stylesheet()}</style> <Page /> }
     });
     MOUNTED.set(Some(Box::new(handle)));
 }

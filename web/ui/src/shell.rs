@@ -12,6 +12,13 @@ pub fn fall(message: &str) {
     call("shardlabFall", message);
 }
 
+/// The size of the module's linear memory.
+#[must_use]
+pub fn memory_bytes() -> u32 {
+    let memory = wasm_bindgen::memory().unchecked_into::<js_sys::WebAssembly::Memory>();
+    memory.buffer().unchecked_into::<js_sys::ArrayBuffer>().byte_length()
+}
+
 /// Calls a global function if it exists; workers and tests run without the loader.
 fn call(name: &str, argument: &str) {
     let value = js_sys::Reflect::get(&js_sys::global(), &name.into()).unwrap_or_default();

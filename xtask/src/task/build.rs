@@ -6,11 +6,11 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
-use xtask::shell::{self, cargo, command, root, run, target_dir};
+use xtask::shell::{self, cargo, command, replace_once, root, run, target_dir};
 use xtask::tools::{self, Tool};
 
 use super::WASM_TARGET;
-use super::post_build::replace_once;
+use super::post_build::SPLIT_INPUT_VARIABLE;
 
 const DEFAULT_PORT: u16 = 8080;
 
@@ -64,7 +64,11 @@ pub(super) fn dev_page() -> Result<PathBuf> {
 pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
     Tool::WasmOpt.install()?;
     let dist = root().join("dist");
-    run(remap_paths(trunk("build", &dist)?.arg("--release")))?;
+    let mut trunk = trunk("build", &dist)?;
+    // Without `--release`, Trunk leaves wasm-opt to the post-build hook, which splits the module first.
+    trunk.args(["--cargo-profile=wasm-release", "--features=split"]);
+    let module = target_dir().join(WASM_TARGET).join("wasm-release/shardlab-web.wasm");
+    run(remap_paths(trunk.env(SPLIT_INPUT_VARIABLE, module)))?;
     if let Some(url) = public_url {
         let index = dist.join("index.html");
         shell::write(&index, with_link_preview(&shell::read(&index)?, url)?)?;

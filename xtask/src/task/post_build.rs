@@ -5,13 +5,19 @@
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use sha2::{Digest, Sha256};
-use xtask::shell::{self, root};
+use xtask::shell::{self, cargo, replace_once, root};
+
+/// Set by release builds to the path of the linker's output, which the hook then splits.
+pub(super) const SPLIT_INPUT_VARIABLE: &str = "SHARDLAB_SPLIT_INPUT";
 
 pub(crate) fn run(dist: &Path) -> Result<()> {
+    if let Some(input) = std::env::var_os(SPLIT_INPUT_VARIABLE) {
+        shell::run(cargo("run -p xtask --features split --bin wasm_split").arg(input).arg(dist))?;
+    }
     let index = dist.join("index.html");
     // Browsers normalize line endings before hashing inline elements.
     let html = merge_styles(&shell::read(&index)?.replace("\r\n", "\n"));
@@ -24,21 +30,25 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     let previews_url = format!("./previews-{}.json", short_hash(&previews));
     shell::write(&dist.join(&previews_url), previews)?;
 
-    let (mut urls, mut wasm_bytes, mut fingerprint) = (Vec::new(), 0, html.clone());
+    let (mut urls, mut sizes, mut fingerprint) = (Vec::new(), String::new(), html.clone());
     for file in shell::files(dist)?.iter().filter(|file| **file != index) {
-        urls.push(format!("./{}", file.strip_prefix(dist)?.display()));
-        if file.extension().is_some_and(|extension| extension == "wasm") {
-            // The HTML already contains the module's hash.
-            wasm_bytes = fs::metadata(file)?.len();
+        let url = format!("./{}", file.strip_prefix(dist)?.display());
+        let size = fs::metadata(file)?.len();
+        // The HTML already contains the hash of the wasm files.
+        if url.ends_with("_bg.wasm") {
+            sizes += &format!(r#"data-bytes="{size}" "#);
+        } else if url.ends_with("_labs.wasm") {
+            sizes += &format!(r#"data-labs="{url}" data-labs-bytes="{size}" "#);
         } else {
             fingerprint += &short_hash(fs::read(file)?);
         }
+        urls.push(url);
     }
     let build = short_hash(fingerprint);
 
     let link = r#"<link rel="engine""#;
     let data = format!(
-        r#"data-bytes="{wasm_bytes}" data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build}""#
+        r#"{sizes}data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build}""#
     );
     let html = replace_once(&html, link, &format!("{link} {data}"))?;
     let meta =
@@ -99,11 +109,6 @@ fn merge_styles(html: &str) -> String {
 
 fn short_hash(content: impl AsRef<[u8]>) -> String {
     Sha256::digest(content).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
-}
-
-pub(super) fn replace_once(text: &str, from: &str, to: &str) -> Result<String> {
-    ensure!(text.contains(from), "expected `{from}` in the built file");
-    Ok(text.replacen(from, to, 1))
 }
 
 #[cfg(test)]

@@ -60,8 +60,6 @@ pub struct Player {
     pub chosen: RwSignal<Vec<Chosen>>,
     /// What the stage shows.
     pub sight: RwSignal<StageMode>,
-    /// Whether frames are asked for at all; a run that nobody sees stands still.
-    pub seen: RwSignal<bool>,
     /// The facts of the present moment, shared by all views.
     pub scene: Memo<Snapshot>,
     /// The marks of the timeline as far as the run is known, shared by all views.
@@ -141,7 +139,6 @@ impl Player {
             until: RwSignal::new(None),
             missed: RwSignal::new(None),
             chosen: RwSignal::new(Vec::new()),
-            seen: RwSignal::new(true),
             scene,
             motion: StoredValue::new(run::Motion::default()),
         };

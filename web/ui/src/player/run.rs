@@ -134,7 +134,7 @@ impl Player {
         let Some(mut motion) = self.motion.try_get_value() else { return };
         let since = motion.last.map_or(16.0, |last| (at - last).clamp(0.0, FRAME_MS_MAX));
         motion.last = Some(at);
-        let playing = self.playing.get_untracked() && !motion.follows && self.seen.get_untracked();
+        let playing = self.playing.get_untracked() && !motion.follows;
         let still = self.reduced_motion.get_untracked();
         motion.held += since;
         // Who wishes for less motion sees the run in steps, half a second apart.
@@ -152,7 +152,7 @@ impl Player {
         let late = since > LATE_MS && watched && self.rushed.get_untracked();
         motion.spared = (motion.spared + if late { 2.0 } else { -0.05 }).clamp(0.0, AHEAD_MS - 1.0);
         // Of all runs on the page, one looks ahead in each frame.
-        if !motion.ahead && self.seen.get_untracked() && AHEAD.replace(at) < at {
+        if !motion.ahead && AHEAD.replace(at) < at {
             let moves = self.playing.get_untracked();
             motion.ahead =
                 self.look_ahead(if moves { AHEAD_MS - motion.spared } else { PAUSED_MS });
@@ -161,7 +161,7 @@ impl Player {
                 self.wake_slowly();
             }
         }
-        let has_work = (self.playing.get_untracked() || !motion.ahead) && self.seen.get_untracked();
+        let has_work = self.playing.get_untracked() || !motion.ahead;
         self.motion.update_value(|kept| {
             kept.last = motion.last;
             kept.slow_at = motion.slow_at;

@@ -1,7 +1,7 @@
 //! Reports: what a run measured, as plain values that JavaScript can read.
 
 use serde::Serialize;
-use shardlab::session::{self, Session};
+use shardlab_runtime::session::{self, Session};
 
 /// One expectation and what became of it.
 #[derive(Clone, Debug, Serialize)]

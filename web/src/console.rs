@@ -1,0 +1,30 @@
+//! The JavaScript API of the page, available as `shardlab` in the browser console.
+
+use wasm_bindgen::prelude::*;
+
+use crate::labs::engines;
+
+/// Runs a scenario to its end and returns a report.
+#[wasm_bindgen]
+pub fn run(text: &JsValue) -> Result<JsValue, JsValue> {
+    shardlab_js_api::run(engines(), text)
+}
+
+/// Parses a scenario and returns its metadata and diagnostics.
+#[wasm_bindgen]
+pub fn parse(text: &JsValue) -> Result<JsValue, JsValue> {
+    shardlab_js_api::parse(engines(), text)
+}
+
+/// Runs a scenario with each seed in `from..to`.
+#[wasm_bindgen]
+pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
+    shardlab_js_api::sweep(engines(), text, from, to)
+}
+
+/// The engine version.
+#[wasm_bindgen]
+#[must_use]
+pub fn version() -> String {
+    shardlab_js_api::version()
+}

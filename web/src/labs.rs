@@ -1,0 +1,69 @@
+//! The lab registry, loaded after the start page is running.
+//!
+//! The splitter moves all code that is reachable only from `entry_points` into a second wasm file. Naming
+//! `shardlab::LABS` or a lab anywhere else pulls it back into the first download.
+
+use std::pin::Pin;
+use std::sync::LazyLock;
+
+use leptos::prelude::*;
+use shardlab::lab::Registry;
+use shardlab_ui::lab::Labs;
+use shardlab_worker::Request;
+use wasm_bindgen::prelude::*;
+
+/// The start page runs only a ring.
+pub(crate) static START_PAGE: Labs = Labs {
+    engines: Registry::new(&[&shardlab::labs::ring::LAB]),
+    views: &[&shardlab_ui_ring::BENCH],
+};
+
+/// All labs. Stage layers and panels appear in the order of `views`.
+pub static LABS: Labs = Labs {
+    engines: shardlab::LABS,
+    views: &[
+        &shardlab_ui_placement::BENCH,
+        &shardlab_ui_ring::BENCH,
+        &shardlab_ui_quorum::BENCH,
+        &shardlab_ui_raft::BENCH,
+        &shardlab_ui_ids::BENCH,
+        &shardlab_ui_transactions::BENCH,
+        &shardlab_ui_storage::BENCH,
+        &shardlab_ui_sql::BENCH,
+        &shardlab_ui_shards::BENCH,
+        &shardlab_ui_commit::BENCH,
+    ],
+};
+
+#[derive(Clone, Copy)]
+pub(crate) struct EntryPoints {
+    pub(crate) labs: &'static Labs,
+    pub(crate) run_job: fn(Request) -> Pin<Box<dyn Future<Output = ()>>>,
+    pub(crate) time_sql: fn(u32) -> Vec<f64>,
+}
+
+pub(crate) static LOADED: LazyLock<ArcRwSignal<Option<EntryPoints>>> =
+    LazyLock::new(ArcRwSignal::default);
+
+#[cfg_attr(feature = "split", lazy)]
+async fn entry_points() -> EntryPoints {
+    EntryPoints {
+        labs: &LABS,
+        run_job: |request| Box::pin(crate::worker::run_job(request)),
+        time_sql: crate::bench::time_sql,
+    }
+}
+
+/// Loads the labs. JavaScript must await this before it calls any other export.
+#[wasm_bindgen]
+pub async fn load_labs() {
+    LOADED.set(Some(entry_points().await));
+}
+
+pub(crate) fn loaded() -> EntryPoints {
+    LOADED.get_untracked().expect("`load_labs` has completed")
+}
+
+pub(crate) fn engines() -> Registry {
+    loaded().labs.engines
+}

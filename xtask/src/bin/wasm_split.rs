@@ -1,0 +1,71 @@
+//! Runs Leptos's upstream splitter on the page's module and replaces the files that Trunk staged.
+//!
+//! Splitting must happen between the linker and wasm-bindgen, where Trunk has no hook.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, anyhow, bail};
+use clap::Parser;
+use wasm_split_cli_support::{Options, transform};
+use xtask::shell::{self, command, replace_once, run, target_dir};
+
+#[derive(Parser)]
+struct Args {
+    /// The linker's output, with relocations.
+    input: PathBuf,
+    /// Trunk's staging directory.
+    dist: PathBuf,
+}
+
+fn main() -> Result<()> {
+    let Args { input, dist } = Args::parse();
+    let staged = shell::files(&dist)?;
+    // The stem contains Trunk's content hash.
+    let stem = staged.iter().find_map(|file| file.file_name()?.to_str()?.strip_suffix("_bg.wasm"));
+    let stem = stem.context("Trunk staged no wasm module")?;
+    let [bindings, loader, main, labs] =
+        [".js", "_loader.js", "_bg.wasm", "_labs.wasm"].map(|suffix| format!("./{stem}{suffix}"));
+
+    let work_dir = target_dir().join("xtask/split");
+    shell::recreate_dir(&work_dir)?;
+    let (input, unbound_main) = (fs::read(input)?, work_dir.join("main.wasm"));
+    let mut options = Options::new(&input);
+    options.output_dir = &work_dir;
+    options.main_out_path = &unbound_main;
+    options.main_module = &bindings;
+    options.link_name = &loader;
+    let chunks = transform(options).map_err(|error| anyhow!("{error:#}"))?.split_modules;
+    let [chunk] = &chunks[..] else { bail!("expected one lazy chunk, found {chunks:?}") };
+
+    let mut bindgen = command("wasm-bindgen");
+    bindgen.args([
+        "--target=web",
+        "--no-typescript",
+        "--no-demangle",
+        "--keep-lld-exports",
+        "--out-name",
+        stem,
+    ]);
+    run(bindgen.arg("--out-dir").arg(&dist).arg(&unbound_main))?;
+    optimize(&dist.join(&main), &dist.join(&main))?;
+    optimize(chunk, &dist.join(&labs))?;
+
+    // Use the bytes that static/load.mjs downloaded with a progress bar. Workers fetch their own.
+    let chunk_name = chunk.file_name().unwrap_or_default().display();
+    let script = replace_once(
+        &shell::read(&work_dir.join(&loader))?,
+        &format!(r#"fetch(new URL("./{chunk_name}", import.meta.url))"#),
+        &format!(
+            r#"Promise.resolve(globalThis.shardlabLabsBytes ?? fetch(new URL("{labs}", import.meta.url)).then((response) => response.arrayBuffer()))"#
+        ),
+    )?;
+    shell::write(
+        &dist.join(loader),
+        replace_once(&script, "instantiateStreaming(src", "instantiate(await src")?,
+    )
+}
+
+fn optimize(input: &Path, output: &Path) -> Result<()> {
+    run(command("wasm-opt").arg("-Oz").arg(input).arg("-o").arg(output))
+}
