@@ -63,6 +63,7 @@ const MAIN_FLOWS: &[Flow] = &[
 const OTHER_FLOWS: &[Flow] = &[
     ("the page starts each time", host::starts_each_time),
     ("an engine that does not come is told in words", shell::tells_when_its_engine_stays_away),
+    ("the start page runs without the labs file", shell::start_page_runs_without_the_labs_file),
     ("links of the static start page work while loading", shell::links_work_while_loading),
     ("gallery cards work without previews", gallery::cards_work_without_previews),
     ("themes of the gallery are gone to, and the judge is found", gallery::themes_lead_on),

@@ -66,3 +66,18 @@ pub(super) fn tells_when_its_engine_stays_away(visit: &mut Visit<'_>) -> Result<
     let words = visit.window.text(&button)?;
     ensure(words == "Try again", format!("the way on is {words:?}"))
 }
+
+pub(super) fn start_page_runs_without_the_labs_file(visit: &mut Visit<'_>) -> Result<(), String> {
+    visit.open_bad("gone", "_labs.wasm", "")?;
+    if visit.window.run("return !document.querySelector('link[data-labs]')", &[])? == true {
+        visit.remarks.push("skipped: this build is not split".to_owned());
+        return Ok(());
+    }
+    visit.window.click("[data-role=hero-add]")?;
+    visit
+        .window
+        .wait_until("document.querySelectorAll('.hero [data-role=storage]').length === 5")?;
+    visit.window.click(".hero-asked a[href^='#gallery']")?;
+    visit.is_said("could not be loaded")?;
+    visit.window.find(".shell-load button").map(drop)
+}

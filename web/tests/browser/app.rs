@@ -111,6 +111,7 @@ async fn focus_survives_playback() {
         (RING, "[data-role=storage][data-node=n1]"),
         (RING, "[data-role=node-panel] [data-role=crash]"),
         (RAFT, "[data-role=replica][data-node=n1]"),
+        (RAFT, "dfn.term"),
         (SHARDS, "[data-shard=s0]"),
         (COMMIT, "[data-role=bank-node]"),
     ] {

@@ -5,6 +5,7 @@
 #![cfg(target_arch = "wasm32")]
 
 mod app;
+mod executor;
 mod labs;
 mod package;
 mod page;

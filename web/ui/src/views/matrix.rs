@@ -3,6 +3,7 @@
 use leptos::prelude::*;
 
 use super::chart::Tables;
+use crate::widgets::focus::focusable;
 use shardlab_layout::matrix::Matrix;
 use shardlab_layout::unit;
 
@@ -40,7 +41,7 @@ fn table(title: &str, matrix: &Matrix) -> impl IntoView + use<> {
     let rest = (matrix.rest > 0)
         .then(|| view! { <p class="quiet">{format!("{} keys more went between others.", unit::grouped(u64::from(matrix.rest)))}</p> });
     let table = view! {
-        <div class="compare-scroll" tabindex="0" role="group" aria-label=title.to_owned()><table class="matrix" data-role="moves">
+        <div class="compare-scroll" use:focusable role="group" aria-label=title.to_owned()><table class="matrix" data-role="moves">
             <caption>{title.to_owned()}</caption>
             <thead><tr><td></td>{heads.collect_view()}</tr></thead>
             <tbody>{matrix.givers.iter().zip(&matrix.rows).map(row).collect_view()}</tbody>

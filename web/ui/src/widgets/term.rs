@@ -2,6 +2,8 @@
 
 use leptos::prelude::*;
 
+use super::focus::focusable;
+
 /// A term with its explanation, on hover and on focus.
 #[component]
 pub fn Term(
@@ -13,5 +15,5 @@ pub fn Term(
     means: String,
 ) -> impl IntoView {
     let label = format!("{word}: {means}");
-    view! { <dfn class="term" tabindex="0" title=means aria-label=label>{word}</dfn> }
+    view! { <dfn class="term" use:focusable title=means aria-label=label>{word}</dfn> }
 }

@@ -9,6 +9,7 @@ use super::Look;
 use shardlab_layout::history::{BAR, Bar, Picture, Place, RADIUS, Story, cut, lay};
 use shardlab_layout::point::short;
 use shardlab_layout::timeline::ticks;
+use shardlab_ui::widgets::focus::focusable;
 use shardlab_ui::widgets::measure::size_of;
 
 /// Room for names on the left, and for the axis above.
@@ -121,7 +122,7 @@ fn mark(look: Look, place: &Place, bar: &Bar) -> impl IntoView + use<> {
     };
     let (one, two) = (bar.clone(), bar.clone());
     view! {
-        <g class=class tabindex="0" role="button" aria-label=sentence.clone() data-role="operation"
+        <g class=class use:focusable role="button" aria-label=sentence.clone() data-role="operation"
             on:focus=move |_| look.bar.set(Some(one.clone()))
             on:click=move |_| look.bar.set(Some(two.clone()))
             on:keydown=walk
