@@ -166,8 +166,10 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
     let found = found.map(|(mut body, file)| {
         if fault == Some(Fault::Other) {
             body = String::from_utf8_lossy(&body).replace("__wbg_", "__old_").into_bytes();
-        } else if renewed && (file.ends_with("index.html") || file.ends_with("offline.js")) {
-            body = other_build(&body, dist);
+        } else if renewed {
+            // Scripts and the import section at the start of a wasm file also name hashed files.
+            let head = ..body.len().min(1 << 20);
+            body.splice(head, other_build(&body[head], dist));
         }
         (body, file)
     });
