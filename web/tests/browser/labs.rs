@@ -33,7 +33,8 @@ macro_rules! cases {
             }
 
             #[wasm_bindgen_test]
-            fn trace_hash_matches_native() {
+            async fn trace_hash_matches_native() {
+                shardlab_web::labs::load_labs().await;
                 assert_eq!(trace_hash(CASE.scenario()), CASE.native_hash());
             }
         })*
