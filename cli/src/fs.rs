@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 /// A file or directory could not be used.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum FileError {
     #[error("cannot read {path}")]
     Read { path: PathBuf, source: io::Error },

@@ -14,6 +14,6 @@ pub mod sqlite;
 pub mod vector;
 pub mod webdriver;
 
-/// A run makes and frees millions of small things all over a large heap, and much of its time goes to waiting for memory.
+/// Simulations make millions of small allocations, so the allocator strongly affects run time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

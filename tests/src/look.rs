@@ -1,4 +1,4 @@
-//! `cargo xtask look`: pictures of the page in given states, for people who want to see it.
+//! `cargo xtask look`: screenshots of the page.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub struct Look {
     settle: u64,
 }
 
-/// Takes the pictures and prints where they are, and what the page wrote to its console.
+/// Takes screenshots and prints their paths and the console output.
 pub fn look(wish: &Look) -> Result<(), String> {
     let dist = wish.dist.as_deref().ok_or("pass --dist, or use `cargo xtask look`")?;
     if !dist.join("index.html").is_file() {
@@ -53,7 +53,7 @@ pub fn look(wish: &Look) -> Result<(), String> {
             for theme in &wish.theme {
                 let name = format!("{}-{width}-{theme}", name(number, state));
                 dress(&window, *width, theme)?;
-                // A change behind `#` alone would not load the page anew.
+                // A fragment change alone does not reload.
                 window.visit("about:blank")?;
                 window.visit(&format!("{}{state}", site.address()))?;
                 started(&window).unwrap_or_else(|error| eprintln!("{name}: {error}"));
@@ -78,7 +78,6 @@ pub fn look(wish: &Look) -> Result<(), String> {
     Ok(())
 }
 
-/// Waits until the application has started inside the page.
 fn started(window: &Window) -> Result<(), String> {
     window.wait_until("document.readyState === 'complete' && window.wasmBindings")
 }

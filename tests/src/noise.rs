@@ -1,8 +1,7 @@
-//! Texts that nobody would write: what a parser must survive.
+//! Fuzz input for the scenario and link parsers.
 
 use shardlab::base::Rng;
 
-/// Pieces from which nonsense is made that looks almost like a scenario.
 const PIECES: [&str; 64] = [
     "title",
     "summary",
@@ -70,7 +69,7 @@ const PIECES: [&str; 64] = [
     "\u{0}",
 ];
 
-/// A stream of texts, the same for the same seed: damaged examples, loose words, loose letters.
+/// Deterministic generator of mutated examples, random tokens and random characters.
 #[derive(Debug)]
 pub struct Noise<'a> {
     examples: &'a [String],
@@ -78,13 +77,11 @@ pub struct Noise<'a> {
 }
 
 impl<'a> Noise<'a> {
-    /// A stream that damages these examples.
     #[must_use]
     pub fn new(examples: &'a [String], seed: u64) -> Self {
         Self { examples, rng: Rng::derive(seed, 0) }
     }
 
-    /// The next text.
     pub fn text(&mut self) -> String {
         match self.rng.below(8) {
             0 => self.letters(),
@@ -93,7 +90,6 @@ impl<'a> Noise<'a> {
         }
     }
 
-    /// The next run of bytes that were meant to be letters of a link.
     pub fn link(&mut self, sound: &str) -> String {
         let mut letters: Vec<char> = sound.chars().collect();
         for _ in 0..=self.rng.below(4) {
@@ -108,7 +104,6 @@ impl<'a> Noise<'a> {
         letters.into_iter().collect()
     }
 
-    /// A place in a list of so many things.
     pub fn place(&mut self, count: usize) -> usize {
         usize::try_from(self.rng.below(count.max(1) as u64)).unwrap_or_default()
     }
@@ -138,7 +133,7 @@ impl<'a> Noise<'a> {
         text
     }
 
-    /// An example from which lines are lost, doubled and exchanged, and some words changed.
+    /// Deletes, duplicates, swaps and mutates lines of a random example.
     fn damaged(&mut self) -> String {
         let place = self.place(self.examples.len());
         let Some(example) = self.examples.get(place) else { return self.words() };

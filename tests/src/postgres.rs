@@ -1,4 +1,4 @@
-//! A PostgreSQL server to compare with, where this machine has one.
+//! A local PostgreSQL server for differential tests.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use crate::place;
 
-/// A server of our own, in a folder of its own.
+/// A server in a temporary directory, stopped on drop.
 #[derive(Debug)]
 pub struct Server {
     folder: PathBuf,
     process: Child,
 }
 
-/// A command of the server's; as root it runs as the user that the server's package brings.
+/// Locates a PostgreSQL binary. Under root, it runs as `postgres`.
 fn command(name: &str) -> Command {
     let folders =
         ["/usr/lib/postgresql/15/bin", "/usr/lib/postgresql/16/bin", "/usr/lib/postgresql/17/bin"];
@@ -30,7 +30,7 @@ fn command(name: &str) -> Command {
 }
 
 impl Server {
-    /// A new server without tables, or why there is none. `name` tells servers of one process apart.
+    /// Starts an empty server. `name` must be unique within the process.
     pub fn start(name: &str) -> Result<Self, String> {
         let folder = std::env::temp_dir().join(format!("shardlab-{name}-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&folder);
@@ -70,7 +70,7 @@ impl Server {
         Err("it did not start within ten seconds".to_owned())
     }
 
-    /// Where its socket is: what `PGHOST` says to a client.
+    /// The socket directory, for `PGHOST`.
     #[must_use]
     pub fn folder(&self) -> &Path {
         &self.folder
@@ -79,7 +79,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Its children go with it when it is asked to stop at once.
+        // SIGQUIT is an immediate shutdown that includes the backends.
         let _ = Command::new("kill").args(["-QUIT", &self.process.id().to_string()]).status();
         let _ = self.process.wait();
         let _ = std::fs::remove_dir_all(&self.folder);
@@ -122,7 +122,7 @@ impl Client {
         client
     }
 
-    /// The number of its process at the server.
+    /// The backend process ID.
     #[must_use]
     pub fn pid(&self) -> &str {
         &self.pid
@@ -136,10 +136,10 @@ impl Client {
         writeln!(self.input, "{text}\n\\echo ~").expect("psql listens");
     }
 
-    /// What it says until it is through; false if it is not through by then.
+    /// Appends output until the statement completes. Returns false on timeout.
     ///
     /// # Panics
-    /// If `psql` has ended.
+    /// If `psql` has exited.
     #[must_use]
     pub fn hear(&self, told: &mut Vec<String>, patience: Duration) -> bool {
         loop {
@@ -152,10 +152,10 @@ impl Client {
         }
     }
 
-    /// The answer to a statement that need not wait.
+    /// Runs a statement to completion.
     ///
     /// # Panics
-    /// If it does.
+    /// If it blocks for 20 seconds.
     pub fn ask(&mut self, text: &str) -> Vec<String> {
         let mut told = Vec::new();
         self.say(text);
@@ -163,7 +163,7 @@ impl Client {
         told
     }
 
-    /// Whether it is through, or waits for another client.
+    /// Waits until the statement completes (true) or blocks on another client (false).
     #[must_use]
     pub fn settles(&self, control: &mut Self, told: &mut Vec<String>) -> bool {
         loop {
@@ -172,7 +172,7 @@ impl Client {
             }
             let blocked = format!("select cardinality(pg_blocking_pids({}));", self.pid);
             if control.ask(&blocked).concat() != "0" {
-                // It may have been let go meanwhile.
+                // The lock may have been released since the check.
                 return self.hear(told, Duration::from_millis(1));
             }
         }
@@ -186,7 +186,7 @@ impl Drop for Client {
     }
 }
 
-/// What a server said: rows of the form `1=2` in order, or a word for its refusal.
+/// Reduces output to sorted `key=value` rows or a short error name.
 #[must_use]
 pub fn heard(told: &[String]) -> String {
     let error = told.iter().find(|line| line.starts_with("ERROR"));

@@ -1,4 +1,4 @@
-//! A small web server for one folder, under a path of its own, as any static host would serve it.
+//! A static file server with fault injection.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::File;
@@ -16,7 +16,7 @@ use flate2::write::GzEncoder;
 
 use crate::place;
 
-/// The page must work in any folder of any host; this is the folder we try it in.
+/// Not the root, because the page must work under any base path.
 const FOLDER: &str = "/some/folder/";
 
 /// Serves the page with an injected fault: under `/bad/cut/wasm/`, files ending in `wasm` are truncated.
@@ -24,14 +24,13 @@ pub const BAD: &str = "/bad/";
 
 /// A page of the same host that is always there and always empty.
 pub const BLANK: &str = "/blank";
-/// Who asks for these turns the host off and on again; off, it hangs up on everybody who wants a file.
+/// After a request for this path, the server drops requests for files.
 pub const OFF: &str = "/off";
-/// See [`OFF`].
+/// Restores normal service.
 pub const ON: &str = "/on";
-/// Who asks for it finds another build of the page from now on, until [`ON`].
+/// Simulates a new build until `GO_ONLINE` is requested.
 pub const RENEW: &str = "/renew";
 
-/// How the host is at the moment.
 #[derive(Debug, Default)]
 struct State {
     stop: AtomicBool,
@@ -132,7 +131,7 @@ impl Site {
 impl Drop for Site {
     fn drop(&mut self) {
         self.state.stop.store(true, Ordering::Relaxed);
-        // One more visit wakes the thread, so that it sees the flag.
+        // Unblock `accept` so that the thread sees the flag.
         drop(TcpStream::connect(self.address));
         if let Some(thread) = self.thread.take() {
             drop(thread.join());
@@ -140,7 +139,7 @@ impl Drop for Site {
     }
 }
 
-/// A visitor that hangs up early is no error of ours: every failure just ends the answer.
+/// I/O errors are ignored, since clients may disconnect early.
 fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
     drop(stream.set_read_timeout(Some(Duration::from_secs(60))));
     let Ok(copy) = stream.try_clone() else { return };
@@ -174,7 +173,6 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
         (body, file)
     });
     let (status, kind, mut body) = match &found {
-        // A page without anything, for a visitor who first clears what an earlier one left behind.
         _ if [BLANK, OFF, ON, RENEW, "/favicon.ico"].contains(&path) => {
             ("200 OK", "text/html; charset=utf-8", b"<!doctype html>".as_slice())
         }
@@ -207,27 +205,23 @@ fn answer(mut stream: TcpStream, dist: &Path, state: &State) {
     drop(begun.and_then(|()| stream.write_all(other)));
 }
 
-/// What may be wrong with a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
-    /// It is not there.
     Gone,
-    /// It ends in the middle, and its length says the same.
+    /// Half the body, with a matching `Content-Length`.
     Cut,
     /// The connection closes in the middle of the body.
     Dropped,
-    /// It comes late.
     Late,
-    /// Half of it comes, and the rest late.
+    /// The second half of the body is delayed.
     Stalled,
     /// The bindings are from another build, whose imports have other names.
     Other,
 }
 
-/// How late.
 const LATE: Duration = Duration::from_secs(9);
 
-/// The file behind a path of the site, and what is wrong with it; nothing for a path that leaves the folder.
+/// Resolves a URL path to a file and its injected fault. Rejects path traversal.
 fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
     let path = path.split(['?', '#']).next()?;
     let (path, wrong) = match path.strip_prefix(BAD) {
@@ -255,8 +249,7 @@ fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
     Some((if file.is_dir() { file.join("index.html") } else { file }, wrong))
 }
 
-/// The same bytes as those of another build: every name of a build and every hash in the name of a file is turned
-/// around. Turned around again, they are the old ones.
+/// Simulates another build by reversing every build ID and file hash. This is its own inverse.
 fn other_build(bytes: &[u8], dist: &Path) -> Vec<u8> {
     let is_hash = |word: &&str| word.len() == 16 && word.bytes().all(|it| it.is_ascii_hexdigit());
     let offline = std::fs::read_to_string(dist.join("offline.js")).unwrap_or_default();

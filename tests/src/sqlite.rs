@@ -1,4 +1,4 @@
-//! SQLite as the oracle, through Python's own module: the same statements, and what it says to them.
+//! SQLite as a test oracle, through Python's `sqlite3` module.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use shardlab::sql::Value;
 use shardlab::sql::value::Row;
 
-/// One statement a line; the answer is a line too, with signs that no text has between rows and values.
+/// One statement and one response per line. ASCII separators delimit rows and values.
 const SCRIPT: &str = r#"
 import sqlite3, sys
 base = sqlite3.connect(":memory:")
@@ -31,11 +31,10 @@ pub struct Oracle {
     says: BufReader<ChildStdout>,
 }
 
-/// Rows as texts, or why there are none.
 pub type Said = Result<Vec<String>, String>;
 
 impl Oracle {
-    /// SQLite without tables; none if this machine has no Python with it, or an old one.
+    /// Opens an empty database. Returns `None` without Python or SQLite 3.39.
     #[must_use]
     pub fn new() -> Option<Self> {
         let mut command = Command::new("python3");
@@ -54,7 +53,6 @@ impl Oracle {
         version.is_ok().then_some(oracle)
     }
 
-    /// What it says to a statement.
     pub fn ask(&mut self, sql: &str) -> Said {
         let mut line = String::new();
         let asked = writeln!(self.asks, "{}", sql.replace('\n', " "));
@@ -69,19 +67,18 @@ impl Oracle {
 
 impl Drop for Oracle {
     fn drop(&mut self) {
-        // It ends by itself when nobody asks any more; if not, it is of no use either.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// Our rows in the same form.
+/// Formats rows the way the oracle does.
 #[must_use]
 pub fn said(rows: &[Row]) -> Vec<String> {
     let said = |value: &Value| match value {
         Value::Null => "N".to_owned(),
         Value::Boolean(truth) => format!("{}.000000", i64::from(*truth)),
-        // Of 9 and 9.0 a UNION gives one, and does not say which.
+        // UNION may keep either 9 or 9.0, so both format alike.
         Value::Integer(number) => format!("{number}.000000"),
         // Likewise of 0.0 and -0.0.
         Value::Real(number) => format!("{:.6}", number + 0.0),

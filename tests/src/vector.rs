@@ -1,4 +1,4 @@
-//! Where the core is asked: in this process, or compiled to wasm in a browser.
+//! Calls the oracle crate, natively or as wasm in a browser.
 
 use std::path::{Path, PathBuf};
 
@@ -9,21 +9,13 @@ use crate::place;
 use crate::site::Site;
 use crate::webdriver::{Engine, Window};
 
-/// The core, ready to be asked.
 #[derive(Debug)]
 pub enum Asked {
-    /// In this process.
     Native,
-    /// In a page of a browser.
-    Browser {
-        /// The window, with the oracle in it.
-        window: Box<Window>,
-        /// What serves the page.
-        site: Site,
-    },
+    Browser { window: Box<Window>, site: Site },
 }
 
-/// Questions that go into the page at once.
+/// Requests per WebDriver call.
 const BATCH: usize = 500;
 
 impl Asked {
@@ -52,7 +44,6 @@ impl Asked {
         Ok(failures)
     }
 
-    /// The answers to some questions, in their order.
     pub fn ask(&mut self, questions: &[String]) -> Result<Vec<String>, String> {
         match self {
             Self::Native => Ok(questions.iter().map(|question| oracle::answer(question)).collect()),
@@ -70,12 +61,12 @@ impl Asked {
         }
     }
 
-    /// What the judge says of a history of some kind; its answer is a JSON object.
+    /// Returns the checker's verdict as JSON.
     pub fn judge(&mut self, kind: &str, bytes: &[u8], budget: u64) -> Result<String, String> {
         match self {
             Self::Native => Ok(oracle::judge(kind, bytes, budget)),
             Self::Browser { window, .. } => {
-                // Bytes travel as letters of one byte each, so that what is no text stays what it is.
+                // Encode as Latin-1 so that invalid UTF-8 survives.
                 let letters: String = bytes.iter().map(|byte| char::from(*byte)).collect();
                 let script = "
                     const bytes = Uint8Array.from(arguments[1], letter => letter.charCodeAt(0));

@@ -1,10 +1,10 @@
-//! What others test of Raft is tested here: every id of the list names tests of ours that exist.
+//! Checks `golden/table/raft.txt`, which maps cases from other Raft test suites to our tests.
 
 use std::collections::BTreeSet;
 
 use harness::place;
 
-/// The ids of what others test of a Raft, by chapter and count.
+/// The ID prefix and number of cases in each category.
 const CHAPTERS: [(&str, u32); 11] = [
     ("EL", 8),
     ("PV", 4),
@@ -19,10 +19,10 @@ const CHAPTERS: [(&str, u32); 11] = [
     ("KV", 6),
 ];
 
-/// Words in the stead of tests where something does not apply; a reason follows.
+/// Prefix of a row that gives a reason instead of test names.
 const NOT: &str = "does not apply: ";
 
-/// The rows of the table: id, and what is said of it.
+/// Each case ID with its test names or exemption.
 fn rows() -> Vec<(String, String)> {
     let table = place::read(&place::root().join("tests/golden/table/raft.txt")).expect("the table");
     let row = |line: &str| {
@@ -32,7 +32,6 @@ fn rows() -> Vec<(String, String)> {
     table.lines().skip(1).map(row).collect()
 }
 
-/// The names of all tests of the engine and of the suites.
 fn tests() -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for folder in ["core", "tests/tests"] {

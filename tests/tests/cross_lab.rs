@@ -35,7 +35,8 @@ fn quorum_views_of_a_ring_are_empty() {
     assert_eq!((notable(ring.site(0)), hints(ring.site(0)).len()), (None, 0));
 }
 
-/// Before a snapshot has arrived, several more are due. The group needs the new replica when the next one falls.
+/// The leader compacts several times during one snapshot transfer. The wiped replica must catch up
+/// before the next crash.
 #[test]
 fn a_wiped_replica_catches_up_while_writes_go_on() {
     for store in ["raft 3 nodes", "shards 3 machines, 1 group, 1 shard"] {

@@ -14,13 +14,12 @@ fn inputs() -> u64 {
     scale::count(10_000, 1_000_000)
 }
 
-/// The gallery, as examples to damage.
 fn examples() -> Vec<String> {
     let files = place::files(&place::root().join("static/scenarios"));
     files.iter().filter_map(|file| place::read(file).ok()).collect()
 }
 
-/// Tries something on all cores; each has a stream of noise of its own.
+/// Divides `count` attempts among all cores, each with its own random stream.
 fn everywhere(count: u64, attempt: impl Fn(&mut Noise<'_>) + Sync) {
     let examples = examples();
     let cores = thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
@@ -57,11 +56,11 @@ fn the_parser_survives_and_print_is_its_inverse() {
             assert_eq!(said(&again), said(&scenario), "printing changes {text:?}");
         }
     });
-    // The sometimes-twin: enough of the noise is a scenario after all.
+    // Coverage: enough inputs must be valid scenarios.
     assert!(understood.into_inner() > inputs() / 20);
 }
 
-/// What a scenario says, without the places where it says it.
+/// The scenario without source positions.
 fn said(scenario: &scenario::Scenario) -> String {
     let statements: Vec<_> = scenario.statements.iter().map(|it| (&it.when, &it.what)).collect();
     let expected = scenario.expectations.iter().map(|it| (it.negated, it.mood, &it.claim));
@@ -80,7 +79,7 @@ fn the_link_decoder_survives_damage() {
     let sound: Vec<String> = examples().iter().map(|text| link_of(text)).collect();
     everywhere(inputs() * 4 / 10, |noise| {
         let text = &sound[noise.place(sound.len())];
-        // Whatever comes out is a text or an error; it must only come out.
+        // Any result is acceptable except a panic or a hang.
         drop(text_of(&noise.link(text)));
     });
 }

@@ -136,7 +136,7 @@ fn every_card_says_its_question_and_its_answer() {
     }
 }
 
-/// The same run in small pieces, with a look back between.
+/// The trace hash after computing in small slices and seeking back and forth.
 fn by_ways(text: &str) -> u64 {
     let mut session = Session::open(LABS, text);
     while !session.compute(777) {}
@@ -149,7 +149,6 @@ fn by_ways(text: &str) -> u64 {
     session.hash()
 }
 
-/// The text as the engine prints it.
 fn printed(text: &str) -> String {
     let (scenario, problems) = scenario::parse(LABS, text);
     assert!(problems.is_empty(), "{problems:?}");
@@ -161,7 +160,7 @@ fn pieces_seeking_printing_and_the_order_of_statements_change_no_trace() {
     let mut differing = Vec::new();
     for (name, text) in gallery().iter().step_by(scale::step(25, 1)) {
         let known = hash(text);
-        // All at once; one by one only where that gives another trace.
+        // Combine the transformations, and only try them separately to diagnose a mismatch.
         if by_ways(&turned(&printed(text))) == known {
             continue;
         }
@@ -176,7 +175,7 @@ fn pieces_seeking_printing_and_the_order_of_statements_change_no_trace() {
     assert!(differing.is_empty(), "another trace by\n{}", differing.join("\n"));
 }
 
-/// The text with its statements at a time in the opposite order; what shares a time stays together.
+/// Reorders the `at` statements, keeping each with its continuation and `after` lines.
 fn turned(text: &str) -> String {
     let mut blocks: Vec<String> = Vec::new();
     for line in text.lines() {
@@ -195,7 +194,7 @@ fn turned(text: &str) -> String {
     let places: Vec<usize> =
         (0..blocks.len()).filter(|at| moment(&blocks[*at]).is_some()).collect();
     let mut timed: Vec<String> = places.iter().map(|at| blocks[*at].clone()).collect();
-    // A stable sort by the spelled moment, backwards: equal moments keep their order.
+    // The sort is stable, so statements with the same timestamp keep their order.
     timed.sort_by_key(|block| Reverse(moment(block)));
     for (place, block) in places.into_iter().zip(timed) {
         blocks[place] = block;

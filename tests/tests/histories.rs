@@ -1,4 +1,4 @@
-//! Histories get their known verdicts.
+//! Runs the linearizability checker on histories with known verdicts.
 
 use harness::check::Known;
 use harness::vector::Asked;

@@ -7,10 +7,9 @@ use harness::place;
 use harness::postgres::Server;
 use shardlab_testkit::report_skipped;
 
-/// Ends the answer to a statement.
 const END: &str = "~~";
 
-/// The statements of a file without the answers between them, and the comments at its beginning.
+/// Splits a fixture into its header comment and statements, dropping the recorded results.
 fn statements(text: &str) -> (String, Vec<String>) {
     let head: Vec<&str> = text.lines().take_while(|line| line.starts_with("--")).collect();
     let plain: Vec<&str> = text.lines().filter(|line| !line.starts_with("--")).collect();
@@ -19,7 +18,7 @@ fn statements(text: &str) -> (String, Vec<String>) {
     (head.join("\n"), parts.filter(|part| !part.is_empty()).collect())
 }
 
-/// What a server says to each statement, in a database without tables.
+/// Runs the statements in an empty schema and returns the output lines of each.
 fn said(server: &Server, statements: &[String]) -> Vec<Vec<String>> {
     let mut psql = Command::new("psql");
     psql.args([
@@ -34,7 +33,7 @@ fn said(server: &Server, statements: &[String]) -> Vec<Vec<String>> {
         text += &format!("{statement};\n\\if :ERROR\n\\echo !\n\\endif\n\\echo {END}\n");
     }
     let mut input = process.stdin.take().expect("its input");
-    // It writes while it reads, so somebody else must feed it.
+    // Write from another thread, or psql could deadlock on a full output pipe.
     let feeds = std::thread::spawn(move || input.write_all(text.as_bytes()));
     let output = process.wait_with_output().expect("psql ends");
     feeds.join().expect("the thread ends").expect("psql listens");

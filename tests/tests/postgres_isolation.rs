@@ -11,7 +11,6 @@ use shardlab::isolation::{
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 
-/// The rows at the start.
 const ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
 
 fn condition(filter: Filter) -> String {
@@ -90,30 +89,29 @@ fn random(rng: &mut Rng) -> Statement {
     }
 }
 
-/// What became of a play.
 #[derive(Debug, PartialEq, Eq)]
 enum End {
-    /// Both did the same to the end.
     Same,
-    /// Somebody waited for whom waited for it: who fails is a matter of time.
+    /// The choice of deadlock victim depends on timing.
     Deadlock,
-    /// Two went on at once: who is first is a matter of time.
+    /// Several sessions were unblocked at once, so their order depends on timing.
     Race,
-    /// One of them refused a serializable transaction, and the other one did not, or another.
-    Refused { ours: bool },
+    /// Only one engine reported a serialization failure at this step.
+    Refused {
+        ours: bool,
+    },
 }
 
-/// What a session asks before it ends its transaction.
 #[derive(Clone, Copy, Debug)]
 enum Asked {
     Statement(Statement),
     Point(Point),
 }
 
-/// What a transaction was asked, each with our answer unless it failed.
+/// A transaction's operations with our results; `None` for a failed operation.
 type Script = Vec<(Asked, Option<Answer>)>;
 
-/// True if the transactions get the same answers, and leave these rows, one after the other in some order.
+/// Whether some serial order reproduces the transactions' results and the final rows.
 fn has_order(engine: &Engine, left: &[Script], rows: &[(i64, i64)]) -> bool {
     if left.is_empty() {
         return engine.rows() == rows;
@@ -139,11 +137,11 @@ struct Play<'c> {
     all: Vec<TransactionId>,
     waiting: Vec<bool>,
     told: Vec<String>,
-    /// Once this is not `Same`, our engine plays on alone.
+    /// Once this is not `Same`, only our engine continues.
     end: End,
     scripts: Vec<Script>,
     committed: Vec<Script>,
-    /// Our engine has refused somebody for what others did.
+    /// Whether our engine aborted a transaction because of a conflict.
     refused: bool,
 }
 
@@ -163,7 +161,7 @@ impl Play<'_> {
         panic!("{level:?}: ours beside theirs\n{}", self.told.join("\n"));
     }
 
-    /// Notes what our engine has answered, and compares it with the server's answer.
+    /// Records our result and compares it with PostgreSQL's.
     fn answered(&mut self, at: usize, ours: &Step, level: Level) {
         self.waiting[at] = matches!(ours, Step::Waits(_));
         match (ours, self.scripts[at].last_mut()) {
@@ -182,7 +180,7 @@ impl Play<'_> {
         }
     }
 
-    /// One step, and all that go on by it.
+    /// Compares one statement and every statement that it unblocks.
     fn step(&mut self, at: usize, text: &str, ours: &Step, level: Level) {
         self.told.push(format!("{} {text}", at + 1));
         if self.end == End::Same {
@@ -201,7 +199,7 @@ impl Play<'_> {
     }
 }
 
-/// How a play ended, and whether our engine has refused somebody in it.
+/// Returns the outcome, and whether our engine aborted a transaction because of a conflict.
 fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> (End, bool) {
     let mut rng = Rng::derive(seed, 15);
     let (level, begin) = [
@@ -282,7 +280,7 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> (End, bool) 
         let ours = word(&Step::Done(Answer::Rows(ours.into())));
         assert_eq!(ours, rows, "{}", told.join("\n"));
     } else {
-        // Somebody may still wait: all of it is undone.
+        // Sessions may still be blocked, so cancel before rolling back.
         for client in clients.iter() {
             control.ask(&format!("select pg_cancel_backend({});", client.pid()));
         }

@@ -9,7 +9,7 @@ use shardlab_testkit_sql::random::Question;
 use shardlab_testkit_sql::typed::{SHARDINGS, Statements, TABLES};
 use shardlab_testkit_sql::{cluster, reply};
 
-/// Rows in one form. Of 1.0 and 1.00 a DISTINCT keeps one, and does not say which.
+/// Sorts unordered rows and strips trailing zeros, because DISTINCT may keep either 1.0 or 1.00.
 fn plain(rows: &[String], is_ordered: bool) -> Vec<String> {
     let cell = |it: &str| {
         if it.contains('.') { it.trim_end_matches('0').trim_end_matches('.') } else { it }
@@ -41,7 +41,7 @@ fn theirs(client: &mut Client, sql: &str) -> Vec<String> {
     if rows.iter().any(|it| it.contains("duplicate key")) { vec!["taken".into()] } else { rows }
 }
 
-/// Gives all tables new shard keys, often the same one, and the session new options. Says how.
+/// Randomizes the planner options and shard keys, favouring colocation. Returns the SQL it ran.
 fn reshard(cluster: &mut Cluster, made: &mut Statements) -> String {
     let (join, rewrites) = (made.one(&JoinStrategy::ALL).0, made.one(&["on", "off"]));
     let mut text = format!(

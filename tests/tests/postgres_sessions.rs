@@ -12,7 +12,7 @@ use shardlab_testkit_sql::concurrent::{
     ALL, ALL_CHILDREN, CHILDREN, RULES, TABLE, linked, statement, with_global_indexes,
 };
 
-/// What our engine said, in the words of [`heard`].
+/// Formats our reply the way the harness normalizes psql output.
 fn said(reply: &Result<Reply, Problem>) -> String {
     match reply {
         Ok(reply) => {
@@ -38,18 +38,15 @@ fn said(reply: &Result<Reply, Problem>) -> String {
     }
 }
 
-/// What became of a play.
 #[derive(Debug, PartialEq, Eq)]
 enum End {
-    /// Both did the same to the end.
     Same,
-    /// Somebody waited for whom waited for it: who fails is a matter of time.
+    /// The choice of deadlock victim depends on timing.
     Deadlock,
-    /// Two went on at once: who is first is a matter of time.
+    /// Several sessions were unblocked at once, so their order depends on timing.
     Race,
-    /// One of them refused a serializable transaction, and the other one did not, or another.
+    /// Only one engine reported a serialization failure at this step.
     Refused,
-    /// They differ.
     Differs,
 }
 
@@ -77,7 +74,7 @@ impl Play<'_> {
         }
     }
 
-    /// One statement, and all that go on by it.
+    /// Compares one statement and every statement that it unblocks.
     fn step(&mut self, at: usize, text: &str) -> Option<End> {
         self.told.push(format!("{} {text}", at + 1));
         let parsed =
@@ -126,7 +123,7 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64, is_linked: bool
         let text = match left[at] {
             0 if rng.chance(150_000) => String::from("rollback"),
             0 => String::from("commit"),
-            // Some statements stand alone.
+            // Leave some statements in autocommit mode.
             _ if !open[at] && rng.chance(700_000) => {
                 open[at] = true;
                 format!("begin isolation level {level}")
@@ -152,7 +149,7 @@ fn play(clients: &mut [Client], control: &mut Client, seed: u64, is_linked: bool
         }
         return (End::Same, told.join("\n"));
     }
-    // Somebody may still wait: all of it is undone.
+    // Sessions may still be blocked, so cancel before rolling back.
     for client in clients.iter() {
         control.ask(&format!("select pg_cancel_backend({});", client.pid()));
     }

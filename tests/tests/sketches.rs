@@ -1,4 +1,4 @@
-//! The errors of the sketches beside what their papers promise, as a table that may not drift.
+//! Compares the sketches' measured errors with their theoretical bounds, and snapshots the table.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,11 +9,10 @@ use shardlab::base::sketch::{CountMin, HyperLogLog, SpaceSaving};
 use shardlab::client::Verb;
 use shardlab::client::workload::{Choice, Keys};
 
-/// Keys in a stream, and how many different ones there can be.
 const STREAM: u64 = 1_000_000;
 const DISTINCT: u32 = 100_000;
 
-/// The stream that all counts are taken from: Zipf 1.2, from one seed.
+/// A fixed key stream with Zipf exponent 1.2.
 fn stream() -> Vec<u64> {
     let keys = Keys::new("k{n}", DISTINCT, Choice::Zipf(1_200));
     let mut rng = Rng::derive(15, 3);
@@ -34,7 +33,7 @@ fn hyperloglog(table: &mut String) {
         }
         let error = (squares / TRIALS as f64).sqrt();
         let theory = 1.04 / f64::from(1_u32 << precision).sqrt();
-        // The deviation of 60 trials is itself uncertain by one part in eleven.
+        // An estimate from 60 trials has a relative standard error of about 9%.
         assert!(error < theory * 1.3, "{error} is far from {theory}");
         let _ =
             writeln!(table, "hyperloglog p={precision:<2}  error {error:.4}  theory {theory:.4}");

@@ -10,7 +10,7 @@ use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{random, reply};
 
-/// Numbers of shards and ways to spread tables; what is asked has the same answer with all of them.
+/// Shard counts and sharding schemes, none of which may affect query results.
 fn everywhere(dialect: Dialect) -> Vec<Settings> {
     let with = |(shards, spread)| Settings { shards, spread, dialect, ..Settings::default() };
     let keyed = [1, 2, 3, 8].map(|shards| (shards, Spread::Key));

@@ -1,4 +1,4 @@
-//! Rows lie where the products put them: beside a PostgreSQL server, and the values that Citus's and Vitess's own tests expect.
+//! Checks row placement against PostgreSQL and against test vectors from Citus and Vitess.
 
 use harness::postgres::{Client, Server};
 use shardlab::base::Rng;
@@ -8,7 +8,7 @@ use shardlab::sql::value::Type;
 use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply};
 
-/// The shard on which the row of each key lands. It must be found again there.
+/// The shard that stores each key. Also asserts that a single-shard lookup finds the row.
 fn landed(product: &str, kind: &str, shards: usize, keys: &[impl std::fmt::Display]) -> Vec<usize> {
     let empty =
         cluster(shards, &format!("create table t (k {kind}) shard by hash (k) using {product}"));
@@ -82,7 +82,7 @@ fn a_server_hashes_keys_alike() {
             let partition =
                 format!("satisfies_hash_partition('by_{kind}'::regclass, {shards}, s, k)");
             assert_eq!(landed("postgres", kind, shards, &keys), theirs(&partition), "{kind}");
-            // SQL cannot call the hash of bytes.
+            // The hash function for `bytea` is not callable from SQL.
             if !hash.is_empty() {
                 let slice =
                     format!("s + 1 = width_bucket({hash}, -2147483648, 2147483648, {shards})");

@@ -11,7 +11,8 @@ use shardlab_testkit_sql::{cluster, rows};
 const TABLE: &str =
     "create table t (id int primary key, n int); insert into t values (1, 0), (2, 0), (3, 0)";
 
-/// Steps of sessions, each with its answer. `?` asks what became of a statement that waited, `!` is a refusal.
+/// Steps have the form `session statement > result`. `?` polls a blocked statement and `!` expects
+/// an error.
 const PLAYS: [&str; 7] = [
     "1 begin; 1 update t set n = 1; 1 prepare transaction 'a'; 1 SUM > 0; 2 update t set n = n + 1 > waits; 1 rollback;
     2 ? > waits; 3 commit prepared 'a'; 2 ?; 1 SUM > 6; 1 commit prepared 'a' > !",
@@ -22,7 +23,7 @@ const PLAYS: [&str; 7] = [
     1 SUM > 1",
     // The first snapshot turns out to be safe.
     "1 BEGIN; 1 SET 1; 3 BEGIN read only deferrable; 3 SUM > waits; 1 commit; 3 ? > 0; 3 set transaction read write > !; 3 commit",
-    // The read-only anomaly of Fekete, O'Neil and O'Neil: a sum of 1 fits into no order.
+    // The read-only anomaly of Fekete, O'Neil and O'Neil: no serial order gives a sum of 1.
     "1 BEGIN; 1 SUM > 0; 2 BEGIN; 2 SET 2; 2 commit; 3 BEGIN read only deferrable; 3 SUM > waits; 1 SET 1; 1 commit; 3 ? > 2;
     3 commit",
     "1 BEGIN; 1 SET 1; 3 BEGIN read only deferrable; 3 SUM > waits; 1 rollback; 3 ? > 0; 3 commit",
@@ -106,7 +107,8 @@ fn a_server_plays_them_alike() {
     }
 }
 
-/// Each of three reads the row that the next one writes. If all read 0 and commit, there is no serial order.
+/// Three transactions each read the row that the next writes. If all read 0 and commit, there is no
+/// serial order.
 #[test]
 fn a_prepared_transaction_always_commits_and_closes_no_circle() {
     let (table, mut circles) = (cluster(3, TABLE), 0);

@@ -1,4 +1,5 @@
-//! TPC-C, SmallBank and YCSB: every answer beside a PostgreSQL server where there is one, and the shares that cross shards.
+//! TPC-C, SmallBank and YCSB: consistency checks, comparison with PostgreSQL and cross-shard
+//! transaction rates.
 
 use clap::ValueEnum;
 use harness::postgres::{Client, Server};

@@ -3,8 +3,7 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-/// How long a run plays before one has seen it, in seconds, how many words one reads in a second, and how long one looks
-/// for what a caption speaks of.
+/// Parameters of a scenario's estimated viewing time.
 const PLAYED: usize = 20;
 const READ: usize = 2;
 const LOOKED: usize = 3;
@@ -42,7 +41,7 @@ fn main() -> std::io::Result<()> {
     std::fs::write(out.join("scenarios.rs"), format!("{headers}];\n"))
 }
 
-/// What a text says of itself behind a word.
+/// The rest of the first line that starts with `keyword`.
 fn field<'t>(text: &'t str, word: &str) -> &'t str {
     let mut rests = text.lines().filter_map(|line| line.strip_prefix(word));
     rests.find(|rest| rest.starts_with([' ', '\t'])).map(str::trim).unwrap_or_default()

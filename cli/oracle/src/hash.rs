@@ -1,4 +1,4 @@
-//! Vectors of hashes and of the tokens that are made of them.
+//! Test vectors for hash functions and partitioner tokens.
 
 use serde_json::{Value, json};
 use shardlab::base::hash::{
@@ -13,7 +13,7 @@ fn pair(field: &str, value: impl Into<Value>) -> (String, Value) {
     (field.to_owned(), value.into())
 }
 
-/// What a file says about a whole hash: a check value, a verification code.
+/// Per-file checks: the SMHasher verification code and the CRC16 check value.
 pub(crate) fn header(_: &Value) -> Result<Said, Malformed> {
     let mut all = Vec::new();
     for len in 0..256_u64 {
@@ -33,7 +33,7 @@ pub(crate) fn murmur3(vector: &Vector<'_>) -> Result<Said, Malformed> {
     Ok(vec![pair("h1", format!("{h1:016x}")), pair("h2", format!("{h2:016x}"))])
 }
 
-/// A token of Cassandra: of the Murmur3 partitioner, or of the random one where the file says so.
+/// A Cassandra token, from the Murmur3 partitioner unless the file indicates the random (MD5) one.
 pub(crate) fn token(header: &Value, vector: &Vector<'_>) -> Result<Said, Malformed> {
     let key = vector.input()?;
     let rule = header["rule"].as_str().unwrap_or_default().to_ascii_lowercase();

@@ -1,19 +1,18 @@
-//! A history put to the judge: bytes in, a JSON object out.
+//! Checks a history file for linearizability and reports in JSON.
 
 use serde_json::{Value, json};
 use shardlab::check::reader::{Format, Wrong};
 use shardlab::check::{Budget, History, Input, Judgement, Verdict};
 use std::rc::Rc;
 
-/// The words for what a history can be written in.
+/// Names of the supported history formats.
 pub fn kinds() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(word, _)| word)
 }
 
-/// How much work is done between two looks at the clock.
 const SLICE: u64 = 1_000_000;
 
-/// Judges a history with a budget; `clock` tells microseconds.
+/// `budget` limits the search steps; `clock` returns microseconds.
 pub(crate) fn judge(kind: &str, bytes: &[u8], budget: u64, clock: &dyn Fn() -> u64) -> Value {
     let Some((_, format)) = Format::ALL.into_iter().find(|(word, _)| *word == kind) else {
         return json!({ "problem": format!("unknown history format `{kind}`") });

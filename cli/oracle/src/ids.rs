@@ -1,4 +1,4 @@
-//! Vectors of unique ids: read into their fields, made of them again, counted on, or refused.
+//! Test vectors for unique IDs: decoding, re-encoding, monotonic increment and rejection.
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;
@@ -8,7 +8,6 @@ use shardlab::ids::{Kind, Maker, Parts, civil, decode, snowflake, ulid, uuid};
 use crate::Said;
 use crate::vector::{Malformed, Vector, bytes, hex, number};
 
-/// What the core says of an id.
 pub(crate) fn said(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let kind = vector.text("kind")?.to_ascii_lowercase();
     if refused(vector, &kind) {
@@ -42,7 +41,6 @@ pub(crate) fn said(vector: &Vector<'_>) -> Result<Said, Malformed> {
     }
 }
 
-/// True if the vector says that its text is no id.
 fn refused(vector: &Vector<'_>, kind: &str) -> bool {
     let says = |field: &str, words: &[&str]| {
         let value = vector.0[field].as_str().unwrap_or_default().to_ascii_lowercase();
@@ -63,7 +61,7 @@ fn refusal(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let field =
         ["ulid", "uuid", "id", "text", "input"].into_iter().find(|it| vector.0.get(*it).is_some());
     let field = field.ok_or(Malformed::MissingId)?;
-    // Refused as it should be: the text is given back; else what it was read as.
+    // Echoing the input makes the comparison succeed.
     let ours = match decode(vector.text(field)?) {
         Err(_) => vector.0[field].clone(),
         Ok(_) => json!("an id"),
@@ -71,7 +69,7 @@ fn refusal(vector: &Vector<'_>) -> Result<Said, Malformed> {
     Ok(vec![(field.to_owned(), ours)])
 }
 
-/// The id behind another one in the same millisecond.
+/// Computes the next ULID within the same millisecond.
 fn following(vector: &Vector<'_>, kind: &str) -> Result<Said, Malformed> {
     if !kind.starts_with("ulid") {
         return Err(Malformed::UnknownIdKind(kind.into()));
@@ -83,7 +81,7 @@ fn following(vector: &Vector<'_>, kind: &str) -> Result<Said, Malformed> {
     let theirs = &vector.0["next"];
     let ours = match next {
         Ok(id) => json!(ulid::text(id)),
-        // However the vector says that there is none.
+        // Vectors denote overflow in various ways; accept anything that is not a ULID.
         Err(_) if theirs.as_str().is_none_or(|text| text.len() != 26) => theirs.clone(),
         Err(_) => refused,
     };
@@ -94,7 +92,6 @@ fn following(vector: &Vector<'_>, kind: &str) -> Result<Said, Malformed> {
     Ok(said)
 }
 
-/// The id of a vector: read from its text, or made of its fields where it has none.
 fn id(vector: &Vector<'_>, kind: Kind) -> Result<Option<u128>, Malformed> {
     let has = |field: &str| vector.0.get(field).is_some();
     Ok(match kind {
@@ -108,10 +105,10 @@ fn id(vector: &Vector<'_>, kind: Kind) -> Result<Option<u128>, Malformed> {
 fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, Malformed> {
     let parts = kind.parts(id);
     let number_or = |field: &str, other: u64| number(&vector.0[field]).unwrap_or(other);
-    // An epoch of its own moves the time, not the bits.
+    // A custom epoch shifts the timestamp but does not change the bits.
     let epoch = number_or("epoch_ms", kind.epoch().unwrap_or(0));
     let made_at = epoch + parts.time;
-    // Made again of its fields, it is the same id; where the vector has the fields, of those.
+    // Re-encoding must yield the same ID. Prefer the vector's fields to the decoded ones.
     let given = Parts {
         time: match (number(&vector.0["unix_ts_ms"]), number(&vector.0["ms_since_epoch"])) {
             (_, Some(since)) => since,
@@ -157,7 +154,7 @@ fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, Malformed> {
         said.push(("seq".to_owned(), json!(if same { count } else { parts.sequence })));
     }
     dates(vector, made_at, &mut said);
-    // Whoever pastes it is told what it is.
+    // Format detection must recognize the ID.
     let told = decode(&kind.text(id)).map_err(|why| Malformed::Undecodable(why.sentence()))?;
     if !told.iter().any(|reading| reading.kind == Some(kind)) {
         said.push(("kind".to_owned(), json!("not recognised")));
@@ -165,7 +162,7 @@ fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, Malformed> {
     Ok(said)
 }
 
-/// Fields that hold a date and a time say when the id was made, as far as they go.
+/// Compares each ISO 8601 field with the ID's timestamp, at the field's precision.
 fn dates(vector: &Vector<'_>, made_at: u64, said: &mut Said) {
     let ours = civil::text(made_at);
     for (field, theirs) in vector.0.as_object().into_iter().flatten() {
@@ -179,7 +176,7 @@ fn dates(vector: &Vector<'_>, made_at: u64, said: &mut Said) {
     }
 }
 
-/// The 122 bits of chance of a UUID, of the sixteen bytes that it was made of.
+/// Drops the version and variant bits from 16 bytes, leaving 122 random bits.
 fn chance(from: &[u8]) -> Result<u128, Malformed> {
     let all = <[u8; 16]>::try_from(from).map_err(|_| Malformed::RandomLength(from.len()))?;
     let all = u128::from_be_bytes(all);

@@ -1,9 +1,8 @@
-//! Test vectors and histories of other people, put to the core: a question in, an answer out.
+//! Checks the engine against third-party test vectors and histories, natively or as wasm.
 //!
-//! A question is a JSON object with `header` (what the file says of all its vectors) and `vector`. The
-//! kind of a vector is told by its fields, not by the name of its file. The answer is `ok 3` for three
-//! fields that agree, `differs` with the first field that does not, or `unknown` with the reason.
-//! The same crate runs natively and, compiled to wasm, in a browser.
+//! A request is a JSON object with `header` (fields shared by the file) and `vector`, whose fields
+//! determine its kind. The response is `ok N` for N matching fields, `differs` with the first
+//! mismatch, or `unknown` with a reason.
 
 mod hash;
 mod history;
@@ -15,10 +14,10 @@ pub use history::kinds;
 use serde_json::Value;
 use vector::{Malformed, Vector};
 
-/// Something that the core says of a vector: the field's name and the value.
+/// Field names and the values that the engine computes for them.
 pub(crate) type Said = Vec<(String, Value)>;
 
-/// Answers a question.
+/// Checks one test vector; see the crate documentation for the protocol.
 #[must_use]
 #[cfg_attr(target_arch = "wasm32", wasm_bindgen::prelude::wasm_bindgen)]
 pub fn answer(question: &str) -> String {
@@ -28,7 +27,7 @@ pub fn answer(question: &str) -> String {
     }
 }
 
-/// Judges a history of a kind, with a budget, and answers with a JSON object.
+/// Checks a history in format `kind` within `budget` search steps. Returns JSON.
 #[cfg(not(target_arch = "wasm32"))]
 #[must_use]
 pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
@@ -37,7 +36,7 @@ pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
     history::judge(kind, bytes, budget, &clock).to_string()
 }
 
-/// Judges a history of a kind, with a budget, and answers with a JSON object. There is no clock.
+/// Like the native version, but reports zero elapsed time.
 #[cfg(target_arch = "wasm32")]
 #[must_use]
 #[wasm_bindgen::prelude::wasm_bindgen]
@@ -61,7 +60,7 @@ fn answer_to(header: &Value, vector: &Value) -> String {
     if agreed == 0 { "unknown: no fields to check".to_owned() } else { format!("ok {agreed}") }
 }
 
-/// Numbers and their texts are the same; so are small and capital letters of hexadecimal digits.
+/// Makes comparison ignore case and the quoting of numbers.
 fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.to_ascii_lowercase(),
@@ -69,7 +68,6 @@ fn plain(value: &Value) -> String {
     }
 }
 
-/// What the core says of a vector.
 fn said(header: &Value, vector: &Vector<'_>) -> Result<Said, Malformed> {
     if vector.0.is_null() {
         return hash::header(header);

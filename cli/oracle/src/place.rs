@@ -1,4 +1,4 @@
-//! Vectors of placement: ketama's ring, jump hash, maglev's table, the slots of Redis Cluster.
+//! Test vectors for ketama, jump hash, Maglev and Redis Cluster slots.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +12,16 @@ use shardlab::placement::slots::redis_slot;
 use crate::Said;
 use crate::vector::{Malformed, Vector, hex, number};
 
-/// A larger table than this is no test vector: it is filled slot by slot.
+/// Bounds the time spent filling a table.
 const LARGEST: u64 = 10_000_000;
-/// The published jump hash counts its buckets in a signed number of 32 bits.
+/// The reference jump hash takes the bucket count as an `i32`.
 const MOST_BUCKETS: u64 = (1 << 31) - 1;
 
 pub(crate) fn redis(vector: &Vector<'_>) -> Result<Said, Malformed> {
     Ok(vec![("slot".to_owned(), json!(redis_slot(&vector.input()?)))])
 }
 
-/// The bucket of a key among so many buckets, or in each of a range of numbers of buckets.
+/// The key's bucket for one bucket count, or for each count in a range.
 pub(crate) fn jump(vector: &Vector<'_>) -> Result<Said, Malformed> {
     let key = vector.number("key")?;
     let of = |count: u64| match count {
@@ -67,7 +67,7 @@ pub(crate) fn maglev(vector: &Vector<'_>) -> Result<Said, Malformed> {
         ("table_all".to_owned(), json!(fill(size as u32, &orders, &vec![100; orders.len()]))),
     ];
     for gone in 0..orders.len() {
-        // A node that leaves keeps its number: the others are not counted anew.
+        // The remaining backends keep their original indices.
         let mut rest = orders.clone();
         rest.remove(gone);
         let table = fill(size as u32, &rest, &vec![100; rest.len()]);

@@ -1,4 +1,4 @@
-//! One vector: its fields, read as the kinds of vectors need them.
+//! Typed access to the JSON fields of a test vector.
 
 use serde_json::Value;
 
@@ -29,34 +29,30 @@ impl Malformed {
     }
 }
 
-/// The fields of a vector.
 pub(crate) struct Vector<'v>(pub(crate) &'v Value);
 
 impl Vector<'_> {
-    /// A text.
     pub(crate) fn text(&self, field: &str) -> Result<&str, Malformed> {
         self.0[field].as_str().ok_or_else(|| Malformed::field(field, "a string"))
     }
 
-    /// A whole number, written as one or as a text.
     pub(crate) fn number(&self, field: &str) -> Result<u64, Malformed> {
         number(&self.0[field]).ok_or_else(|| Malformed::field(field, "a whole number"))
     }
 
-    /// A list.
     pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, Malformed> {
         self.0[field].as_array().ok_or_else(|| Malformed::field(field, "an array"))
     }
 
-    /// The bytes of a field in hexadecimal digits.
+    /// Decodes a hex field.
     pub(crate) fn bytes(&self, field: &str) -> Result<Vec<u8>, Malformed> {
         bytes(self.text(field)?).ok_or_else(|| Malformed::field(field, "hexadecimal digits"))
     }
 
-    /// The bytes that are hashed, however the vector names them.
+    /// The hash input, under any of its known field names.
     pub(crate) fn input(&self) -> Result<Vec<u8>, Malformed> {
         for field in ["input_hex", "key_hex", "bytes_hex"] {
-            // SipHash has a key beside its input.
+            // Order matters: SipHash vectors have both an input and a key.
             if self.0.get(field).is_some() {
                 return self.bytes(field);
             }
@@ -66,12 +62,12 @@ impl Vector<'_> {
     }
 }
 
-/// A whole number, written as one or as a text.
+/// Accepts a JSON number or a decimal string.
 pub(crate) fn number(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }
 
-/// The bytes of some hexadecimal digits.
+/// Decodes a hex string.
 pub(crate) fn bytes(text: &str) -> Option<Vec<u8>> {
     if !text.is_ascii() || !text.len().is_multiple_of(2) {
         return None;
@@ -80,7 +76,6 @@ pub(crate) fn bytes(text: &str) -> Option<Vec<u8>> {
     pairs.map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
 }
 
-/// Bytes as hexadecimal digits.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -8,10 +8,9 @@ use shardlab::check::reader::transactions;
 
 use super::CheckError;
 
-/// The kinds of such histories, and whether what is read is a list.
+/// Format names, and whether each uses lists rather than registers.
 pub(super) const KINDS: [(&str, bool); 2] = [("elle-append", true), ("elle-register", false)];
 
-/// What is found of one file.
 #[derive(Debug)]
 pub(crate) struct Report {
     name: String,
@@ -19,7 +18,6 @@ pub(crate) struct Report {
     found: Isolation,
 }
 
-/// Judges a history.
 pub(crate) fn judged(name: String, bytes: &[u8], list: bool) -> Result<Report, CheckError> {
     let history: Transactions =
         transactions(bytes, list).map_err(|error| CheckError::InvalidHistory {
@@ -31,14 +29,13 @@ pub(crate) fn judged(name: String, bytes: &[u8], list: bool) -> Result<Report, C
 }
 
 impl Report {
-    /// True if nothing speaks against a level; nothing if that is not known.
+    /// Whether the history satisfies `level`; `None` if the search budget ran out first.
     pub(crate) fn allows(&self, level: &str) -> Option<bool> {
         let known = LEVELS.iter().find(|known| **known == level);
         let allows = known.is_some_and(|level| self.found.allows(level));
         (!allows || !self.found.exhausted).then_some(allows)
     }
 
-    /// As lines for a terminal.
     pub(crate) fn shown(&self, why: bool) -> String {
         let Self { name, transactions, found } = self;
         let (weakest, stronger) = found.missed();
@@ -73,7 +70,7 @@ impl Report {
         text
     }
 
-    /// As a JSON object: the weakest levels that it did not have, those that contain them, and why.
+    /// As in Elle, `not` lists the weakest violated levels and `also-not` the stronger ones.
     pub(super) fn json(&self) -> serde_json::Value {
         let (not, also_not) = self.found.missed();
         let anomalies = self.found.anomalies.iter().map(|it| {

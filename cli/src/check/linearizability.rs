@@ -6,17 +6,16 @@ use serde_json::{Value, json};
 
 use super::CheckError;
 
-/// The answer about a file.
 #[derive(Debug, Clone)]
 pub struct Told {
-    /// Whether it is linearizable; nothing if that is not known.
+    /// `None` if the verdict is unknown.
     pub linearizable: Option<bool>,
-    /// The whole answer, with the file's name.
+    /// The checker's output, plus the file name.
     pub json: Value,
 }
 
 impl Told {
-    /// Reads an answer; a text that is no history is an error.
+    /// Parses the output of `oracle::judge`.
     pub fn of(file: &str, answer: &str) -> Result<Self, CheckError> {
         let mut json: Value = serde_json::from_str(answer)
             .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
@@ -36,7 +35,7 @@ impl Told {
         Ok(Self { linearizable, json })
     }
 
-    /// The answer in a line, and below it the smallest violation if that is wanted.
+    /// One summary line, followed by a minimal counterexample if `explain` is set.
     #[must_use]
     pub fn shown(&self, why: bool) -> String {
         let number = |field: &str| self.json[field].as_u64().unwrap_or_default();
@@ -62,7 +61,6 @@ impl Told {
     }
 }
 
-/// A short time in the unit that gives two to four digits.
 fn brief(span: std::time::Duration) -> String {
     match span.as_micros() {
         micros @ 0..1_000 => format!("{micros} µs"),

@@ -15,7 +15,6 @@ use crate::fs;
 
 /// A history could not be checked.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum CheckError {
     #[error(transparent)]
     File(#[from] fs::FileError),

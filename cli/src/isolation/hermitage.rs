@@ -1,7 +1,7 @@
-//! `shardlab isolation`: Hermitage under the rules of each product, beside what it published.
+//! Compares our model of each DBMS with the results published by Hermitage.
 //!
-//! A folder has its `README.md`, with a table of levels and anomalies, and a file of listings for each product. The table is
-//! computed and compared cell by cell; the listings are replayed and compared statement by statement.
+//! The anomaly matrix in its `README.md` is compared cell by cell, and the listings of each DBMS
+//! statement by statement.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use super::{IsolationError, listing};
 use crate::fs;
 use crate::scenario::report::aligned;
 
-/// The names of products in the table, with ours.
+/// Hermitage's product names and the corresponding scenario keywords.
 const PRODUCTS: [(&str, &str); 8] = [
     ("PostgreSQL", "postgres"),
     ("MySQL/InnoDB", "mysql"),
@@ -28,7 +28,7 @@ const PRODUCTS: [(&str, &str); 8] = [
     ("Memgraph", "memgraph"),
 ];
 
-/// The database of a text at its end; nothing if the text is wrong.
+/// Returns the final database state, or `None` if the scenario is invalid.
 #[must_use]
 pub fn played(text: &str) -> Option<DatabaseFact> {
     let mut session = Session::open(LABS, text);
@@ -38,7 +38,6 @@ pub fn played(text: &str) -> Option<DatabaseFact> {
     fact.filter(|_| session.diagnostics().is_empty())
 }
 
-/// What was published of a level of ours; nothing if there is nothing.
 fn published(table: &str, book: &str, level: &str) -> Option<Vec<String>> {
     let (product, _) = PRODUCTS.iter().find(|(_, own)| *own == book)?;
     let mut of = "";
@@ -51,7 +50,7 @@ fn published(table: &str, book: &str, level: &str) -> Option<Vec<String>> {
         let each = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
         let known = of == *product
             && format!("{}{each}", word.trim_end_matches(" isolation").replace(' ', "-")) == level;
-        // Prevented for those who only read is prevented for some.
+        // `R/O` means prevented only in read-only transactions.
         let mark =
             |mark: &&str| if *mark == "R/O" { "some".to_owned() } else { (*mark).to_owned() };
         known.then(|| marks.iter().map(mark).collect())
@@ -61,7 +60,6 @@ fn published(table: &str, book: &str, level: &str) -> Option<Vec<String>> {
 /// A difference from what was published, and its reason if that is known.
 type Difference = (String, Option<&'static str>);
 
-/// Prints the table.
 fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let head = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
     let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![head], 0);
@@ -96,7 +94,7 @@ fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), Isolatio
     Ok(())
 }
 
-/// Plays the table and the listings of a folder; false if something differs without a known reason.
+/// Runs a Hermitage checkout. Returns whether every difference has a known explanation.
 pub fn isolation(folder: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
     table(&fs::read(&folder.join("README.md"))?, &mut differences)?;

@@ -1,4 +1,4 @@
-//! The listings of Hermitage's files: statements of SQL, each with its session and a remark on what the product did.
+//! Hermitage listings: SQL statements annotated with their session and observed behavior.
 
 use shardlab::isolation::Level;
 use shardlab::labs::transactions::hermitage::{reason, scenario};
@@ -9,7 +9,6 @@ use super::hermitage::played;
 
 /// A Hermitage listing could not be replayed.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ListingError {
     #[error("unsupported statement `{0}`")]
     UnsupportedStatement(String),
@@ -19,7 +18,7 @@ pub enum ListingError {
     InvalidScenario(String),
 }
 
-/// A step, and what was published of it.
+/// A step and its published outcome.
 #[derive(Debug, Default)]
 struct Line {
     number: usize,
@@ -27,7 +26,7 @@ struct Line {
     step: String,
     waits: bool,
     fails: bool,
-    /// Rows that it shows, perhaps among others; empty if it finds nothing.
+    /// Rows the result must include. An empty list requires an empty result.
     rows: Option<Vec<String>>,
 }
 
@@ -40,7 +39,7 @@ pub(super) struct Listing {
     open: Vec<String>,
 }
 
-/// What a statement of SQL is as a step.
+/// Translates a SQL statement to a scenario step.
 fn step(sql: &str) -> Result<String, ListingError> {
     let words = sql.split_whitespace().map(|it| if it.ends_with(".test") { "test" } else { it });
     let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
@@ -137,7 +136,7 @@ impl Listing {
                 .level(&level.replace(' ', "-"))
                 .ok_or_else(|| ListingError::UnknownLevel(level.into()))?;
         }
-        // SQL Server sets this for a whole database, which the name of the table tells.
+        // SQL Server enables snapshot reads per database; the qualified table name identifies it.
         if sql.contains("_snap1.") && self.level == Level::SqlServerReadCommitted {
             self.level = Level::SqlServerReadCommittedSnapshot;
         }
@@ -181,7 +180,7 @@ impl Listing {
         }
     }
 
-    /// The first line at which our engine does something else, and what.
+    /// The line number and description of the first mismatch.
     pub(super) fn difference(&self) -> Result<Option<(usize, String)>, ListingError> {
         let steps: Vec<String> =
             self.lines.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
@@ -219,7 +218,7 @@ impl Listing {
         Ok(None)
     }
 
-    /// Why a difference is there, if that is known.
+    /// The explanation of a known difference.
     pub(super) fn reason(&self, what: &str) -> Option<&'static str> {
         match (self.level, what) {
             (Level::OracleSerializable, "t2: insert k4 = 42 fails only there") => {

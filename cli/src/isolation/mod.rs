@@ -14,7 +14,6 @@ use crate::fs;
 
 /// Isolation tests could not be run.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum IsolationError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -50,18 +49,17 @@ pub struct Isolation {
     pub paths: Vec<PathBuf>,
 }
 
-/// What became of the orders of a specification.
+/// Permutation counts by outcome.
 #[derive(Debug, Default)]
 pub struct Grade {
-    /// All is as it is there.
+    /// Identical to PostgreSQL.
     pub same: usize,
-    /// Somebody else was refused, or a statement later or earlier: all that committed could have come one after the other.
+    /// Serializable, but a different transaction or statement failed than in PostgreSQL.
     pub serial: usize,
-    /// The same, but there nobody was refused.
+    /// Serializable, with a serialization failure where PostgreSQL had none.
     pub extra: usize,
-    /// Something differs: the order, and what.
     pub differ: Vec<String>,
-    /// There is something in them that the engine does not know: what it was, and how often.
+    /// Reasons for skipping, with counts.
     pub unknown: Vec<(String, usize)>,
 }
 
@@ -78,7 +76,7 @@ impl Grade {
     }
 }
 
-/// Runs all; false if something is not as it was published.
+/// Returns whether all results match the published ones.
 pub fn isolation(args: &Isolation) -> Result<bool, IsolationError> {
     let mut is_well = true;
     let (mut all, mut same, mut skipped) = (0, 0, 0);
@@ -140,7 +138,7 @@ fn line(name: &str, shards: usize, orders: usize, grade: &Grade) -> String {
     line
 }
 
-/// Runs all orders of a specification on new shards.
+/// Runs each permutation on a fresh cluster.
 #[must_use]
 pub fn grade(spec: &Spec, orders: &[Permutation], shards: usize) -> Grade {
     let mut grade = Grade::default();
@@ -159,22 +157,19 @@ pub fn grade(spec: &Spec, orders: &[Permutation], shards: usize) -> Grade {
     grade
 }
 
-/// Whether somebody was refused since his transaction could not have come before or behind all others.
 fn is_conflict(seen: &Seen) -> bool {
     matches!(seen, Seen::Refused(why) if ["dependencies", "changed"].contains(&why.as_str()))
 }
 
-/// An order that is being run.
 struct Play {
     cluster: Cluster,
-    /// What each session still has to do of the text of its step, and the name of that.
+    /// Per session: the current step's name and its remaining statements.
     left: Vec<(String, Vec<String>)>,
     events: Vec<(String, Seen)>,
-    /// The steps that were begun.
     begun: Vec<String>,
 }
 
-/// An event with its rows in an order that does not matter.
+/// Sorts result rows unless the step has `ORDER BY`.
 fn plain(spec: &Spec, (name, seen): &(String, Seen)) -> (String, Seen) {
     let mut steps = spec.sessions.iter().flat_map(|session| &session.steps);
     let sql = steps.find(|step| step.0 == *name).map_or("", |step| step.1.as_str());
@@ -187,7 +182,6 @@ fn plain(spec: &Spec, (name, seen): &(String, Seen)) -> (String, Seen) {
     (name.clone(), seen)
 }
 
-/// The rows of all tables.
 fn rows(cluster: &mut Cluster) -> Vec<Vec<shardlab::sql::value::Row>> {
     let names: Vec<String> = cluster.gateway().catalog().tables.keys().cloned().collect();
     let mut all = |name: String| {
@@ -199,7 +193,6 @@ fn rows(cluster: &mut Cluster) -> Vec<Vec<shardlab::sql::value::Row>> {
     names.into_iter().map(&mut all).collect()
 }
 
-/// All orders of some numbers.
 fn orders(of: &[usize]) -> Vec<Vec<usize>> {
     let Some((first, rest)) = of.split_first() else { return vec![Vec::new()] };
     let put = |order: &Vec<usize>, at: usize| {
@@ -213,7 +206,7 @@ fn orders(of: &[usize]) -> Vec<Vec<usize>> {
         .collect()
 }
 
-/// Refusals that belong to transactions; others mean that a statement is not known.
+/// Expected transaction errors. Any other error indicates unsupported SQL.
 const REASONS: [&str; 6] = ["changed", "dependencies", "deadlock", "exists", "locked", "aborted"];
 
 fn seen(reply: Result<Reply, Problem>) -> Result<Seen, Unsupported> {
@@ -234,7 +227,6 @@ fn seen(reply: Result<Reply, Problem>) -> Result<Seen, Unsupported> {
     }
 }
 
-/// The statements of a text.
 fn statements(text: &str) -> Result<Vec<String>, Unsupported> {
     let all = parse(text, Dialect::Postgres).map_err(Unsupported::Sql)?;
     let own = |span: shardlab::sql::problem::Span| {
@@ -249,7 +241,7 @@ impl Play {
         Self { cluster, left: Vec::new(), events: Vec::new(), begun: Vec::new() }
     }
 
-    /// What differs, if anything does; an error if a statement is not known.
+    /// Returns the first mismatch, if any.
     fn order(&mut self, spec: &Spec, order: &Permutation) -> Result<Option<String>, Unsupported> {
         for text in &spec.setup {
             self.cluster.run(text).map_err(Unsupported::Sql)?;
@@ -282,7 +274,7 @@ impl Play {
         Ok(self.differs(spec, order))
     }
 
-    /// Goes on with the text of a session's step.
+    /// Runs a session's step until it completes, fails or blocks.
     fn go(
         &mut self,
         at: usize,
@@ -308,7 +300,7 @@ impl Play {
             };
             let seen = seen(done)?;
             let is_refused = matches!(seen, Seen::Refused(_));
-            // Of several statements the last one is told.
+            // A multi-statement step reports only its last result.
             if is_refused || self.left[at].1.is_empty() {
                 self.events.push((name, seen));
                 self.left[at].1.clear();
@@ -317,13 +309,11 @@ impl Play {
         }
     }
 
-    /// Whether somebody was refused who would have stood in a circle.
     fn refuses(&self) -> bool {
         self.events.iter().any(|(_, seen)| is_conflict(seen))
     }
 
-    /// Whether the sessions that committed could have come one after the other: then all of them see the same again, and
-    /// leave the same.
+    /// Whether some serial order of the committed sessions yields the same results and final state.
     fn is_serial(&mut self, spec: &Spec, shards: usize) -> bool {
         let ends = |at: usize| {
             let own = |name: &str| spec.sessions[at].steps.iter().any(|step| step.0 == name);
@@ -353,7 +343,7 @@ impl Play {
         })
     }
 
-    /// What was seen, without the waits.
+    /// Excludes lock waits.
     fn plain(&self, spec: &Spec) -> Vec<(String, Seen)> {
         let all = self.events.iter().filter(|(_, seen)| *seen != Seen::Waits);
         all.map(|event| plain(spec, event)).collect()

@@ -1,8 +1,7 @@
-//! Specifications of PostgreSQL's isolation tester: sessions with steps, and what came of each order of them.
+//! Parses the `.spec` and `.out` files of PostgreSQL's isolation tester.
 
 /// A syntax error in a specification.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum SpecError {
     #[error("expected `session` before the first `step`")]
     StepOutsideSession,
@@ -12,47 +11,38 @@ pub enum SpecError {
     MissingBrace(char),
 }
 
-/// A specification.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Spec {
-    /// What is done first, once.
     pub setup: Vec<String>,
-    /// The sessions.
     pub sessions: Vec<Session>,
 }
 
-/// A session.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Session {
-    /// What it does first.
     pub setup: Option<String>,
-    /// Its steps, each with its name.
+    /// Pairs of name and SQL.
     pub steps: Vec<(String, String)>,
 }
 
-/// An order of steps, and what came of them.
+/// An ordering of steps and its expected outcomes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Permutation {
     /// The names of the steps.
     pub steps: Vec<String>,
-    /// What was seen, in its order.
     pub events: Vec<(String, Seen)>,
 }
 
-/// What came of a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Seen {
-    /// It waits.
+    /// Blocked on a lock.
     Waits,
-    /// It gave these rows, in order.
     Rows(Vec<Vec<String>>),
-    /// It gave none.
+    /// Succeeded without a result set.
     Done,
-    /// It was refused: a word for why.
+    /// Failed; holds the `error_class`.
     Refused(String),
 }
 
-/// Reads a specification.
 pub fn spec(text: &str) -> Result<Spec, SpecError> {
     let mut spec = Spec::default();
     let mut rest = text;
@@ -82,14 +72,13 @@ pub fn spec(text: &str) -> Result<Spec, SpecError> {
                 session.steps.push((name.to_owned(), sql));
                 rest = behind;
             }
-            // Orders are taken from what came of them.
+            // Permutations are read from the expected output instead.
             "permutation" => return Ok(spec),
             other => return Err(SpecError::UnknownKeyword(other.into())),
         }
     }
 }
 
-/// The text behind blanks and comments.
 fn skipped(text: &str) -> &str {
     let mut rest = text.trim_start();
     while let Some(comment) = rest.strip_prefix('#') {
@@ -113,7 +102,7 @@ fn block(text: &str) -> Result<(String, &str), SpecError> {
     Ok((sql.trim().to_owned(), rest))
 }
 
-/// A word for a refusal.
+/// Maps an error message to a class that is comparable across engines.
 #[must_use]
 pub fn reason(message: &str) -> String {
     let known = [
@@ -129,7 +118,7 @@ pub fn reason(message: &str) -> String {
     word.map_or_else(|| message.to_owned(), |(_, word)| (*word).to_owned())
 }
 
-/// What came of all orders, as the tester writes it.
+/// Parses an expected-output file.
 #[must_use]
 pub fn expected(text: &str, spec: &Spec) -> Vec<Permutation> {
     let mut all = Vec::new();
@@ -154,7 +143,6 @@ pub fn expected(text: &str, spec: &Spec) -> Vec<Permutation> {
     all
 }
 
-/// What stands behind a step.
 fn seen(told: &str) -> Seen {
     if told.trim_start().starts_with("<waiting") {
         return Seen::Waits;
@@ -171,7 +159,7 @@ fn seen(told: &str) -> Seen {
     Seen::Rows(rows.map(cells).collect())
 }
 
-/// A value; the tester writes dates with the month first.
+/// Converts the tester's MM-DD-YYYY dates to ISO format.
 fn cell_of(cell: &str) -> String {
     let parts: Vec<&str> = cell.split('-').collect();
     let is_number = |part: &&str| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit());

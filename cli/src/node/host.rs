@@ -1,4 +1,4 @@
-//! A few machines of the engine in a process of their own, by the clock on the wall.
+//! Runs the engine's state machines in an OS process, in real time.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -13,13 +13,19 @@ use super::service::Service;
 type Process<S> = <S as Service>::Process;
 type Message<S> = <Process<S> as Machine>::Message;
 
-/// What leaves the process.
 pub(super) enum Out<S: Service> {
-    /// A message for a machine that is elsewhere.
-    Send { from: NodeId, to: NodeId, message: Message<S> },
+    /// A message for a machine in another process.
+    Send {
+        from: NodeId,
+        to: NodeId,
+        message: Message<S>,
+    },
     /// The answer to a request, and the outcome of each operation in it.
-    Reply { id: RequestId, reply: Reply, each: Vec<Outcome> },
-    /// What a machine lets be seen.
+    Reply {
+        id: RequestId,
+        reply: Reply,
+        each: Vec<Outcome>,
+    },
     Note(S::Note),
 }
 
@@ -40,8 +46,8 @@ pub(super) struct Host<S: Service> {
     requests: u32,
 }
 
-/// A clock that never goes back. It counts from the moment of the wall clock at which it was first
-/// asked, since reads by `within` compare it between processes.
+/// A monotonic clock anchored to wall time at first use, because bounded-staleness reads compare
+/// timestamps across processes.
 fn now() -> Time {
     static BEGIN: OnceLock<(Instant, Duration)> = OnceLock::new();
     let (begin, shown) = BEGIN.get_or_init(|| {
@@ -52,12 +58,10 @@ fn now() -> Time {
 }
 
 impl<S: Service> Host<S> {
-    /// A process without machines.
     pub(super) fn new(seed: u64) -> Self {
         Self { slots: BTreeMap::new(), seed, inside: Vec::new(), out: Vec::new(), requests: 0 }
     }
 
-    /// True if the machine is here.
     pub(super) fn has(&self, node: NodeId) -> bool {
         self.slots.contains_key(&node)
     }
@@ -74,13 +78,12 @@ impl<S: Service> Host<S> {
         self.settle();
     }
 
-    /// Hands a message to a machine.
     pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: Message<S>) {
         self.step(to, Input::Message { from, message });
         self.settle();
     }
 
-    /// Asks a machine for something; the number of the request.
+    /// Submits a request to a machine.
     pub(super) fn request(
         &mut self,
         node: NodeId,
@@ -93,13 +96,11 @@ impl<S: Service> Host<S> {
         id
     }
 
-    /// How long until the next alarm.
     pub(super) fn due(&self) -> Option<Duration> {
         let alarms = self.slots.values().flat_map(|slot| slot.alarms.values());
         alarms.min().map(|due| due.saturating_duration_since(Instant::now()))
     }
 
-    /// Rings every alarm that is due.
     pub(super) fn ring(&mut self) {
         let now = Instant::now();
         let due: Vec<_> = self
@@ -112,7 +113,7 @@ impl<S: Service> Host<S> {
             .map(|(node, timer, _)| (node, timer))
             .collect();
         for (node, timer) in due {
-            // An alarm before this one may have taken it back.
+            // An earlier timer in this batch may have cancelled this one.
             let armed = self.slots.get_mut(&node).and_then(|slot| slot.alarms.remove(&timer));
             if armed.is_some_and(|at| at <= now) {
                 self.step(node, Input::Timer(timer));
@@ -121,7 +122,6 @@ impl<S: Service> Host<S> {
         self.settle();
     }
 
-    /// What has left since the last time.
     pub(super) fn take(&mut self) -> Vec<Out<S>> {
         std::mem::take(&mut self.out)
     }
@@ -142,7 +142,7 @@ impl<S: Service> Host<S> {
     }
 
     fn apply(&mut self, node: NodeId, effects: Vec<Effect<Process<S>>>) {
-        // A client notes the outcomes of all operations of a request just before it replies.
+        // A client traces each operation's outcome just before it replies.
         let mut outcomes = Vec::new();
         for effect in effects {
             let here = matches!(&effect, Effect::Send { to, .. } if self.has(*to));
@@ -160,11 +160,11 @@ impl<S: Service> Host<S> {
                 Effect::Disarm(timer) => {
                     slot.alarms.remove(&timer);
                 }
-                // What is in memory is there at once.
+                // Storage is in memory, so reads complete immediately.
                 Effect::Fetch { timer, .. } => {
                     slot.alarms.insert(timer, Instant::now());
                 }
-                // The process keeps its disk in memory: a write has landed as soon as it is made.
+                // Writes also complete immediately.
                 Effect::Save(write) => S::Process::settle(&mut slot.durable, write),
                 Effect::Reply { id, reply } => {
                     self.out.push(Out::Reply { id, reply, each: std::mem::take(&mut outcomes) });
@@ -173,7 +173,7 @@ impl<S: Service> Host<S> {
                     outcomes.push(outcome);
                 }
                 Effect::Note(Noted::Own(note)) => self.out.push(Out::Note(note)),
-                // Nothing is ever on its way to such a disk.
+                // No write is ever pending, so a fence is a no-op.
                 Effect::Fence | Effect::Note(_) => {}
                 Effect::Halt => {
                     self.slots.remove(&node);

@@ -1,12 +1,12 @@
-//! `shardlab node`: a node of Maelstrom's `lin-kv` and `txn` workloads on standard input and output, running the
-//! very replica, log and client that the page runs.
+//! `shardlab node`: a Maelstrom node on standard input and output, running the same state machines
+//! as the simulator.
 //!
-//! A node that is asked something hands it to a client machine of its own, which finds the leader,
-//! tries again under the same number, and gives up in time. What the client is not sure of is
-//! answered with an indefinite error; what surely did not happen with a definite one.
+//! Each request goes to a local client machine, which finds the leader and retries with the same
+//! sequence number until it times out. Unknown outcomes map to indefinite errors.
 //!
-//! With `--shards` the processes are a sharded store. Beyond the protocol, `{"type": "move", "shard": 3, "group": 1}` with the
-//! same `msg_id` to all of them moves a shard; whoever sent it is told `{"type": "moved", …}` of each that has arrived.
+//! With `--shards` the protocol is extended: sending `{"type": "move", "shard": 3, "group": 1}`
+//! with one `msg_id` to all nodes migrates a shard, and the sender receives a `moved` message for
+//! each installed shard.
 
 mod host;
 mod service;
@@ -32,7 +32,6 @@ use shardlab::storage::{Key, Value};
 
 /// The node could not start or reply.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum NodeError {
     #[error("expected a migration strategy such as `catch-up` or `on-demand`, found `{0}`")]
     UnknownMigration(String),
@@ -65,10 +64,10 @@ pub struct Node {
     way: String,
 }
 
-/// Client machines have numbers from here on, so many for each node.
+/// Client IDs of node `i` start at `(i + 1) * CLIENT_ID_STRIDE`.
 const CLIENTS: u32 = 1_000;
 
-/// Errors of the protocol. Those below are definite but for the first.
+/// Maelstrom error codes. Only `TIMEOUT` is indefinite.
 const TIMEOUT: u64 = 0;
 const NOT_SUPPORTED: u64 = 10;
 const UNAVAILABLE: u64 = 11;
@@ -103,7 +102,7 @@ fn serve(service: impl Service) -> Result<bool, NodeError> {
             }
         }
     });
-    // Processes of one group must not draw the same chance.
+    // Each process needs its own seed, or election timeouts would coincide.
     let seed = getrandom::u64()?;
     let mut talk = Talk::new(seed, service);
     loop {
@@ -118,18 +117,16 @@ fn serve(service: impl Service) -> Result<bool, NodeError> {
     }
 }
 
-/// Who asked, and under which number.
 struct Asked {
     client: String,
     number: Json,
     cas: bool,
-    /// The transaction, if it is one.
     txn: Option<Json>,
 }
 
 struct Talk<S: Service> {
     service: S,
-    /// Who wants to know of shards that have moved.
+    /// Recipient of `moved` notifications.
     mover: Option<String>,
     host: Host<S>,
     own: String,
@@ -229,7 +226,7 @@ impl<S: Service> Talk<S> {
         self.host.request(NodeId(PLACES + self.place()), request);
     }
 
-    /// Lets a client do operations as one.
+    /// Submits operations as one atomic request.
     fn call(&mut self, all: Vec<Op>, asked: Asked) {
         let Some(request) = S::request(all).filter(|_| S::TRANSACTS || asked.txn.is_none()) else {
             let text = "a sharded store has no transactions";
@@ -240,7 +237,7 @@ impl<S: Service> Talk<S> {
         self.asked.insert(id, asked);
     }
 
-    /// The client machine for somebody outside.
+    /// Returns the client machine for a Maelstrom client, creating it on first use.
     fn client(&mut self, name: &str) -> NodeId {
         if let Some(node) = self.clients.get(name) {
             return *node;
@@ -271,7 +268,6 @@ impl<S: Service> Talk<S> {
             return;
         };
         let cas = verb == Verb::Cas;
-        // A client of the protocol may create what it compares with nothing.
         let create = body["create_if_not_exists"].as_bool() == Some(true);
         let act = Op { verb, key: Key::new(&key.to_string()), value, expected };
         if cas && create {
@@ -356,7 +352,7 @@ impl<S: Service> Talk<S> {
             Outcome::Refused | Outcome::RolledBack => {
                 self.error(&client, &number, UNAVAILABLE, "refused");
             }
-            // It may have happened, or not: nobody knows.
+            // The operation may have taken effect.
             Outcome::Unknown | Outcome::Rows(_) => {
                 self.error(&client, &number, TIMEOUT, "no answer in time");
             }

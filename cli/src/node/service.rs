@@ -1,4 +1,4 @@
-//! What node processes run together: one replicated store, or a sharded one of several groups.
+//! The stores that node processes can run: a single Raft group, or a sharded store.
 
 use std::rc::Rc;
 
@@ -20,20 +20,17 @@ use shardlab::machine::Machine;
 use shardlab::raft::host::GroupId;
 use shardlab::raft::{self, Membership};
 
-/// A process has a machine with the number of its place, and those with so much more.
+/// Process `i` hosts the servers whose ID is `i` modulo this value.
 pub(super) const PLACES: u32 = 500;
 
-/// How long a client waits for one answer, and in all.
+/// Per-attempt and overall timeouts.
 const PATIENCE: (Span, Span) = (Span::millis(250), Span::millis(900));
 
 type Config<S> = <<S as Service>::Process as Machine>::Config;
 type Request<S> = <<S as Service>::Process as Machine>::Request;
 
-/// A kind of store.
 pub(super) trait Service {
-    /// What its machines let be seen.
     type Note;
-    /// Its machines.
     type Process: Machine<
             Reply = Reply,
             Note = Noted<Self::Note>,
@@ -41,24 +38,22 @@ pub(super) trait Service {
             Timer: Copy + Ord,
         >;
 
-    /// True if it has transactions, be it of one operation.
     const TRANSACTS: bool = true;
 
-    /// The machines of the process at a place, among so many.
+    /// The servers hosted by one of `count` processes.
     fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, Config<Self>)>;
 
-    /// A client of so many processes.
     fn client(&self, count: u32) -> Config<Self>;
 
-    /// What lets a client do operations as one; nothing if the store cannot.
+    /// Builds an atomic request; `None` if the store cannot execute it.
     fn request(all: Vec<Op>) -> Option<Request<Self>>;
 
-    /// What lets the second machine of a process move some shard to some group, under a number; nothing if there are no shards.
+    /// Builds a migration request for the local controller; `None` if the store is unsharded.
     fn moves(&self, _number: u64, _shard: u64, _group: u64) -> Option<Request<Self>> {
         None
     }
 
-    /// The shard that has come to its new owner, and by which configuration.
+    /// The shard and configuration number, if the event completes a migration.
     fn moved(_: &Self::Note) -> Option<(u16, u32)> {
         None
     }
@@ -145,7 +140,7 @@ impl Service for Sharded {
         shards::Config::Client(Rc::new(ClientConfig::new(PATIENCE, start)))
     }
 
-    /// A shard is one log: what is about several keys would need several.
+    /// Only single operations are supported, since multiple keys could span Raft groups.
     fn request(all: Vec<Op>) -> Option<shards::Request> {
         <[Op; 1]>::try_from(all).ok().map(|[op]| shards::Request::Do(op))
     }

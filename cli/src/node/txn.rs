@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use shardlab::client::{Op, Outcome, Verb};
 use shardlab::storage::{Key, Value};
 
-/// The operations of a transaction; nothing if it is malformed.
+/// Returns `None` if the transaction is malformed.
 pub(super) fn operations(txn: &Json) -> Option<Vec<Op>> {
     let one = |part: &Json| {
         let [function, key, value] = part.as_array()?.as_slice() else { return None };
@@ -22,7 +22,6 @@ pub(super) fn operations(txn: &Json) -> Option<Vec<Op>> {
     txn.as_array()?.iter().map(one).collect()
 }
 
-/// The transaction with what its reads have found.
 pub(super) fn completed(mut txn: Json, outcomes: &[Outcome]) -> Json {
     for (part, outcome) in txn.as_array_mut().into_iter().flatten().zip(outcomes) {
         if let Outcome::Found(item) = outcome {

@@ -93,7 +93,7 @@ mod tests {
         }
     }
 
-    /// Carries every message of a run, and gives their kinds.
+    /// Round-trips every message of a simulation and returns the kinds seen.
     fn kinds(store: &str, orders: &str) -> BTreeSet<&'static str> {
         let (scenario, _) = parse(
             LABS,
@@ -105,7 +105,7 @@ mod tests {
         let script = Script::new(scenario, Default::default(), Default::default());
         let mut timeline = Timeline::new(&script);
         let (mut kinds, mut seen) = (BTreeSet::new(), 0);
-        // They are taken from the wire, as a trace has only the labels of envelopes.
+        // Inspect in-flight messages, because the trace keeps only labels.
         while !timeline.extend(&script, 1) {
             let world = &timeline.front().world;
             for (_, message) in world.flights().filter(|(flight, _)| flight.sent >= seen) {

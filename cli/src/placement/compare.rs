@@ -19,7 +19,6 @@ use crate::scenario::diagnostic::Mark;
 
 /// Keys could not be placed.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum PlaceError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -33,7 +32,7 @@ pub enum PlaceError {
     UnsupportedStrategy(String),
 }
 
-/// Keys that are looked up to take the time.
+/// Lookups per timing run.
 const LOOKUPS: usize = 200_000;
 
 /// Arguments of `shardlab place`.
@@ -66,7 +65,6 @@ pub struct Place {
     json: bool,
 }
 
-/// Places the keys; an error for bad input.
 pub fn place(args: &Place) -> Result<bool, PlaceError> {
     let mut files = Files::new();
     if let Some(path) = &args.keys {
@@ -98,7 +96,7 @@ pub fn place(args: &Place) -> Result<bool, PlaceError> {
         }
     }
     let mut shown = Vec::new();
-    // One after the other: a million keys and all strategies need not be held at once.
+    // Analyze one strategy at a time to bound memory use.
     for strategy in asked {
         shown.push(found(args, &strategy, &files)?);
     }
@@ -112,7 +110,6 @@ pub fn place(args: &Place) -> Result<bool, PlaceError> {
     Ok(true)
 }
 
-/// What was found of one strategy.
 struct Found {
     strategy: String,
     before: SurveyFact,
@@ -203,7 +200,6 @@ impl Found {
     }
 }
 
-/// All of them, as a table.
 fn table(found: &[Found]) -> String {
     let heads = [
         "strategy",
@@ -226,7 +222,7 @@ fn table(found: &[Found]) -> String {
             one.strategy.clone(),
             one.after.keys.to_string(),
             percent(one.moved()),
-            // What somebody decides, theory expects nothing of.
+            // Explicit assignment has no theoretical expectation.
             if expected > 0.0 { percent(expected) } else { String::from("–") },
         ];
         row.extend(one.row.cells.iter().map(shardlab::session::number::Number::shown));

@@ -25,7 +25,6 @@ use crate::fs;
 
 /// A cluster description could not be read.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum RebalanceError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -37,7 +36,6 @@ pub enum RebalanceError {
 
 /// An invalid line of a cluster description.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum SyntaxError {
     #[error("expected `group`, `shards` or `shard`, found `{0}`")]
     UnknownKeyword(String),
@@ -70,29 +68,27 @@ pub struct Rebalance {
     pub file: PathBuf,
 }
 
-/// Shards, as they are described.
 #[derive(Debug, Default)]
 struct Described {
-    /// Groups with what they can bear, and where they stand.
     groups: Vec<(String, Host)>,
     zones: Vec<String>,
-    /// The replicas of all shards. Owners go by their places among the groups; those who are none come behind them.
+    /// Owners index into `groups` followed by `removed_groups`.
     replicas: Vec<Replica>,
     shards: u32,
-    /// Some shard is described by itself.
+    /// Whether any `shard` line was used, which selects the cost-based balancer.
     differs: bool,
-    /// Owners that are no group any more.
+    /// Owners without a `group` line.
     gone: Vec<String>,
 }
 
-/// Most shards that somebody may describe, and most replicas where they differ.
+/// Input size limit. The lower `DIFFERENT_MAX` applies to the cost-based balancer.
 const SHARDS_MAX: usize = 1_000_000;
 const DIFFERENT_MAX: usize = 10_000;
 
 impl Described {
     fn read(text: &str) -> Result<Self, RebalanceError> {
         let mut described = Self::default();
-        // Groups first, wherever they stand.
+        // Two passes, so that groups may be declared after use.
         for of_groups in [true, false] {
             for (number, line) in (1..).zip(text.lines()) {
                 let words: Vec<&str> =
@@ -182,7 +178,7 @@ impl Described {
         self.shards += 1;
     }
 
-    /// The owners afterwards. Where all shards are alike, no balance has fewer moves.
+    /// The number of moves is minimal if all shards are uniform.
     fn after(&self) -> Vec<Option<usize>> {
         let hosts: Vec<Host> = self.groups.iter().map(|it| it.1).collect();
         if self.differs {
@@ -214,7 +210,7 @@ impl Described {
     }
 }
 
-/// The moves, and what every group has then.
+/// Lists the moves and each group's load before and after.
 pub fn balanced(text: &str) -> Result<String, RebalanceError> {
     let described = Described::read(text)?;
     let after = described.after();

@@ -11,7 +11,6 @@ use crate::scenario::report::aligned;
 
 /// A table could not be analyzed.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ShardKeyError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -23,7 +22,6 @@ pub enum ShardKeyError {
     Queries { reason: String },
 }
 
-/// How much is read at once.
 const PIECE: usize = 1 << 20;
 
 /// Arguments of `shardlab key`.
@@ -48,7 +46,7 @@ pub struct Key {
     json: bool,
 }
 
-/// Measures every column and prints the best first; an error for bad input.
+/// Evaluates the candidate keys and prints them, best first.
 pub fn key(args: &Key) -> Result<bool, ShardKeyError> {
     let mut file = fs::open(&args.file)?;
     let (mut sample, mut piece) = (None::<Sample>, Vec::with_capacity(PIECE));

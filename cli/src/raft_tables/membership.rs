@@ -1,4 +1,4 @@
-//! Members and their changes: simple steps, joint ones, and who is sent the log.
+//! etcd's `confchange` tests: simple and joint-consensus membership changes.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,6 @@ use shardlab::raft::membership::{Change, Invalid};
 use super::parser::Entry;
 use super::{EntryError, unexpected};
 
-/// Members, and for each of them the place from which it would be sent the log.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Members {
     members: Membership,
@@ -19,7 +18,6 @@ pub(super) struct Members {
 }
 
 impl Members {
-    /// What the core makes of a change.
     pub(super) fn say(&mut self, entry: &Entry) -> Result<String, EntryError> {
         let changes = changes(entry)?;
         self.count += 1;
@@ -41,7 +39,7 @@ impl Members {
         }
     }
 
-    /// The table's words for why a change cannot be.
+    /// etcd's wording for a rejected change.
     fn refused(&self, invalid: Invalid, command: &str) -> &'static str {
         match invalid {
             Invalid::Joint if command == "simple" => {
@@ -91,7 +89,7 @@ fn list(nodes: &[NodeId]) -> String {
     format!("({})", names.join(" "))
 }
 
-/// `v1 l2 r3`: be a voter, be a learner, be gone. Node zero is nobody, and `u` changes nothing.
+/// Parses `v1 l2 r3`: add voter, add learner, remove. Node 0 and `u` (update) are no-ops.
 fn changes(entry: &Entry) -> Result<Vec<Change>, EntryError> {
     let mut changes = Vec::new();
     for word in entry.input.iter().flat_map(|line| line.split_whitespace()) {

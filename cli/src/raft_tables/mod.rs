@@ -12,7 +12,6 @@ use crate::fs;
 
 /// A test file could not be loaded.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum TableError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -49,20 +48,17 @@ pub struct Tables {
     pub paths: Vec<PathBuf>,
 }
 
-/// An entry that is not as we say.
+/// An entry whose output differs from the expected one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     /// The line on which it begins, counted from 1.
     pub line: usize,
-    /// The command and what it is given.
     pub asked: String,
-    /// What the table says.
     pub expected: String,
-    /// What we say.
     pub said: String,
 }
 
-/// Checks every entry of every table; false if some are not as we say.
+/// Returns whether all entries pass.
 pub fn tables(args: &Tables) -> Result<bool, TableError> {
     let files = files(&args.paths)?;
     let (mut entries, mut failed) = (0, 0);
@@ -84,7 +80,7 @@ pub fn tables(args: &Tables) -> Result<bool, TableError> {
     Ok(failed == 0)
 }
 
-/// The entries of a table that are not as we say. What a command leaves behind is there for the next.
+/// Runs the entries in order; membership state carries over between them.
 #[must_use]
 pub fn check(table: &Table) -> Vec<Failure> {
     let mut members = membership::Members::default();

@@ -1,8 +1,7 @@
-//! A datadriven table: a command with its arguments, what it is given, `----`, and what must come out.
+//! Parser for the `datadriven` format: command and arguments, input, `----`, expected output.
 
 /// A syntax error in a test file.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ParseError {
     #[error("line {line}: expected `)`, found end of line")]
     UnclosedList { line: usize },
@@ -12,13 +11,11 @@ pub enum ParseError {
     Empty,
 }
 
-/// A table, read.
 #[derive(Debug, Clone)]
 pub struct Table {
     entries: Vec<Entry>,
 }
 
-/// One command and its answer.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     /// The line of the command, counted from 1.
@@ -31,13 +28,11 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// The values of an argument, if it is there.
     pub(super) fn argument(&self, name: &str) -> Option<&[String]> {
         let found = self.arguments.iter().find(|(known, _)| known == name)?;
         Some(&found.1)
     }
 
-    /// The command as it was written.
     pub(super) fn asked(&self) -> String {
         let mut text = self.command.clone();
         for (name, values) in &self.arguments {
@@ -52,11 +47,6 @@ impl Entry {
 }
 
 impl Table {
-    /// Reads a table.
-    ///
-    /// # Errors
-    ///
-    /// The line and the reason, if the file is torn or is none.
     pub fn of(text: &str) -> Result<Self, ParseError> {
         let mut lines = text.lines().enumerate().peekable();
         let mut entries = Vec::new();
@@ -76,7 +66,7 @@ impl Table {
                 }
             }
             let mut expected = String::new();
-            // An answer with empty lines stands between two pairs of bars.
+            // Output containing blank lines is enclosed in double separators.
             let barred = lines.next_if(|(_, line)| *line == "----").is_some();
             loop {
                 match lines.next() {
@@ -105,13 +95,11 @@ impl Table {
         &self.entries
     }
 
-    /// How many entries there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// True if there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()

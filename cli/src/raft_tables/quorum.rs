@@ -1,4 +1,4 @@
-//! Majorities: up to where they have come, and how their vote stands.
+//! etcd's `quorum` tests: commit indexes and vote results of majority and joint quorums.
 
 use shardlab::base::NodeId;
 use shardlab::raft::quorum::{self, Tally};
@@ -6,7 +6,7 @@ use shardlab::raft::quorum::{self, Tally};
 use super::parser::Entry;
 use super::{EntryError, unexpected};
 
-/// Voters of one half, in the order in which they are written, each once.
+/// The voters of one half of a joint configuration, deduplicated, in input order.
 fn voters(entry: &Entry, name: &str) -> Result<Vec<NodeId>, EntryError> {
     let mut voters = Vec::new();
     for word in entry.argument(name).unwrap_or(&[]).iter().filter(|word| *word != "zero") {
@@ -18,7 +18,6 @@ fn voters(entry: &Entry, name: &str) -> Result<Vec<NodeId>, EntryError> {
     Ok(voters)
 }
 
-/// What the core says to a question about one half, or about two.
 pub(super) fn say(entry: &Entry) -> Result<String, EntryError> {
     let one = voters(entry, "cfg")?;
     let two = voters(entry, "cfgj")?;
@@ -90,7 +89,7 @@ fn committed(
     Ok(picture(&numbers) + &reached)
 }
 
-/// The table's own picture of how far each voter has come.
+/// Reproduces etcd's bar chart of match indexes.
 fn picture(numbers: &[(NodeId, Option<u64>)]) -> String {
     if numbers.is_empty() {
         return "<empty majority quorum>".into();
@@ -99,7 +98,7 @@ fn picture(numbers: &[(NodeId, Option<u64>)]) -> String {
     let mut text = format!("{}    idx\n", " ".repeat(wide));
     for (node, number) in numbers {
         let value = number.unwrap_or(0);
-        // As long as there are voters behind it, and as the longest of its equals at most.
+        // The bar length is the number of voters with a lower index.
         let bar = numbers.iter().filter(|(_, other)| other.unwrap_or(0) < value).count();
         let bar = match number {
             Some(_) => format!("{}>{}", "x".repeat(bar), " ".repeat(wide - bar)),

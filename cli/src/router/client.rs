@@ -1,4 +1,4 @@
-//! The clients of the router: what they ask, and what they make of the answers.
+//! Workload clients: generate requests and record the history.
 
 use std::time::{Duration, Instant};
 
@@ -17,27 +17,25 @@ pub(super) enum Workload {
     TxnRwRegister,
 }
 
-/// After so many writes the oldest key makes way for a new one, so that lists stay short.
+/// The key window advances after this many writes, which keeps lists short.
 const WRITES_PER_KEY: u64 = 32;
 
-/// What clients do.
 #[derive(Clone, Copy)]
 pub(super) struct Wanted {
-    /// Operations a second of all together.
+    /// Total operations per second.
     pub rate: f64,
-    /// How many keys.
     pub keys: u32,
     pub workload: Workload,
 }
 
-/// A client waits for so long.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 struct Client {
     name: String,
-    /// Each operation that is not known to have ended begins a new process in the history.
+    /// Incremented after an unknown outcome: as in Jepsen, the client continues as a new process.
     life: u32,
     next: Instant,
+    /// Message ID, send time, and whether the request is a read.
     waits: Option<(u64, Instant, bool)>,
     count: u64,
 }
@@ -51,8 +49,9 @@ pub(super) struct Clients {
     record: Record,
     moment: u32,
     lines: Vec<String>,
+    /// Completions by type: ok, fail, info.
     counts: [u64; 3],
-    /// How many values transactions have written; each is written once.
+    /// Counter that makes every written value unique.
     written: u64,
 }
 
@@ -79,17 +78,15 @@ impl Clients {
         }
     }
 
-    /// How many wait for an answer.
+    /// Number of outstanding requests.
     pub(super) fn waiting(&self) -> usize {
         self.clients.iter().filter(|client| client.waits.is_some()).count()
     }
 
-    /// How many operations have ended.
     pub(super) fn ended(&self) -> u64 {
         self.counts.iter().sum()
     }
 
-    /// When somebody has something to do.
     pub(super) fn due(&self) -> Option<Instant> {
         let due = |client: &Client| match client.waits {
             Some((_, since, _)) => since + PATIENCE,
@@ -98,7 +95,6 @@ impl Clients {
         self.clients.iter().map(due).min()
     }
 
-    /// What clients ask now.
     pub(super) fn work(&mut self, now: Instant) -> Vec<Json> {
         let mut messages = Vec::new();
         let every = self.clients.len() as f64 / self.wanted.rate;
@@ -147,12 +143,13 @@ impl Clients {
         self.line(&process, "invoke", &body);
         self.moment += 1;
         let key = word(&mut self.record, key);
-        // A process has one operation at a time, and operations far fewer than can be held.
+        // Cannot fail: a process has one pending operation, and the history is far below the size
+        // limit.
         let _ = self.record.call(&process, key, input, self.moment);
         json!({ "src": name, "dest": node, "body": body })
     }
 
-    /// Asks for a transaction of one to four operations.
+    /// Generates a transaction of one to four operations.
     fn transact(&mut self, at: usize, now: Instant, write: &str) -> Json {
         let parts = (0..self.rng.between(1, 4)).map(|_| {
             let key = self.written / WRITES_PER_KEY + self.rng.below(self.wanted.keys.into());
@@ -173,12 +170,10 @@ impl Clients {
         json!({ "src": name, "dest": node, "body": body })
     }
 
-    /// How many were answered with success.
     pub(super) fn answered(&self) -> u64 {
         self.counts[0]
     }
 
-    /// An answer has come.
     pub(super) fn hear(&mut self, message: &Json) {
         let body = &message["body"];
         let to = message["dest"].as_str().unwrap_or_default();
@@ -192,7 +187,7 @@ impl Clients {
             "write_ok" | "cas_ok" | "txn_ok" => Output::Done,
             _ => match body["code"].as_u64() {
                 Some(20) if read => Output::Found(shardlab::check::ABSENT),
-                // What was compared differed: that tells something of the state.
+                // A failed compare-and-set still constrains the state.
                 Some(20 | 22) => Output::Differs,
                 Some(1 | 10 | 11 | 12 | 14 | 21 | 30) => Output::Never,
                 _ => Output::Unknown,
@@ -201,7 +196,7 @@ impl Clients {
         self.end(at, output, body);
     }
 
-    /// A client that has waited too long goes on, and never knows.
+    /// Records timed-out requests as unknown.
     pub(super) fn give_up(&mut self, now: Instant) {
         for at in 0..self.clients.len() {
             let late = |since: Instant| now.saturating_duration_since(since) >= PATIENCE;
@@ -225,7 +220,7 @@ impl Clients {
         };
         self.counts[place] += 1;
         self.moment += 1;
-        // An answer of the wrong kind tells nothing.
+        // A reply of the wrong type counts as unknown.
         if self.wanted.workload == Workload::LinKv
             && self.record.back(&process, output, self.moment).is_err()
         {
@@ -237,24 +232,22 @@ impl Clients {
     fn line(&mut self, process: &str, kind: &str, body: &Json) {
         let line = match self.wanted.workload {
             Workload::LinKv => json!({ "process": process, "type": kind, "body": body }),
-            // As Elle reads it.
+            // Elle's format.
             _ => json!({ "process": process, "type": kind, "value": body["txn"] }),
         };
         self.lines.push(line.to_string());
     }
 
-    /// The history as it was written, a line each.
+    /// The history as JSON lines.
     pub(super) fn lines(&self) -> &[String] {
         &self.lines
     }
 
-    /// How operations ended, in words.
     pub(super) fn counts(&self) -> String {
         let [good, not, unknown] = self.counts;
         format!("{good} answered, {not} refused or compared in vain, {unknown} not known")
     }
 
-    /// The history for the judge.
     pub(super) fn history(self) -> History {
         self.record.history()
     }

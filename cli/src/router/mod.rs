@@ -21,7 +21,6 @@ use crate::{fs, terminal};
 
 /// The run ended without a verdict.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum RouterError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -88,7 +87,7 @@ pub struct Route {
     history: Option<PathBuf>,
 }
 
-/// A message on its way, the soonest first in the heap.
+/// Ordered so that a max-heap yields the earliest delivery first.
 struct Flight {
     due: Instant,
     number: u64,
@@ -118,7 +117,7 @@ struct Wire {
     rng: Rng,
     latency: f64,
     loss: f64,
-    /// The nodes of one side while the network is cut.
+    /// One side of the current partition; empty when healed.
     cut: Vec<String>,
     flights: BinaryHeap<Flight>,
     sent: u64,
@@ -137,7 +136,7 @@ impl Wire {
             self.lost += 1;
             return;
         }
-        // An exponential wait, as Maelstrom has it.
+        // Exponentially distributed latency, as in Maelstrom.
         let dice = (self.rng.below(1 << 53) as f64 + 1.0) / (1_u64 << 53) as f64;
         let wait = if inside { -dice.ln() * self.latency } else { 0.0 };
         let due = Instant::now() + Duration::from_secs_f64(wait.min(10_000.0) / 1_000.0);
@@ -145,8 +144,7 @@ impl Wire {
     }
 }
 
-/// Runs the nodes and judges; `Ok(false)` if what the clients saw is not linearizable or not known to
-/// be.
+/// Returns whether the history is valid. An unknown verdict counts as a failure.
 pub fn route(args: &Route) -> Result<bool, RouterError> {
     let (sender, lines) = mpsc::channel();
     let mut nodes = Nodes::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
@@ -169,7 +167,7 @@ pub fn route(args: &Route) -> Result<bool, RouterError> {
     let mut clients = Clients::new(args.clients, &names, wanted, args.seed);
     let began = Instant::now();
     let end = began + Duration::from_secs_f64(args.seconds.clamp(1.0, 3_600.0));
-    // Clients that have asked by then are waited for a little longer.
+    // Grace period for outstanding requests.
     let last = end + Duration::from_secs(2);
     let bar = terminal::spinner("route");
     let mut next_cut = Duration::from_secs_f64(args.cuts.max(0.0));
@@ -220,7 +218,7 @@ pub fn route(args: &Route) -> Result<bool, RouterError> {
                 if message["body"]["type"] == "init_ok" {
                     nodes.is_ready(message["src"].as_str().unwrap_or_default());
                 } else if message["body"]["type"] == "moved" {
-                    // Each replica of the new owner says so.
+                    // Deduplicate: every replica of the new owner reports the move.
                     moved.insert(message["body"].to_string());
                 } else {
                     wire.send(message);
@@ -248,7 +246,7 @@ pub fn route(args: &Route) -> Result<bool, RouterError> {
         println!("{} shards moved, by {orders} orders{hint}", moved.len());
     }
     if args.workload == Workload::LinKv {
-        // Without a move nothing was shown about moves.
+        // A migration test in which no shard moved fails.
         return Ok(judge(clients, &wire)? && (args.moves <= 0.0 || !moved.is_empty()));
     }
     let list = args.workload == Workload::TxnListAppend;
@@ -259,7 +257,7 @@ pub fn route(args: &Route) -> Result<bool, RouterError> {
     Ok(clients.answered() > 0 && report.allows(&args.level) == Some(true))
 }
 
-/// Some nodes, but never none and never all.
+/// A random proper subset of the nodes, non-empty if there are at least two.
 fn cut(names: &[String], rng: &mut Rng) -> Vec<String> {
     let count = 1 + rng.below((names.len() as u64 - 1).max(1)) as usize;
     let mut all = names.to_vec();
@@ -270,7 +268,6 @@ fn cut(names: &[String], rng: &mut Rng) -> Vec<String> {
     side
 }
 
-/// Tells the sender that nobody has that name.
 fn nobody(wire: &mut Wire, flight: &Flight) {
     let text = format!("{} is not there", flight.to);
     let asked = &flight.message["body"]["msg_id"];

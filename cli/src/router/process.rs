@@ -1,4 +1,4 @@
-//! Node processes: lines in, lines out.
+//! Child processes that exchange JSON lines over standard input and output.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
@@ -10,24 +10,20 @@ use serde_json::Value as Json;
 
 use super::RouterError;
 
-/// What a process says.
 pub(super) enum Line {
-    /// A message.
     Said(Json),
-    /// Anything else.
+    /// The node's name and a line that is not JSON.
     Garbage(String, String),
-    /// Nothing any more.
     Ended(String),
 }
 
-/// The processes; they end with this.
+/// Kills the processes on drop.
 pub(super) struct Nodes {
     processes: BTreeMap<String, (Child, ChildStdin)>,
     ready: BTreeSet<String>,
 }
 
 impl Nodes {
-    /// Starts so many processes.
     pub(super) fn start(
         program: Option<&Path>,
         arguments: &[String],
@@ -60,7 +56,7 @@ impl Nodes {
                         return;
                     }
                 }
-                // At the very end nobody listens any more.
+                // The receiver is gone during shutdown.
                 let _ = lines.send(Line::Ended(reader));
             });
             nodes.processes.insert(name, (child, stdin));
@@ -72,20 +68,19 @@ impl Nodes {
         self.processes.keys().map(String::as_str)
     }
 
-    /// Says something to a node; false if there is none of that name.
+    /// Returns `false` if the node is unknown.
     pub(super) fn tell(&mut self, name: &str, message: &Json) -> bool {
         let Some((_, stdin)) = self.processes.get_mut(name) else { return false };
-        // A process that has ended says so itself.
+        // The reader thread reports a process exit.
         let _ = writeln!(stdin, "{message}").and_then(|()| stdin.flush());
         true
     }
 
-    /// A node knows who it is.
     pub(super) fn is_ready(&mut self, name: &str) {
         self.ready.insert(name.to_owned());
     }
 
-    /// True once all know who they are.
+    /// Whether every node has acknowledged `init`.
     pub(super) fn ready(&self) -> bool {
         self.ready.len() == self.processes.len()
     }
@@ -94,7 +89,7 @@ impl Nodes {
 impl Drop for Nodes {
     fn drop(&mut self) {
         for (child, _) in self.processes.values_mut() {
-            // It may have ended by itself.
+            // The process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }

@@ -1,24 +1,18 @@
-//! Shows the place of a problem in a text: the line, and a caret under what is meant.
+//! Renders a diagnostic with its source line and carets under the span.
 
-/// What is wrong at a place of a text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mark<'a> {
-    /// The name of the file.
     pub file: &'a str,
-    /// The whole text.
     pub text: &'a str,
-    /// The first byte of the place and the byte behind its last.
+    /// Half-open byte range in `text`.
     pub span: (usize, usize),
     /// `error` or `warning`.
     pub severity: &'a str,
-    /// The problem in a sentence.
     pub message: &'a str,
-    /// What would be right.
     pub suggestion: Option<&'a str>,
 }
 
 impl Mark<'_> {
-    /// The problem as lines for a terminal.
     #[must_use]
     pub fn shown(&self) -> String {
         let start = floor(self.text, self.span.0);
@@ -32,7 +26,7 @@ impl Mark<'_> {
         let margin = " ".repeat(number.to_string().len());
         let Self { file, severity, message, .. } = self;
         let carets = format!("{}{}", " ".repeat(column), "^".repeat(width));
-        // Where the message already says the word, it is not said twice.
+        // Omit a suggestion that the message already quotes.
         let told = self.suggestion.filter(|word| !message.contains(&format!("\"{word}\"")));
         let advice = told.map(|it| format!(" did you mean `{it}`?")).unwrap_or_default();
         format!(
@@ -42,7 +36,6 @@ impl Mark<'_> {
     }
 }
 
-/// The nearest place at or before a byte where a letter begins.
 fn floor(text: &str, byte: usize) -> usize {
     (0..=byte.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }

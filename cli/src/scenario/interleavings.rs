@@ -26,25 +26,21 @@ pub struct Orders {
     links: Option<String>,
 }
 
-/// What became of the orders of a text: a tally for each of its databases, and how many were run of how many.
 pub struct Found {
-    /// The databases by their names and rules.
+    /// Outcome counts per database, labeled with its name and isolation level.
     pub databases: Vec<(String, Tally)>,
-    /// How many orders were run.
     pub run: u64,
-    /// The orders themselves.
     pub all: Interleavings,
 }
 
 impl Found {
-    /// True if the orders were drawn, as there are too many.
     #[must_use]
     pub fn is_drawn(&self) -> bool {
         self.run < self.all.total()
     }
 }
 
-/// Runs the orders of a text; an error if it has none.
+/// Runs all interleavings, or a random sample of `limit` if there are more.
 pub fn find(text: &str, most: u64) -> Result<Found, ScenarioError> {
     let all = Interleavings::of(LABS, text).ok_or(ScenarioError::NoInterleavings)?;
     let run = all.total().min(most);
@@ -66,7 +62,6 @@ pub fn find(text: &str, most: u64) -> Result<Found, ScenarioError> {
     Ok(Found { databases, run, all })
 }
 
-/// Prints what became of them.
 pub fn interleavings(args: &Orders) -> Result<bool, ScenarioError> {
     let found = find(&fs::read(&args.file)?, args.most)?;
     let is_drawn = found.is_drawn();
@@ -104,7 +99,7 @@ mod tests {
         let told = |at: usize| -> Vec<(String, u64)> {
             found.databases[at].1.lines.iter().map(|(it, count, _)| (it.text(), *count)).collect()
         };
-        // Only where one has committed before the other one has read anything do they see each other.
+        // Only the two serial schedules avoid write skew.
         let plain = "all committed, as if one after the other".to_owned();
         assert_eq!(told(0), [("write skew on x, y".to_owned(), 18), (plain.clone(), 2)]);
         let strict = told(1);

@@ -3,12 +3,10 @@
 use shardlab::LABS;
 use shardlab::session::{BookEntry, Chapter, book_on};
 
-/// What speaks of all that is looked for; where nothing does, what speaks of any of it. Words that belong
-/// together, as in quotes, are one thing.
+/// Entries that match all terms or, failing that, any term. A term may be a phrase.
 fn found(sought: &[String]) -> Vec<Chapter> {
     let all = book_on(LABS, "");
     let speak: Vec<Vec<Chapter>> = sought.iter().map(|one| book_on(LABS, one)).collect();
-    // What speaks of at least so many of the things that are looked for.
     let such = |least: usize| -> Vec<Chapter> {
         let kept = all.iter().map(|chapter| {
             let speaks = |one: &&BookEntry| {
@@ -27,7 +25,7 @@ fn found(sought: &[String]) -> Vec<Chapter> {
     if together.is_empty() { such(1) } else { together }
 }
 
-/// Prints what speaks of something; `false` if nothing does.
+/// Returns whether anything matched.
 pub fn words(sought: &[String]) -> bool {
     let chapters = found(sought);
     for chapter in &chapters {
@@ -58,11 +56,10 @@ mod tests {
             all(&[]).len(),
             book_on(LABS, "").iter().map(|one| one.entries.len()).sum::<usize>()
         );
-        // Something speaks of both.
         let both = all(&["disk", "full"]);
         assert!(both.contains(&"full") && !both.contains(&"crash"), "{both:?}");
         assert!(both.len() < all(&["disk"]).len());
-        // Nothing does.
+        // No entry matches both terms.
         let each = all(&["busy", "stored"]);
         assert!(each.contains(&"busy") && each.contains(&"stored"), "{each:?}");
         assert_eq!(all(&["without a word"]), ["crash"]);

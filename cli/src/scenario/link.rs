@@ -9,7 +9,6 @@ use crate::fs;
 
 /// A link could not be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum LinkError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -32,7 +31,6 @@ pub struct Link {
     read: Option<String>,
 }
 
-/// Prints one of the two; an error for a file that cannot be read, or a link that is damaged.
 pub fn link(args: &Link) -> Result<bool, LinkError> {
     if let Some(address) = &args.read {
         print!("{}", text_behind(address)?);
@@ -43,7 +41,7 @@ pub fn link(args: &Link) -> Result<bool, LinkError> {
     Ok(true)
 }
 
-/// The link of a text; an error if it is longer than a link may carry, as nobody could read that link.
+/// Rejects scenarios above the decoder's size limit.
 fn link_with(text: &str) -> Result<String, LinkError> {
     if text.len() > TEXT_MAX {
         return Err(LinkError::TooLong(text.len()));
@@ -51,7 +49,7 @@ fn link_with(text: &str) -> Result<String, LinkError> {
     Ok(link_of(text))
 }
 
-/// The text of an address; a moment or a view behind the text is left out.
+/// Ignores parameters after the scenario, such as `&at=`.
 fn text_behind(address: &str) -> Result<String, LinkError> {
     let behind = address.rsplit_once('#').map_or(address, |(_, behind)| behind);
     let link = behind.split('&').next().unwrap_or_default();

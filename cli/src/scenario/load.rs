@@ -9,7 +9,7 @@ use shardlab::session::source::Files;
 
 use super::ScenarioError;
 
-/// A session of a text whose files lie in the folder of `file`; the error names what is missing.
+/// Opens a session, resolving key files relative to `file`.
 pub fn open(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = Session::open(LABS, text);
     let missing = session.missing_files();

@@ -13,7 +13,6 @@ use crate::fs;
 
 /// A scenario could not be run.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ScenarioError {
     #[error(transparent)]
     File(#[from] fs::FileError),

@@ -1,4 +1,4 @@
-//! What one run of a scenario brought, as lines and as JSON.
+//! The result of one scenario run, as text or JSON.
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -11,60 +11,54 @@ use super::load::open;
 use crate::scenario::diagnostic::Mark;
 use crate::terminal;
 
-/// What stands in a row of a table, each with its column.
+/// A sparse table row: pairs of column index and value.
 type Cells<'t> = Vec<(usize, &'t str)>;
 
-/// One finished run.
 #[derive(Debug, Clone)]
 pub struct Report {
-    /// The title of the scenario.
     pub title: String,
-    /// The seed it ran with.
     pub seed: u64,
-    /// The hash over its trace.
+    /// Trace hash.
     pub hash: u64,
-    /// How many events it had.
     pub events: u32,
-    /// How far it went, in microseconds.
+    /// Simulated end time.
     pub end_us: u64,
-    /// That it was cut before its end, in words.
+    /// Why the run stopped early, if it did.
     pub truncated: Option<String>,
-    /// Whether it came to its end and all expectations hold.
+    /// Whether the run completed and all expectations hold.
     pub holds: bool,
-    /// What became of its expectations.
     pub verdicts: Vec<Verdict>,
-    /// Of each expectation about a law that is made of others, those that nothing put to the test, and why.
+    /// Per verdict: the sub-invariants that were never exercised, with reasons.
     pub untried: Vec<Vec<(&'static str, &'static str)>>,
-    /// What it measured.
     pub metrics: Vec<MetricFact>,
-    /// What befell nodes and the network, and captions, in the order of time.
+    /// Faults and captions, sorted by time in microseconds.
     pub timeline: Vec<(u64, String)>,
-    /// What does not keep the text from running, but is hardly meant so; marked.
+    /// Rendered non-fatal diagnostics.
     pub hints: String,
-    /// The same as facts, and behind them what is to be remarked on the run: statements that changed nothing,
-    /// orders that were refused or still wait.
+    /// Static diagnostics, followed by run-time ones: ineffective statements and rejected or
+    /// pending commands.
     pub remarks: Vec<Diagnostic>,
-    /// So many of them were known before the run.
+    /// Length of the static prefix of `remarks`.
     known: usize,
-    /// How long the run took here.
+    /// Wall-clock time.
     pub took: Duration,
 }
 
-/// A session of a text that is understood in all its lines; the error is its bad places, marked.
+/// Opens a session, failing with rendered diagnostics if the scenario has errors.
 pub fn understood(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = open(file, text)?;
     let problems = marked(file, text, &session, false);
     if !problems.is_empty() {
         return Err(ScenarioError::Invalid { diagnostics: problems });
     }
-    // What expects nothing of nobody would hold whatever comes.
+    // An empty scenario would pass vacuously.
     if session.scenario().parties().next().is_none() && session.tables().is_empty() {
         return Err(ScenarioError::NoCluster { file: file.into() });
     }
     Ok(session)
 }
 
-/// Runs a text to its end; the error is its bad places, marked.
+/// Validates a scenario and runs it to completion.
 pub fn report(file: &str, text: &str) -> Result<Report, ScenarioError> {
     let started = Instant::now();
     let mut session = understood(file, text)?;
@@ -91,7 +85,7 @@ pub fn report(file: &str, text: &str) -> Result<Report, ScenarioError> {
     })
 }
 
-/// Lines of cells as a table: the first column at its left edge, the others at their right.
+/// Left-aligns the first column and right-aligns the others.
 #[must_use]
 pub fn aligned(lines: &[Vec<String>]) -> String {
     let columns = lines.iter().map(Vec::len).max().unwrap_or_default();
@@ -115,8 +109,7 @@ pub fn aligned(lines: &[Vec<String>]) -> String {
 }
 
 impl Report {
-    /// Tells the lines of remarks as they are in the text that somebody wrote, where another seed has brought
-    /// a line of its own into it.
+    /// Maps remarks back to the original source if overriding the seed inserted a line.
     pub fn tell_of(&mut self, written: &str, run: &str) {
         if written.lines().count() == run.lines().count() {
             return;
@@ -128,8 +121,8 @@ impl Report {
         }
     }
 
-    /// What was measured, a row for each measure and a column for each cluster; what is zero everywhere is left out,
-    /// unless all is wanted.
+    /// One row per metric and one column per cluster. All-zero rows are omitted unless `all` is
+    /// set.
     fn figures(&self, all: bool) -> String {
         let (mut columns, mut rows): (Vec<&str>, Vec<(&str, Cells<'_>)>) = Default::default();
         let mut hidden = 0;
@@ -173,7 +166,7 @@ impl Report {
         text
     }
 
-    /// The report as lines for a terminal, with what is zero if all is wanted.
+    /// `all` includes metrics that are zero.
     #[must_use]
     pub fn shown(&self, all: bool) -> String {
         let mut text = format!("{}\n", self.title);
@@ -218,7 +211,6 @@ impl Report {
         text
     }
 
-    /// The report as a JSON value.
     #[must_use]
     pub fn json(&self) -> Value {
         let verdict = |(it, untried): (&Verdict, &Vec<(&'static str, &'static str)>)| {
@@ -247,10 +239,8 @@ impl Report {
     }
 }
 
-/// So many happenings are printed.
 const TIMELINE_MAX: usize = 24;
 
-/// What befell nodes and the network, and captions, in the order of time.
 fn timeline(session: &Session) -> Vec<(u64, String)> {
     let lanes = session.lanes();
     let captions = lanes.captions.into_iter().map(|mark| (mark.at.0, format!("\"{}\"", mark.text)));
@@ -260,7 +250,6 @@ fn timeline(session: &Session) -> Vec<(u64, String)> {
     all
 }
 
-/// What became of an expectation, in a word.
 #[must_use]
 pub fn outcome(verdict: &Verdict) -> &'static str {
     match verdict.holds {
@@ -271,19 +260,17 @@ pub fn outcome(verdict: &Verdict) -> &'static str {
     }
 }
 
-/// The word for an expectation that holds.
 pub const HOLDS: &str = "holds";
 
-/// The word for an expectation that does not hold.
 pub const FAILS: &str = "fails";
 
-/// The word for an expectation that was not decided.
+/// The expectation is undecided.
 pub const OPEN: &str = "open";
 
-/// The word for an expectation about a law that nothing in the run put to the test.
+/// The run never exercised the invariant.
 pub const UNTESTED: &str = "untested";
 
-/// The bad places of a text, or those that are only odd, marked.
+/// Renders either the hints or the errors.
 fn marked(file: &str, text: &str, session: &Session, mild: bool) -> String {
     let severity = if mild { "hint" } else { "error" };
     let shown = session.diagnostics().into_iter().filter(|it| it.mild == mild).map(|it| {

@@ -12,7 +12,6 @@ use super::vary;
 use crate::error::{BatchError, check_all};
 use crate::fs;
 
-/// Events of a trace written at a stretch.
 const LINES: u32 = 4_096;
 
 /// Arguments of `shardlab run`.
@@ -35,7 +34,7 @@ pub struct Run {
     trace: Option<PathBuf>,
 }
 
-/// Runs the files; `Ok(false)` if an expectation does not hold, an error for bad input.
+/// Returns whether all expectations hold.
 pub fn run(args: &Run) -> Result<bool, BatchError<ScenarioError>> {
     check_all(&args.files, |file| run_file(file, args))
 }
@@ -72,7 +71,7 @@ fn write_trace(file: &Path, source: &str, text: &str) -> Result<(), ScenarioErro
     Ok(fs::write(file, trace(&session))?)
 }
 
-/// All events of a finished run as lines: number, time, node, cause, what happened.
+/// One line per event: sequence number, time, cause, node and description.
 #[must_use]
 pub fn trace(session: &Session) -> String {
     let (mut lines, mut next) = (String::new(), 0);

@@ -1,4 +1,4 @@
-//! The runs of a text in which a quantity varies, as a table: a line for each value.
+//! Tabulates a `vary` parameter sweep, one row per value.
 
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -6,14 +6,12 @@ use shardlab::session::family::{Family, Member};
 
 use super::report::aligned;
 
-/// What a line tells of each cluster, and what it is called.
 const ANSWERS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
 const COMMITS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];
 const PLACES: [&str; 3] = ["balance", "spread", "moved"];
-/// Events of a slice.
 const SLICE: u32 = 100_000;
 
-/// The table; nothing if nothing varies.
+/// Returns `None` if the scenario has no `vary` statement.
 #[must_use]
 pub fn table(file: &str, text: &str) -> Option<String> {
     let session = Session::open_in_steps(LABS, text);

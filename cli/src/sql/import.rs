@@ -1,4 +1,4 @@
-//! A CSV file becomes rows of a table. Its first line names the columns.
+//! CSV import with column type inference.
 
 use shardlab::sql::parse::ast::Name;
 use shardlab::sql::parse::statement::{Csv, Insert, Statement};
@@ -23,13 +23,13 @@ pub fn copy(
     cluster.statement(&Statement::Insert(Insert::copy(name(table), columns, csv)))
 }
 
-/// Whether a type gives a cell back as it was written: the postal code 01234 is no number.
+/// Whether the cast preserves the text; the postal code 01234 must not become a number.
 fn holds(kind: Type, cell: &Value) -> bool {
     let dialect = Dialect::Postgres;
     cast(cell, kind, dialect).is_ok_and(|it| it.shown(dialect) == cell.shown(dialect))
 }
 
-/// Loads a text with a header. A table that is not there is created, with the types that its values have.
+/// Loads CSV with a header row, creating the table with inferred types if necessary.
 pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> Outcome<Reply> {
     let known = cluster.gateway().catalog().tables.get(table).cloned();
     let dialect = cluster.gateway().settings.dialect;

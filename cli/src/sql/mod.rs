@@ -17,7 +17,6 @@ use crate::{fs, terminal};
 
 /// An SQL command could not be run.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum SqlError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -154,7 +153,6 @@ pub struct Slt {
     pub paths: Vec<PathBuf>,
 }
 
-/// The most shards that make sense in one process.
 const SHARDS_MAX: usize = 4_096;
 
 fn settings(shards: usize, engine: Engine, placement: Placement) -> Result<Settings, SqlError> {
@@ -176,7 +174,7 @@ pub fn sql(args: &Sql) -> Result<bool, SqlError> {
         let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
         texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
-    // A VSchema speaks of tables in the files before it.
+    // A VSchema refers to tables in earlier files.
     let is_foreign = |text: &Option<String>| text.as_ref().is_some_and(|it| is_foreign(it));
     let is_schema = args.engine == Engine::Postgresql || args.scenario;
     let is_csv =
@@ -217,7 +215,7 @@ pub fn sql(args: &Sql) -> Result<bool, SqlError> {
     Ok(is_well)
 }
 
-/// Takes over a schema from several files, and says what is left out, each with its file and line.
+/// Converts a schema spread over several files, printing warnings with file and line.
 fn taken(files: &[PathBuf], texts: &[Option<String>]) -> String {
     let (mut whole, mut begins) = (String::new(), Vec::new());
     for (file, text) in files.iter().zip(texts) {
@@ -287,7 +285,7 @@ pub fn exported(reply: &Reply, dialect: Dialect) -> String {
     records.filter(|it| !it.is_empty()).map(|it| csv::record(it, dialect)).collect()
 }
 
-/// A reply as a table, with what it has cost.
+/// Formats the result table and its network traffic.
 fn shown(reply: &Reply, dialect: Dialect) -> String {
     let mut text = String::new();
     if !reply.columns.is_empty() {
@@ -313,7 +311,7 @@ fn shown(reply: &Reply, dialect: Dialect) -> String {
     text + &format!("{} ({})\n", reply.done, reply.traffic.shown())
 }
 
-/// Runs records with every number of shards and every placement; false if one is not as it should be.
+/// Runs each file with every shard count and placement. Returns whether all records pass.
 pub fn slt(args: &Slt) -> Result<bool, SqlError> {
     let (mut records, mut wrong) = (0, 0);
     for path in fs::expand(&args.paths, &["test", "slt"])? {

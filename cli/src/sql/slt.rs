@@ -14,7 +14,6 @@ use super::{StatementError, execute};
 
 /// A script could not be loaded.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ScriptError {
     #[error(transparent)]
     Parse(#[from] sqllogictest::ParseError),

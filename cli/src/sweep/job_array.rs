@@ -8,7 +8,6 @@ use super::seed::Share;
 
 /// The environment does not identify exactly one part.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum JobArrayError {
     #[error("{name}: expected a non-negative integer, found `{value}`")]
     NotANumber { name: String, value: String, source: std::num::ParseIntError },
@@ -37,7 +36,7 @@ const SLURM_HINT: &str =
 const INDEX: &str = "SHARDLAB_PART_INDEX";
 /// How many parts there are.
 const COUNT: &str = "SHARDLAB_PART_COUNT";
-/// An indexed Job of Kubernetes numbers its pods from 0 and does not tell them how many they are.
+/// A Kubernetes indexed Job provides a zero-based index but no count.
 const KUBERNETES: &str = "JOB_COMPLETION_INDEX";
 
 /// The variables of a scheduler that gives both the index and the count.
@@ -65,14 +64,12 @@ const PAIRS: [Pair; 8] = [
 /// A part, and the variables that it was taken from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// The part.
     pub share: Share,
     /// The variables with their values, as one would type them.
     pub source: String,
 }
 
-/// The part that the variables ask for: none outside an array, an error where they contradict each
-/// other or do not say how many parts there are.
+/// Returns `None` outside a job array, and an error for conflicting or incomplete variables.
 pub fn found(environment: impl Fn(&str) -> Option<String>) -> Result<Option<Found>, JobArrayError> {
     let read = Variables(&environment);
     let all = [read.own()?, read.kubernetes()?, read.slurm()?].into_iter().flatten();
@@ -89,7 +86,7 @@ pub fn found(environment: impl Fn(&str) -> Option<String>) -> Result<Option<Foun
 struct Variables<'e, E>(&'e E);
 
 impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
-    /// The number in a variable; what is empty is not set.
+    /// An empty variable counts as unset.
     fn number(&self, name: &str) -> Result<Option<u64>, JobArrayError> {
         let Some(text) = (self.0)(name).filter(|text| !text.trim().is_empty()) else {
             return Ok(None);
@@ -99,7 +96,6 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         text.trim().parse().map(Some).map_err(wrong)
     }
 
-    /// How many parts there are, by our own variable.
     fn count(&self) -> Result<Option<u64>, JobArrayError> {
         match self.number(COUNT)? {
             Some(0) => Err(JobArrayError::ZeroCount(COUNT)),
@@ -107,7 +103,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         }
     }
 
-    /// Both of our own variables.
+    /// Reads `SHARDLAB_PART_INDEX` and `SHARDLAB_PART_COUNT`.
     fn own(&self) -> Result<Option<Found>, JobArrayError> {
         let Some(index) = self.number(INDEX)? else { return Ok(None) };
         let Some(count) = self.count()? else {
@@ -124,8 +120,8 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         part(index, 0, count, format!("{KUBERNETES}={index} {COUNT}={count}")).map(Some)
     }
 
-    /// The task of a Slurm array. With a count of our own its tasks are numbered from 0, so that a few of
-    /// them can be submitted again: Slurm tells such an array only of the tasks that it has itself.
+    /// With `SHARDLAB_PART_COUNT`, task IDs are zero-based part indices. This allows resubmitting a
+    /// subset, for which Slurm reports only the subset's bounds.
     fn slurm(&self) -> Result<Option<Found>, JobArrayError> {
         let word = |end: &str| format!("SLURM_ARRAY_TASK_{end}");
         let (id, min, max) = (word("ID"), word("MIN"), word("MAX"));
@@ -182,7 +178,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         }
     }
 
-    /// What a count of our own means where nobody tells the number.
+    /// A count above one requires an index.
     fn nobody(&self) -> Result<Option<Found>, JobArrayError> {
         match self.count()? {
             None | Some(1) => Ok(None),
@@ -190,7 +186,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         }
     }
 
-    /// The part, unless our own count says that there are more or fewer.
+    /// Rejects a part that conflicts with `SHARDLAB_PART_COUNT`.
     fn counted(&self, found: Found) -> Result<Found, JobArrayError> {
         match self.count()? {
             Some(count) if count != found.share.of => {
@@ -201,7 +197,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     }
 }
 
-/// The part with that number, if the first of them has the number `first`.
+/// Converts a scheduler's index, counted from `first`.
 fn part(number: u64, first: u64, of: u64, source: String) -> Result<Found, JobArrayError> {
     match number.checked_sub(first) {
         Some(index) if index < of => Ok(Found { share: Share { number: index + 1, of }, source }),
@@ -275,7 +271,7 @@ mod tests {
                 "CI_NODE_INDEX=18446744073709551615 CI_NODE_TOTAL=18446744073709551615",
                 "18446744073709551615/18446744073709551615",
             ),
-            // Two that say the same are one.
+            // Sources that agree do not conflict.
             ("CI_NODE_INDEX=2 CI_NODE_TOTAL=4 SHARDLAB_PART_INDEX=1 SHARDLAB_PART_COUNT=4", "2/4"),
         ] {
             assert_eq!(told(variables).unwrap(), part, "{variables}");

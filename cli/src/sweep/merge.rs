@@ -1,8 +1,7 @@
-//! `shardlab merge`: joins the lines of several sweeps into one summary and counts every seed once.
+//! `shardlab merge`: combines sweep results, counting each seed once.
 //!
-//! A part that was killed and run again leaves some seeds twice, and perhaps half a line where it was
-//! killed. A run is determined by its text and its seed, so the lines of a seed that came twice must be
-//! equal: they count once, and if they differ, two versions of the engine have been at work.
+//! A killed and retried part may leave duplicate seeds and a torn line. Runs are deterministic, so
+//! duplicates must be equal; a difference indicates different engine versions.
 
 use std::path::PathBuf;
 
@@ -11,7 +10,6 @@ use crate::fs;
 
 /// Result files could not be merged.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum MergeError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -23,22 +21,20 @@ pub enum MergeError {
     Empty(Vec<String>),
 }
 
-/// A line of a file, as far as it can be read.
 enum Line {
-    /// The line of a seed, written as a whole.
     Whole(Summary),
-    /// Half a line that a killed sweep left, and the whole one that its next start appended to it.
+    /// A partial write, possibly followed by a complete record that a retry appended.
     Torn(Option<Summary>),
 }
 
 impl Line {
-    /// Reads a line; `last` if the file ends without ending it.
+    /// `last` marks a final line without a newline.
     fn read(bytes: &[u8], last: bool) -> Result<Self, SummaryError> {
         let wrong = match Summary::read(bytes) {
             Ok(one) => return Ok(Self::Whole(one)),
             Err(wrong) => wrong,
         };
-        // Only what begins like a line of a sweep can be half of one.
+        // A torn record still starts with a brace.
         if !bytes.starts_with(b"{") {
             return Err(wrong);
         }
@@ -48,7 +44,7 @@ impl Line {
     }
 }
 
-/// The seeds of a file, and what was found torn in it, one sentence each.
+/// Returns one summary per seed and one warning per torn line.
 fn read(name: &str, bytes: &[u8]) -> Result<(Vec<Summary>, Vec<String>), MergeError> {
     let (mut found, mut torn) = (Vec::new(), Vec::new());
     let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
@@ -68,7 +64,6 @@ fn read(name: &str, bytes: &[u8]) -> Result<(Vec<Summary>, Vec<String>), MergeEr
     Ok((found, torn))
 }
 
-/// Joins the seeds of files; an error names the file whose line does not go with those before it.
 fn merged(files: Vec<(String, Vec<Summary>)>) -> Result<Summary, MergeError> {
     let mut joined: Option<Summary> = None;
     let mut before = Vec::new();
@@ -113,7 +108,7 @@ mod tests {
     use super::*;
     use crate::error::describe;
 
-    /// The summary of some files, and what was torn in them.
+    /// Returns the summary and the number of torn lines.
     fn joined(files: &[&[u8]]) -> Result<(Summary, usize), MergeError> {
         let (mut found, mut torn) = (Vec::new(), 0);
         for file in files {
@@ -148,18 +143,18 @@ mod tests {
         let whole = file(&[first.clone(), third.clone()]);
         let (once, _) = joined(&[&whole]).unwrap();
         let full = [first.as_bytes(), b"\n", third.as_bytes()].concat();
-        // Wherever it was killed, also within a letter.
+        // Truncate at every byte, including inside a UTF-8 sequence.
         for end in first.len() + 2..full.len() {
             let killed = &full[..end];
             let (alone, torn) = joined(&[killed]).unwrap();
             assert_eq!((alone.missing(), torn), (vec![2, 3, 4], 1), "killed at {end}");
-            // The second start writes a file of its own, or goes on in the same one.
+            // The retry may write a new file or append.
             let appended = [killed, &whole].concat();
             for again in [joined(&[killed, &whole]).unwrap(), joined(&[&appended]).unwrap()] {
                 assert_eq!((again.0.counts(), again.1), (once.counts(), 1), "killed at {end}");
             }
         }
-        // What was killed just before the end of its line is a whole line.
+        // A record that lacks only its newline is complete.
         assert_eq!(joined(&[&full]).unwrap(), (once, 0));
     }
 

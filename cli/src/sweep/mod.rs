@@ -24,7 +24,6 @@ use crate::{fs, terminal};
 
 /// A sweep could not be run.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum SweepError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -57,10 +56,9 @@ pub struct Sweep {
     shrink: bool,
 }
 
-/// Most failing seeds that are printed as texts.
 const TEXTS_MAX: usize = 3;
 
-/// Sweeps; `Ok(false)` if some seed fails, an error for bad input.
+/// Returns whether all expectations hold for every seed.
 pub fn sweep(args: &Sweep) -> Result<bool, SweepError> {
     let name = args.file.display().to_string();
     let text = fs::read(&args.file)?;
@@ -68,12 +66,12 @@ pub fn sweep(args: &Sweep) -> Result<bool, SweepError> {
     let share = part(args.part)?;
     let seeds: Vec<u64> = share.seeds(args.seeds).collect();
     if seeds.is_empty() {
-        // What is read by `merge` has lines of seeds only.
+        // Standard output is reserved for the records that `merge` reads.
         eprintln!("{}", nobody(share, args.seeds));
         return Ok(true);
     }
     let bar = terminal::bar(&name, seeds.len() as u64);
-    // The same whatever the seed line says, so that parts of one sweep know each other.
+    // A seed-independent digest lets `merge` verify that parts ran the same scenario.
     let digest = format!("{:016x}", position(&session.text_with_seed(0)));
     let mut lines = Vec::new();
     every(
@@ -114,13 +112,12 @@ pub fn sweep(args: &Sweep) -> Result<bool, SweepError> {
     Ok(summary.held())
 }
 
-/// What is said of a part without seeds.
 fn nobody(share: Share, seeds: Range) -> String {
     let Range { start, end } = seeds;
     format!("No seed of {start}..{end} falls into part {share}: there is nothing to run.")
 }
 
-/// The part to run: the one that was asked for, or that of the job array around, which is told.
+/// `--part` takes precedence over the job array's environment.
 fn part(asked: Option<Share>) -> Result<Share, SweepError> {
     if let Some(share) = asked {
         return Ok(share);
@@ -132,7 +129,7 @@ fn part(asked: Option<Share>) -> Result<Share, SweepError> {
     Ok(found.share)
 }
 
-/// The shortest text in which the first expectation that fails in this one still fails.
+/// Minimizes the scenario while preserving its first failing expectation.
 fn shrunk(mut session: Session) -> String {
     session.run_through();
     let verdicts = session.verdicts();
@@ -158,7 +155,7 @@ fn shrunk(mut session: Session) -> String {
     )
 }
 
-/// The JSON line of one seed: of the text as it is written, which runs as `seeded`.
+/// Runs `seeded` and returns its JSON record, with line numbers relative to `text`.
 fn line(
     name: &str,
     text: &str,
@@ -174,8 +171,7 @@ fn line(
     Ok(value)
 }
 
-/// Does the work for every seed on all cores and hands the results over in the order of the seeds;
-/// the first error ends it.
+/// Runs `work` on all cores and consumes the results in seed order, stopping at the first error.
 fn every<T: Send, E>(
     seeds: &[u64],
     work: impl Fn(u64) -> T + Sync,
@@ -206,7 +202,7 @@ fn every<T: Send, E>(
             while let Some(result) = waiting.remove(&wanted) {
                 wanted += 1;
                 if let Err(problem) = take(result) {
-                    // Nobody starts another seed; what runs comes to its end.
+                    // Stop handing out seeds; running ones finish.
                     next.store(seeds.len(), Ordering::Relaxed);
                     return Err(problem);
                 }

@@ -5,7 +5,6 @@ use std::str::FromStr;
 
 /// An invalid `--seeds` or `--part` argument.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ParseError {
     #[error("expected a non-empty range, such as `1..100` for seeds 1 to 99")]
     Range,
@@ -13,12 +12,10 @@ pub enum ParseError {
     Part,
 }
 
-/// Seeds from one up to, but without, another.
+/// A half-open range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Range {
-    /// The first seed.
     pub start: u64,
-    /// The seed behind the last.
     pub end: u64,
 }
 
@@ -34,7 +31,7 @@ impl FromStr for Range {
     }
 }
 
-/// One of several equal parts of a range, so that machines can share it.
+/// Part K of N takes every Nth seed, starting with the Kth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Share {
     /// Which part, counted from 1.
@@ -44,10 +41,8 @@ pub struct Share {
 }
 
 impl Share {
-    /// The whole range.
     pub const WHOLE: Self = Self { number: 1, of: 1 };
 
-    /// The seeds of this part.
     pub fn seeds(self, range: Range) -> impl Iterator<Item = u64> {
         let first = range.start.saturating_add(self.number - 1);
         let step = usize::try_from(self.of).unwrap_or(usize::MAX);

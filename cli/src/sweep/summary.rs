@@ -1,4 +1,4 @@
-//! What many seeds showed of one scenario, each counted once.
+//! Aggregates the results of one scenario over many seeds, counting each seed once.
 
 mod display;
 
@@ -11,7 +11,6 @@ use crate::scenario::report::{OPEN, UNTESTED};
 
 /// Sweep results could not be combined.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum SummaryError {
     #[error("no results to merge")]
     Empty,
@@ -25,19 +24,16 @@ pub enum SummaryError {
     ConflictingSeed { seed: u64, hashes: [String; 2] },
 }
 
-/// What many seeds showed of one scenario.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Summary {
     title: String,
     digest: String,
     range: Range,
-    /// What each seed showed, as its JSON line.
+    /// The JSON record of each seed.
     pub(super) seeds: BTreeMap<u64, Value>,
-    /// How many lines told of a seed that another line had told of.
     repeated: u64,
 }
 
-/// What many seeds showed of one expectation.
 #[derive(Debug, Clone, Copy, Default)]
 struct Count {
     held: u64,
@@ -46,14 +42,12 @@ struct Count {
     all: u64,
 }
 
-/// So many letters of a line that is none are shown.
 const LINE_SHOWN: usize = 60;
 
-/// So many seeds of a list are shown.
 const SEEDS_SHOWN: usize = 20;
 
 impl Summary {
-    /// Joins the lines of all parts; refuses mixed scenarios, and a seed that came to two ends.
+    /// Rejects mixed scenarios and conflicting results for a seed.
     pub fn join<'a>(lines: impl IntoIterator<Item = &'a str>) -> Result<Self, SummaryError> {
         let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
         Self::sum(lines.map(|line| Self::read(line.as_bytes())))
@@ -108,33 +102,30 @@ impl Summary {
         Ok(())
     }
 
-    /// How many seeds of the range no line tells of.
+    /// Number of seeds in the range without a result.
     #[must_use]
     pub fn missing_count(&self) -> u64 {
         let inside = self.seeds.range(self.range.start..self.range.end).count();
         self.range.end - self.range.start - inside as u64
     }
 
-    /// The first few of them.
+    /// The first `MAX_LISTED_SEEDS` missing seeds.
     #[must_use]
     pub fn missing(&self) -> Vec<u64> {
         let range = self.range.start..self.range.end;
         range.filter(|seed| !self.seeds.contains_key(seed)).take(SEEDS_SHOWN).collect()
     }
 
-    /// Seeds with which some expectation did not hold.
     #[must_use]
     pub fn failing(&self) -> Vec<u64> {
         self.seeds_where(|value| Fate::of(value) == Fate::Failed)
     }
 
-    /// Seeds with which nothing failed, but something was not decided.
     #[must_use]
     pub fn undecided(&self) -> Vec<u64> {
         self.seeds_where(|value| Fate::of(value) == Fate::Undecided)
     }
 
-    /// Seeds with which everything held but for laws that nothing put to the test.
     #[must_use]
     pub fn untested(&self) -> Vec<u64> {
         self.seeds_where(|value| Fate::of(value) == Fate::Untested)
@@ -144,13 +135,13 @@ impl Summary {
         self.seeds.iter().filter(|(_, value)| is(value)).map(|(seed, _)| *seed).collect()
     }
 
-    /// Seeds whose run was cut before its end, whatever was decided by then.
+    /// Seeds whose run stopped early, regardless of outcome.
     #[must_use]
     pub fn truncated(&self) -> Vec<u64> {
         self.seeds_where(is_cut)
     }
 
-    /// True if everything held with every seed that there is a line of.
+    /// Ignores missing seeds.
     #[must_use]
     pub fn held(&self) -> bool {
         self.seeds.values().all(|value| Fate::of(value) == Fate::Held)
@@ -170,7 +161,7 @@ impl Summary {
         found
     }
 
-    /// What was remarked, by line, and with how many seeds.
+    /// Seed counts by line number and message.
     fn remarks(&self) -> BTreeMap<(u64, String), u64> {
         let mut found = BTreeMap::new();
         for line in self.seeds.values() {
@@ -183,7 +174,7 @@ impl Summary {
         found
     }
 
-    /// The values of each figure, each with its words, as the page has them.
+    /// Each metric's values, raw and formatted.
     fn metrics(&self) -> BTreeMap<String, Vec<(f64, String)>> {
         let mut found: BTreeMap<String, Vec<(f64, String)>> = BTreeMap::new();
         for line in self.seeds.values() {
@@ -198,16 +189,13 @@ impl Summary {
     }
 }
 
-/// What became of a seed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
-    /// Everything held.
     Held,
-    /// Something did not hold.
     Failed,
-    /// Nothing failed, but something was not decided, as in a run that was cut.
+    /// Nothing failed, but the run was truncated or a verdict is unknown.
     Undecided,
-    /// Nothing is wrong but that some law was put to no test.
+    /// Nothing failed, but some invariant was never exercised.
     Untested,
 }
 
@@ -222,23 +210,21 @@ impl Fate {
             false if verdicts().any(fails) => Self::Failed,
             false if is_cut(seed) || verdicts().any(is_open) => Self::Undecided,
             false if verdicts().any(idle) => Self::Untested,
-            // It does not hold, and nothing says why.
+            // No verdict explains the failure.
             false => Self::Failed,
         }
     }
 }
 
-/// Whether the run of a seed was cut before its end.
 fn is_cut(seed: &Value) -> bool {
     seed["truncated"].is_string()
 }
 
-/// Whether an expectation was not decided.
 fn is_open(verdict: &Value) -> bool {
     verdict["holds"].is_null() || verdict["outcome"] == OPEN
 }
 
-/// Whether two lines of a seed tell the same; the sweeps may have been asked for other ranges.
+/// Ignores `range`, which may differ between sweeps.
 fn same(one: &Value, other: &Value) -> bool {
     let without_range = |value: &Value| {
         let mut value = value.clone();
@@ -337,7 +323,7 @@ pub(super) mod tests {
         });
         let summary = Summary::join([cut.as_str(), &open.to_string()]).unwrap();
         assert_eq!((summary.failing(), summary.truncated()), (vec![3], vec![3]));
-        // Nor has it failed that a judge had not looked far enough.
+        // An exhausted checker budget is not a failure.
         assert_eq!(summary.undecided(), [2]);
     }
 

@@ -1,4 +1,4 @@
-//! A file of vectors: JSON with `vectors`, a list of objects, beside what holds for all of them.
+//! A test vector file: a JSON object with a `vectors` array and shared header fields.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use super::VectorError;
 use crate::fs;
 
-/// A file of vectors, read.
 #[derive(Debug, Clone)]
 pub struct File {
     path: PathBuf,
@@ -15,14 +14,12 @@ pub struct File {
     vectors: Vec<Value>,
 }
 
-/// What became of a file's vectors.
 #[derive(Debug, Clone, Default)]
 pub struct Count {
-    /// How many vectors there are.
     pub vectors: usize,
-    /// How many fields agreed.
+    /// Number of matching fields.
     pub fields: u64,
-    /// The entries that are not as we say, each with the reason.
+    /// One message per failed vector.
     pub failures: Vec<String>,
 }
 
@@ -30,12 +27,10 @@ pub struct Count {
 const CHECKED: [&str; 2] = ["smhasher_verification", "crc16_check"];
 
 impl File {
-    /// Reads a file; refuses what is none.
     pub fn read(path: &Path) -> Result<Self, VectorError> {
         Self::of(path, &fs::read(path)?)
     }
 
-    /// The file of that name with this content.
     pub fn of(path: &Path, content: &str) -> Result<Self, VectorError> {
         let mut header: Value = serde_json::from_str(content)
             .map_err(|source| VectorError::Json { path: path.into(), source })?;
@@ -97,7 +92,6 @@ impl File {
 }
 
 impl Count {
-    /// The count in a line.
     #[must_use]
     pub fn line(&self, file: &File) -> String {
         let said = if self.failures.is_empty() { "ok" } else { "FAILED" };
@@ -109,7 +103,6 @@ impl Count {
         )
     }
 
-    /// The count as an object.
     #[must_use]
     pub fn json(&self, file: &File) -> Value {
         json!({

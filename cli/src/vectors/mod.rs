@@ -10,7 +10,6 @@ use crate::fs;
 
 /// A vector file could not be checked.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum VectorError {
     #[error(transparent)]
     File(#[from] fs::FileError),
@@ -34,7 +33,7 @@ pub struct Vectors {
     pub json: bool,
 }
 
-/// Checks every vector; false if some are not as we say.
+/// Returns whether every vector matches.
 pub fn vectors(args: &Vectors) -> Result<bool, VectorError> {
     let files = files(&args.paths)?;
     let files: Vec<File> = files.iter().map(|path| File::read(path)).collect::<Result<_, _>>()?;

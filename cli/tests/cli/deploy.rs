@@ -1,5 +1,5 @@
-//! The files of `deploy/` do what they say: their commands, with the variables of each scheduler set by
-//! hand, write parts that join into the summary of one whole sweep.
+//! Runs the commands in `deploy/` with each scheduler's variables and checks that the merged parts
+//! equal a full sweep.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -31,7 +31,7 @@ fn deployed(name: &str) -> String {
     fs::read(&crate::root().join("deploy").join(name)).expect("a file to deploy")
 }
 
-/// A shell in a folder that knows the command `shardlab` and nothing of what runs these tests.
+/// Runs a program in a clean environment with `shardlab` on the path.
 fn shell(folder: &Path, program: &str, arguments: &[&str], variables: &[(&str, String)]) -> Output {
     let beside = Path::new(LAB).parent().expect("a folder").display();
     let mut command = Command::new(program);
@@ -45,7 +45,7 @@ fn done(output: &Output) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// What `shardlab` prints in a folder, and its exit code.
+/// Returns standard output and the exit code.
 fn lab(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let output = shell(folder, LAB, arguments, &[]);
     (String::from_utf8_lossy(&output.stdout).into_owned(), output.status.code())
@@ -57,7 +57,7 @@ fn parts(folder: &Path) -> Vec<String> {
     found.map(|file| file.display().to_string()).collect()
 }
 
-/// The parts of a folder joined, which must be what one sweep over all seeds says; some seeds fail.
+/// Some seeds of the scenario fail on purpose.
 fn joined_as_one(folder: &Path, count: usize) {
     let (whole, code) = lab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
     let counts = whole.split("\n\n#").next().unwrap_or_default();
@@ -70,14 +70,13 @@ fn joined_as_one(folder: &Path, count: usize) {
     assert_eq!((joined.trim_end(), code), (counts.trim_end(), Some(1)));
 }
 
-/// The number behind some words of a text.
 fn number(text: &str, words: &str) -> u64 {
     let rest = text.split_once(words).unwrap_or_else(|| panic!("no {words:?}")).1;
     let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
     digits.parse().expect("a number")
 }
 
-/// The lines of a folded block of YAML behind some words, as the one line that they mean.
+/// Unfolds the YAML block scalar after `marker`.
 fn folded(text: &str, words: &str) -> String {
     let rest = text.split_once(words).unwrap_or_else(|| panic!("no {words:?}")).1;
     let mut lines = rest.lines().skip(1).peekable();

@@ -16,7 +16,7 @@ fn judged(kind: &str, text: &str, budget: u64) -> Value {
 fn a_violation_is_told_with_the_smallest_history_that_proves_it() {
     let file = crate::root().join("tests/golden/histories/etcd.no.stale_read.log");
     let stale = fs::read(&file).expect("our own");
-    // Much that has nothing to do with it, before and in between.
+    // Irrelevant writes, which minimization must remove.
     let noise = |value: u32| {
         format!(
             "INFO  jepsen.util - 9\t:invoke\t:write\t{value}\nINFO  jepsen.util - 9\t:ok\t:write\t{value}\n"
@@ -68,7 +68,7 @@ fn fifty_megabytes_are_read_and_judged() {
     assert!(began.elapsed().as_secs() < 60, "{:?}", began.elapsed());
 }
 
-/// The command itself: what it ends with, and what it says.
+/// Runs `shardlab check` and returns its exit code and combined output.
 fn command(arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     let output = command.arg("check").args(arguments).output().expect("the binary runs");

@@ -1,4 +1,4 @@
-//! Node processes answer Maelstrom's transactions, and the router judges them.
+//! End-to-end tests of `shardlab node` and `shardlab route`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};

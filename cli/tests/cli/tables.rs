@@ -1,4 +1,4 @@
-//! Tables on majorities and members hold: our own, and others' where they are at hand.
+//! Data-driven quorum and membership tests: ours, and etcd's if available.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -25,7 +25,7 @@ fn our_own_tables_hold() {
 fn the_tables_of_others_hold_where_they_are() {
     let folder = crate::root().join("../shared/outside/raft");
     if !folder.is_dir() {
-        // Written past the capture of tests, so that it is heard.
+        // Bypasses the test harness's output capture.
         let folder = folder.display();
         let _ =
             writeln!(std::io::stderr(), "{folder} is not there: only our own tables are checked");

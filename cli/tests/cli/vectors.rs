@@ -1,4 +1,4 @@
-//! Published vectors hold, and a wrong one, or a file that is none, is told apart.
+//! `shardlab vectors` with valid, mismatching and malformed files.
 
 use std::path::Path;
 

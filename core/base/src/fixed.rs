@@ -1,9 +1,10 @@
-//! Logarithm and power in whole numbers, so that chance decides the same on every machine.
+//! Fixed-point logarithm and exponential, so that random sampling is bit-identical on every
+//! platform.
 
-/// One, in the fixed-point numbers of this file: 32 bits before the point and 32 behind it.
+/// 1.0 in Q32.32 format.
 pub const ONE: u64 = 1 << 32;
 
-/// 2^(1/2), 2^(1/4), 2^(1/8) … with 62 bits behind the point.
+/// 2^(1/2), 2^(1/4), 2^(1/8), ... with 62 fractional bits.
 const ROOTS: [u64; 32] = roots();
 
 const fn roots() -> [u64; 32] {
@@ -54,7 +55,7 @@ pub fn log2(number: u64) -> u64 {
     result
 }
 
-/// Two to a fixed-point power, in fixed point; the largest number if it does not fit.
+/// Fixed-point `2^power`, saturating on overflow.
 #[must_use]
 pub fn exp2(power: i64) -> u64 {
     let whole = power >> 32;
@@ -75,7 +76,7 @@ pub fn exp2(power: i64) -> u64 {
     }
 }
 
-/// Minus the natural logarithm of a uniform variate from 0 to 1, in fixed point: exponential waits.
+/// Maps uniform random bits to a fixed-point exponential variate with mean 1.
 #[must_use]
 pub fn exponential(bits: u64) -> u64 {
     let below_one = (bits >> 11).max(1);

@@ -1,17 +1,17 @@
-//! How a message is drawn: by what it is for, not by which protocol it belongs to.
+//! Protocol-independent message classes for visualization.
 
-/// What a message is for. A protocol says it of each of its messages; a screen has a shape for each.
+/// The purpose of a message; determines its shape in the UI.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Form {
-    /// A client asks for something.
+    /// A client request.
     Ask,
-    /// An answer.
+    /// A response.
     Tell,
-    /// Data on its way to another copy.
+    /// Replication traffic.
     Data,
-    /// About the map or the members: who does what.
+    /// Control traffic: placement or membership.
     Rule,
-    /// A node stands for election.
+    /// A vote request.
     Stand,
     /// A vote.
     Yes,
@@ -26,7 +26,6 @@ pub enum Form {
 }
 
 impl Form {
-    /// Every form.
     pub const ALL: [Self; 10] = [
         Self::Ask,
         Self::Tell,
@@ -40,7 +39,7 @@ impl Form {
         Self::Ack,
     ];
 
-    /// Its name, in styles and in reports.
+    /// Name used in CSS and reports.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -57,7 +56,7 @@ impl Form {
         }
     }
 
-    /// The form whose color it has, where only four are told apart.
+    /// The representative class in the four-color palette.
     #[must_use]
     pub fn ink(self) -> Self {
         match self {

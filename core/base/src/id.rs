@@ -1,17 +1,16 @@
-//! The name of a node inside one world.
+//! Node identifiers.
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A node of a world, counted from zero in the order in which nodes were added.
+/// Zero-based node index, in order of creation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
 
 impl NodeId {
-    /// What events carry that belong to no node: a cut, a caption, a change of the network.
+    /// Pseudo-node for global events, such as a partition or a caption.
     pub const WORLD: Self = Self(u32::MAX);
 
-    /// The place of this node in a list of all nodes.
     #[must_use]
     pub fn index(self) -> usize {
         self.0 as usize

@@ -1,13 +1,12 @@
-//! A short list that only grows, and whose copies share it even then.
+//! A fixed-capacity buffer whose clones share storage even across appends.
 //!
-//! Each place is written once, and a copy knows how many places are its own. The first copy that goes on takes the next place;
-//! any other finds it taken, and moves to a list of its own. A checkpoint seldom goes on, so a run hardly ever copies.
+//! Slots are write-once and each clone has its own length. The first clone to append claims the
+//! next slot; any other must copy. Checkpoints are rarely resumed, so copies are rare.
 
 use alloc::rc::Rc;
 use core::cell::OnceCell;
 use core::fmt;
 
-/// The list, with room for `N` things.
 #[derive(Clone)]
 pub struct Journal<T, const N: usize> {
     places: Option<Rc<[OnceCell<T>; N]>>,
@@ -27,13 +26,11 @@ impl<T: fmt::Debug, const N: usize> fmt::Debug for Journal<T, N> {
 }
 
 impl<T, const N: usize> Journal<T, N> {
-    /// How many things there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// True if there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
@@ -43,23 +40,20 @@ impl<T, const N: usize> Journal<T, N> {
         self.places.as_ref().map_or(&[], |places| &places[..self.len])
     }
 
-    /// The thing at a place.
     #[must_use]
     pub fn get(&self, at: usize) -> Option<&T> {
         self.own().get(at)?.get()
     }
 
-    /// The things, the oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &T> {
         self.own().iter().filter_map(OnceCell::get)
     }
 
-    /// Keeps the first so many.
     pub fn truncate(&mut self, count: usize) {
         self.len = self.len.min(count);
     }
 
-    /// Adds a thing at the end. There must be room for it.
+    /// Panics if the buffer already holds `N` items.
     pub fn push(&mut self, thing: T)
     where
         T: Clone,

@@ -1,7 +1,7 @@
-//! A map by numbers whose copies share all their entries.
+//! A `u64`-keyed map that stays cheap to update after cloning.
 //!
-//! Changes are written into a journal that lies over the sorted entries, and go down to those when it is full. So a checkpoint
-//! costs a thousand shards little, of which each is used once or twice before the next one.
+//! Updates go to an append buffer, which is merged into a shared sorted map when full. The few
+//! updates between two checkpoints therefore rarely copy the map.
 
 use super::hash::mix;
 use super::journal::Journal;
@@ -9,17 +9,15 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The map.
 #[derive(Clone, Debug)]
 pub struct Layered<V> {
     recent: Journal<(u64, V), RECENT_MAX>,
     older: Option<Rc<BTreeMap<u64, V>>>,
-    /// A Bloom filter of the keys: most that are not there are not looked for.
+    /// Bloom filter over all keys.
     filter: [u64; 4],
     len: u32,
 }
 
-/// The journal has room for so many changes.
 const RECENT_MAX: usize = 32;
 
 /// The word and the bit of a key in the filter.
@@ -45,19 +43,16 @@ impl<V: Clone> From<BTreeMap<u64, V>> for Layered<V> {
 }
 
 impl<V: Clone> Layered<V> {
-    /// How many entries there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len as usize
     }
 
-    /// True if there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &u64) -> Option<&V> {
         let (word, bit) = bit(*key);
@@ -70,7 +65,6 @@ impl<V: Clone> Layered<V> {
         }
     }
 
-    /// Gives a key a value.
     pub fn insert(&mut self, key: u64, value: V) {
         if self.recent.len() == RECENT_MAX {
             self.merge();
@@ -81,7 +75,7 @@ impl<V: Clone> Layered<V> {
         self.recent.push((key, value));
     }
 
-    /// Empties the journal into the sorted entries.
+    /// Merges `recent` into `older`.
     fn merge(&mut self) -> &mut BTreeMap<u64, V> {
         let older = Rc::make_mut(self.older.get_or_insert_default());
         for (key, value) in core::mem::take(&mut self.recent).iter() {
@@ -90,7 +84,6 @@ impl<V: Clone> Layered<V> {
         older
     }
 
-    /// All entries in one map.
     #[must_use]
     pub fn flat(&self) -> BTreeMap<u64, V> {
         core::mem::take(self.clone().merge())
@@ -128,7 +121,7 @@ mod tests {
             }
         }
         assert!(copies.iter().any(|(map, _)| map.recent.len() == RECENT_MAX));
-        // Every other copy goes on, as after a seek.
+        // Resume every other clone, as after a seek.
         for (map, plain) in copies.iter_mut().step_by(2) {
             map.insert(299, 1_000);
             plain.insert(299, 1_000);

@@ -1,7 +1,7 @@
-//! Time, chance, identity and hashing: the ground that every other room stands on.
+//! Shared primitives: virtual time, RNG, hashing, scenario lexing and the `Machine` trait.
 //!
-//! **Invariant:** nothing here differs between two machines or two runs. No clock of the host, no
-//! randomness of the host, no floating point that decides anything.
+//! **Invariant:** results are identical across runs and platforms. They never depend on the host's
+//! clock, entropy or floating-point library.
 #![no_std]
 
 extern crate alloc;

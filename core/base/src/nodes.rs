@@ -1,4 +1,4 @@
-//! The nodes of a run: their names, what they are for, and what a name of the text means.
+//! Node names and roles, and resolution of the names used in scenarios.
 
 use super::NodeId;
 use alloc::format;
@@ -6,50 +6,42 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a node is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum Role {
-    /// It holds keys.
     Storage,
-    /// It keeps the map.
+    /// Owns the placement map.
     Controller,
-    /// It reads and writes.
     Client,
-    /// It places keys on paper.
+    /// Runs an offline placement analysis.
     Survey,
-    /// It makes ids.
+    /// Generates IDs.
     Maker,
-    /// It holds a copy of a replicated store.
     Replica,
 }
 
-/// One node of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeEntry {
-    /// Its name in its cluster: `n3`.
+    /// Name within the cluster: `n3`.
     pub short: Rc<str>,
-    /// Its name in the run: `n3`, or `a.n3` where there are several clusters.
+    /// Global name: `n3`, or `a.n3` if there are several clusters.
     pub name: Rc<str>,
-    /// The place of its cluster in the text.
+    /// Cluster index, in declaration order.
     pub cluster: usize,
-    /// What it is for.
     pub role: Role,
 }
 
-/// All nodes so far, in the order in which they came. Copies share the list until one of them grows.
+/// All nodes, indexed by `NodeId`. Copy-on-write.
 #[derive(Clone, Debug, Default)]
 pub struct NodeTable {
     entries: Rc<Vec<NodeEntry>>,
-    /// The names of the parties, by number.
     parties: Rc<[Rc<str>]>,
     /// Names for sets of nodes.
     groups: Rc<[(String, Vec<String>)]>,
-    /// Racks and regions: names for the nodes that stand there, unless a node or a group is called so.
+    /// Racks and regions with their members. Node and group names shadow these.
     places: Rc<[(String, Vec<String>)]>,
 }
 
 impl NodeTable {
-    /// No node yet, of parties with these names and with these names for sets of nodes: groups, and places.
     #[must_use]
     pub fn new<'p>(
         parties: impl Iterator<Item = &'p str>,
@@ -64,31 +56,27 @@ impl NodeTable {
         }
     }
 
-    /// The name of a party.
     #[must_use]
     pub fn party(&self, party: usize) -> &str {
         self.parties.get(party).map_or("", |name| name)
     }
 
-    /// All of them, by number.
     #[must_use]
     pub fn all(&self) -> &[NodeEntry] {
         &self.entries
     }
 
-    /// One of them.
     #[must_use]
     pub fn get(&self, node: NodeId) -> Option<&NodeEntry> {
         self.entries.get(node.index())
     }
 
-    /// Its name, or `world`.
+    /// The node's global name, or `world` if unknown.
     #[must_use]
     pub fn name(&self, node: NodeId) -> String {
         self.get(node).map_or_else(|| String::from("world"), |entry| String::from(&*entry.name))
     }
 
-    /// The node with that short name in a cluster.
     #[must_use]
     pub fn find(&self, cluster: usize, short: &str) -> Option<NodeId> {
         let at =
@@ -96,7 +84,6 @@ impl NodeTable {
         Some(NodeId(at as u32))
     }
 
-    /// Adds a node.
     pub fn add(&mut self, cluster: usize, short: &str, role: Role) -> NodeId {
         let name = match self.parties.get(cluster) {
             Some(party) if self.parties.len() > 1 => format!("{party}.{short}"),
@@ -108,12 +95,12 @@ impl NodeTable {
         NodeId((list.len() - 1) as u32)
     }
 
-    /// The nodes that a name of the text means: a group, a node of every cluster or of one, or all nodes
-    /// of a rack or a region.
+    /// Resolves a group, node, rack or region name, in that order. An unqualified node name matches
+    /// in every cluster.
     #[must_use]
     pub fn meant(&self, name: &str) -> Vec<NodeId> {
         if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
-            // A group of groups is not looked into: names end here.
+            // Groups do not nest.
             return members.iter().flat_map(|member| self.named(member)).collect();
         }
         let named = self.named(name);
@@ -130,7 +117,7 @@ impl NodeTable {
         nodes
     }
 
-    /// True if a name of the text means this node: whether it is among [`Self::meant`].
+    /// Whether `resolve(name)` contains `node`.
     #[must_use]
     pub fn means(&self, name: &str, node: NodeId) -> bool {
         let Some(entry) = self.get(node) else { return false };
@@ -144,7 +131,7 @@ impl NodeTable {
                 && !self.entries.iter().any(|other| is(other, name))
     }
 
-    /// The nodes that keep keys: those meant by what is said of the work of all.
+    /// Nodes that store data; the default targets of CPU cost settings.
     pub fn workers(&self) -> impl Iterator<Item = NodeId> {
         let keeps = |entry: &NodeEntry| matches!(entry.role, Role::Storage | Role::Replica);
         (0..).zip(self.entries.iter()).filter(move |(_, one)| keeps(one)).map(|(n, _)| NodeId(n))

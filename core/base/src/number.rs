@@ -1,18 +1,15 @@
-//! How a number reads: in few digits, with its unit.
+//! Fixed-point metric values and their formatting.
 
 use alloc::format;
 use alloc::string::String;
 
-/// A measured number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Number {
     /// In millionths of its unit.
     pub millionths: i64,
-    /// How it reads.
     pub unit: Reading,
 }
 
-/// How a number reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Reading {
     /// `1,204`
@@ -29,67 +26,62 @@ pub enum Reading {
     Rate,
 }
 
-/// Half of the whole numbers that fit are left as room for sums.
+/// Saturation value; leaves headroom for an addition.
 pub const LARGEST: i64 = i64::MAX / 2;
 
-/// So many, in millionths; what is too large to count is as large as can be.
+/// Returns `MAX_MILLIONTHS` on overflow.
 #[must_use]
 pub fn whole(count: u64) -> i64 {
     i64::try_from(count).ok().and_then(|count| count.checked_mul(1_000_000)).unwrap_or(LARGEST)
 }
 
-/// A part of all, in millionths; nothing of nothing.
+/// Returns 0 if the denominator is 0.
 #[must_use]
 pub fn part(of: u64, all: u64) -> i64 {
     if all == 0 { 0 } else { (u128::from(of) * 1_000_000 / u128::from(all)) as i64 }
 }
 
 impl Number {
-    /// So many.
     #[must_use]
     pub fn count(count: u64) -> Self {
         Self { millionths: whole(count), unit: Reading::Count }
     }
 
-    /// So many bytes.
     #[must_use]
     pub fn bytes(count: u64) -> Self {
         Self { millionths: whole(count), unit: Reading::Bytes }
     }
 
-    /// So many microseconds.
     #[must_use]
     pub fn time(micros: u64) -> Self {
         Self { millionths: i64::try_from(micros).unwrap_or(LARGEST), unit: Reading::Time }
     }
 
-    /// So many millionths of a whole.
+    /// A fraction, displayed as a percentage.
     #[must_use]
     pub fn share(millionths: i64) -> Self {
         Self { millionths, unit: Reading::Share }
     }
 
-    /// So many millionths of one.
     #[must_use]
     pub fn ratio(millionths: i64) -> Self {
         Self { millionths, unit: Reading::Ratio }
     }
 
-    /// So many in a second, in millionths; what is too large to count is as large as can be.
+    /// A per-second rate, saturating at `MAX_MILLIONTHS`.
     #[must_use]
     pub fn rate(millionths: u128) -> Self {
         let millionths = i64::try_from(millionths).unwrap_or(LARGEST).min(LARGEST);
         Self { millionths, unit: Reading::Rate }
     }
 
-    /// How it reads: with its unit, in two to four digits.
+    /// Formats with two to four significant digits and the unit.
     #[must_use]
     pub fn shown(&self) -> String {
         self.in_digits(0)
     }
 
-    /// How it reads beside another number of its kind: in so many digits that two which are not equal do not
-    /// read alike.
+    /// Formats with enough decimals to distinguish the value from `other` (in millionths).
     #[must_use]
     pub fn shown_beside(&self, other: i64) -> String {
         let other = Self { millionths: other, unit: self.unit };
@@ -99,7 +91,6 @@ impl Number {
         self.in_digits((0..=DECIMALS).find(tells).unwrap_or(DECIMALS))
     }
 
-    /// How it reads, with so many decimals more than two to four digits need.
     fn in_digits(&self, more: u32) -> String {
         let value = self.millionths;
         let decimal = |millionths: i64| decimal(millionths, more);
@@ -124,14 +115,13 @@ impl Number {
     }
 }
 
-/// Millionths have so many decimals.
 const DECIMALS: u32 = 6;
 
-/// Millionths with as many decimals as give three digits or so, and so many more.
+/// Formats with about three significant digits plus `extra_decimals`.
 fn decimal(millionths: i64, more: u32) -> String {
     let size = millionths.unsigned_abs();
     let places = match size {
-        // What is little is not nothing.
+        // Never round a nonzero value to zero.
         1..100 => DECIMALS,
         100..5_000 => 4,
         0..10_000_000 => 2,
@@ -165,7 +155,7 @@ fn grouped(number: i64) -> String {
     text
 }
 
-/// So many of something: `1 key`, `20 keys`, `2 copies`.
+/// A count with its noun: `1 key`, `20 keys`, `2 copies`.
 #[must_use]
 pub fn many(count: impl TryInto<u64>, one: &str) -> String {
     let count = count.try_into().unwrap_or(u64::MAX);
@@ -180,7 +170,7 @@ pub fn many(count: impl TryInto<u64>, one: &str) -> String {
     }
 }
 
-/// The fullest node over the mean, and the deviation over the mean, in millionths.
+/// Peak-to-mean ratio and coefficient of variation, in millionths.
 #[must_use]
 pub fn even(held: &[u64]) -> (i64, i64) {
     let sum: u64 = held.iter().sum();

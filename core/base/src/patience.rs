@@ -1,36 +1,34 @@
-//! How long somebody at a screen waits for one event.
+//! A wall-clock budget for one event, to keep the UI responsive.
 //!
-//! Work that cannot be cut into slices says now and then how many rows it has gone through. Once that has taken too long it is told
-//! to stop, and whoever began it throws away what it has left half done. So the clock decides when something is worked out, and
-//! never what comes of it.
+//! Work that cannot yield reports its row count periodically. Once over budget it is interrupted
+//! and the caller discards the partial result. The clock thus affects when a result is computed,
+//! never its value.
 
 use core::sync::atomic::Ordering::Relaxed;
 use core::sync::atomic::{AtomicBool, AtomicU32};
 
-/// Work is long once it has gone through so many rows: a machine that is only slow or busy does not stop less.
+/// The soft limit applies only above this many rows, so a slow host does not interrupt small jobs.
 pub const ROWS: u32 = 2_000_000;
-/// And has taken so many milliseconds.
 const MILLIS: u32 = 300;
-/// Or once it has taken so many, as rows may be costly.
+/// Applies regardless of row count, since single rows can be expensive.
 const MILLIS_MAX: u32 = 3_000;
 
-/// Somebody who waits, for one piece of work at a time.
+/// Tracks one computation at a time.
 #[derive(Debug)]
 pub struct Patience {
-    /// Is told of more rows, and gives the time in milliseconds.
+    /// Receives the number of new rows and returns the time in milliseconds.
     clock: fn(u32) -> u32,
     rows: AtomicU32,
-    /// When the first of them were told.
+    /// Time of the first charge.
     since: AtomicU32,
     may_stop: AtomicBool,
     has_stopped: AtomicBool,
 }
 
-/// Who waits for some work, if anybody does.
+/// `None` means unlimited.
 pub type Watch = Option<&'static Patience>;
 
 impl Patience {
-    /// Somebody with a clock.
     #[must_use]
     pub const fn new(clock: fn(u32) -> u32) -> Self {
         Self {
@@ -42,13 +40,13 @@ impl Patience {
         }
     }
 
-    /// Work begins that may be stopped.
+    /// Starts an interruptible computation.
     pub fn begin(&self) {
         self.rows.store(0, Relaxed);
         self.may_stop.store(true, Relaxed);
     }
 
-    /// It has ended; true if it was stopped.
+    /// Ends the computation and returns whether it was interrupted.
     #[must_use]
     pub fn end(&self) -> bool {
         let has_stopped = self.has_stopped.load(Relaxed);
@@ -58,7 +56,7 @@ impl Patience {
         has_stopped
     }
 
-    /// So many more rows were gone through; false if the work is to stop.
+    /// Accounts for processed rows; returns false if the computation must stop.
     #[must_use]
     pub fn bears(&self, more: u32) -> bool {
         let (before, now) = (self.rows.load(Relaxed), (self.clock)(more));
@@ -75,7 +73,7 @@ impl Patience {
         !self.has_stopped.load(Relaxed)
     }
 
-    /// How many rows were told since this was last asked.
+    /// Returns and resets the row count.
     #[must_use]
     pub fn take_rows(&self) -> u32 {
         let rows = self.rows.load(Relaxed);

@@ -1,34 +1,31 @@
-//! Seeded chance: one small stream of numbers for each node and each link.
+//! Deterministic random numbers.
 
 use super::hash::mix;
 use super::wide::product;
 
-/// A stream of numbers that its seed and its name decide (SplitMix64).
+/// SplitMix64 (Steele, Lea and Flood, 2014).
 ///
-/// Streams are derived, never shared: a new node gets a stream of its own, and the others draw what
-/// they would have drawn without it.
+/// Each node and link derives its own stream, so adding a node does not perturb the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rng(u64);
 
 impl Rng {
-    /// The stream that belongs to `name` in a run with this seed.
     #[must_use]
     pub fn derive(seed: u64, name: u64) -> Self {
         Self(mix(mix(seed ^ 0x5bd1_e995_9d1b_32a7) ^ name.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
     }
 
-    /// The next 64 random bits.
     pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         mix(self.0)
     }
 
-    /// A number from 0 up to but not including `end`; 0 if there is none.
+    /// Uniform in `0..end`; 0 if the range is empty.
     pub fn below(&mut self, end: u64) -> u64 {
         product(self.bits(), end).0
     }
 
-    /// A number from `low` to `high`, both included.
+    /// Uniform in `low..=high`.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
         let (low, high) = (low.min(high), low.max(high));
         match (high - low).checked_add(1) {
@@ -37,13 +34,13 @@ impl Rng {
         }
     }
 
-    /// True so many times in a million.
+    /// True with probability `per_million / 1_000_000`.
     #[inline(always)]
     pub fn chance(&mut self, per_million: u32) -> bool {
         per_million > 0 && self.below(1_000_000) < u64::from(per_million)
     }
 
-    /// A normal variate of mean 0 and deviation 1, in 1/65536ths: the sum of twelve uniform ones.
+    /// Approximate standard normal variate, scaled by 65,536 (Irwin-Hall sum of twelve uniforms).
     pub fn normal(&mut self) -> i64 {
         let mut sum = 0;
         for _ in 0..3 {

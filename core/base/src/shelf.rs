@@ -1,23 +1,21 @@
-//! A list that grows at its end and is let go from its beginning, whose copies share all pages.
+//! A paged copy-on-write log with prefix and suffix truncation.
 //!
-//! A checkpoint of a run copies every log of every replica. As rows, the logs of a hundred groups took half of a run's time.
+//! Simulation checkpoints clone every replica's log, so cloning must be O(1).
 
 use super::journal::Journal;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// A page has so many things.
 const PAGE: usize = 16;
 
-/// The list.
 #[derive(Clone, Debug)]
 pub struct Shelf<T> {
     pages: Rc<Vec<Journal<T, PAGE>>>,
-    /// How many things they have: the end of the list is found without a look at them.
+    /// Number of items in `pages`, cached to avoid a dereference.
     paged: usize,
     /// The page that is being filled.
     tail: Journal<T, PAGE>,
-    /// So many things at the beginning were let go: a page at most.
+    /// Offset of the first live item; at most one page.
     gone: usize,
 }
 
@@ -34,19 +32,16 @@ impl<T: PartialEq> PartialEq for Shelf<T> {
 }
 
 impl<T> Shelf<T> {
-    /// How many things there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.paged + self.tail.len() - self.gone
     }
 
-    /// True if there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The thing at a place.
     #[must_use]
     pub fn get(&self, at: usize) -> Option<&T> {
         let at = at.checked_add(self.gone)?;
@@ -56,20 +51,17 @@ impl<T> Shelf<T> {
         }
     }
 
-    /// The last thing.
     #[must_use]
     pub fn last(&self) -> Option<&T> {
         self.get(self.len().checked_sub(1)?)
     }
 
-    /// The things from a place on.
     pub fn from(&self, at: usize) -> impl DoubleEndedIterator<Item = &T> {
         (at..self.len()).filter_map(|at| self.get(at))
     }
 }
 
 impl<T: Clone> Shelf<T> {
-    /// Adds a thing at the end.
     pub fn push(&mut self, thing: T) {
         if self.tail.len() == PAGE {
             Rc::make_mut(&mut self.pages).push(core::mem::take(&mut self.tail));
@@ -78,7 +70,6 @@ impl<T: Clone> Shelf<T> {
         self.tail.push(thing);
     }
 
-    /// Lets go of the first so many.
     pub fn forget(&mut self, count: usize) {
         self.gone += count.min(self.len());
         let whole = (self.gone / PAGE).min(self.pages.len());
@@ -90,7 +81,6 @@ impl<T: Clone> Shelf<T> {
         }
     }
 
-    /// Keeps the first so many.
     pub fn truncate(&mut self, count: usize) {
         let end = count.min(self.len()) + self.gone;
         if let Some(page) = self.pages.get(end / PAGE) {

@@ -1,28 +1,21 @@
-//! How long something takes, when it does not always take the same.
+//! Probability distributions for delays.
 
 use super::fixed::{exp2, log2};
 use super::{Rng, Span};
 use crate::hash::tagged;
 
-/// A distribution of spans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Spread {
-    /// Always the same.
     Constant(Span),
-    /// Anything between two spans, each equally likely.
     Uniform(Span, Span),
-    /// A bell around a mean, cut off at zero.
+    /// Clamped at zero.
     Normal {
-        /// The middle of the bell.
         mean: Span,
-        /// Its standard deviation.
         deviation: Span,
     },
-    /// Mostly near the median, at times far above it (log-normal).
+    /// Log-normal.
     Longtail {
-        /// Half of all samples are below this.
         median: Span,
-        /// One sample in a hundred is above this.
         p99: Span,
     },
 }
@@ -35,10 +28,8 @@ tagged!(Spread {
 });
 
 impl Spread {
-    /// No time at all.
     pub const ZERO: Self = Self::Constant(Span::ZERO);
 
-    /// One span, drawn from the stream.
     #[inline]
     pub fn sample(&self, rng: &mut Rng) -> Span {
         match *self {
@@ -48,7 +39,7 @@ impl Spread {
         }
     }
 
-    /// A sample of those that are not flat. Apart, so that the others are drawn without a call.
+    /// Out of line so that `sample` stays small enough to inline.
     fn curved(&self, rng: &mut Rng) -> Span {
         match *self {
             Self::Constant(_) | Self::Uniform(..) => self.middle(),
@@ -66,7 +57,6 @@ impl Spread {
         }
     }
 
-    /// A typical span, for pictures and for plans.
     #[must_use]
     pub fn middle(&self) -> Span {
         match *self {

@@ -1,4 +1,4 @@
-//! Virtual time: a count of microseconds that only the simulation moves.
+//! Virtual time, advanced only by the simulator.
 
 use core::fmt;
 use core::ops::{Add, AddAssign, Sub};
@@ -27,12 +27,11 @@ impl Time {
         }
     }
 
-    /// The moment at which every run begins.
     pub const ZERO: Self = Self(0);
     /// Later than every moment of any run.
     pub const NEVER: Self = Self(u64::MAX);
 
-    /// How long after `earlier` this is; nothing if it is not after.
+    /// Time elapsed since `earlier`, saturating at zero.
     #[must_use]
     pub fn since(self, earlier: Self) -> Span {
         Span(self.0.saturating_sub(earlier.0))
@@ -40,42 +39,37 @@ impl Time {
 }
 
 impl Span {
-    /// No time at all.
     pub const ZERO: Self = Self(0);
 
-    /// So many microseconds.
     #[must_use]
     pub const fn micros(count: u64) -> Self {
         Self(count)
     }
 
-    /// So many milliseconds.
     #[must_use]
     pub const fn millis(count: u64) -> Self {
         Self(count.saturating_mul(1_000))
     }
 
-    /// So many seconds.
     #[must_use]
     pub const fn seconds(count: u64) -> Self {
         Self(count.saturating_mul(1_000_000))
     }
 
-    /// How long so many bytes take at so many a second; 0 is no limit.
+    /// Time to transfer `bytes` at `rate` bytes per second; a rate of 0 is unlimited.
     #[must_use]
     #[inline(always)]
     pub fn moving(bytes: u64, rate: u64) -> Self {
         if rate == 0 {
             return Self::ZERO;
         }
-        // A division of the wide kind takes several times as long, and few bytes need it.
+        // Avoid the slow 128-bit division in the common case.
         Self(match u32::try_from(bytes) {
             Ok(few) => u64::from(few) * 1_000_000 / rate,
             Err(_) => (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(1 << 60) as u64,
         })
     }
 
-    /// So many hundredths of it: `100` is the span itself.
     #[must_use]
     pub fn scaled(self, hundredths: u32) -> Self {
         match hundredths {

@@ -1,4 +1,4 @@
-//! The product of two numbers in full.
+//! 64 x 64 to 128-bit multiplication.
 
 /// The high and the low half of a product.
 #[must_use]
@@ -13,9 +13,8 @@ pub fn product(one: u64, two: u64) -> (u64, u64) {
     }
 }
 
-/// The same where no instruction gives the high half: what the compiler calls instead multiplies numbers of
-/// twice the width, and hands the answer over in memory. The compiler knows the schoolbook's way, and would put that
-/// call back; here the carry is read from the low half, which also saves a multiplication.
+/// Avoids the slow 128-bit library call on wasm32. LLVM recognizes schoolbook multiplication and
+/// would restore that call, so the carry is derived from the low half instead.
 #[cfg(any(test, target_arch = "wasm32"))]
 #[inline(always)]
 fn by_halves(one: u64, two: u64) -> (u64, u64) {

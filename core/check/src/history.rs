@@ -1,100 +1,86 @@
-//! A history: what clients asked, when, and what they were told.
+//! Histories of client calls and returns: the input of the linearizability checker.
 
 use super::symbol::{Symbol, Symbols};
 use alloc::vec::Vec;
 
-/// What an operation asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Input {
-    /// What does the key hold?
     Get,
-    /// Let the key hold this.
     Put(Symbol),
-    /// Write this behind what the key holds.
     Append(Symbol),
-    /// Let the key be absent.
     Delete,
-    /// If the key holds the first, let it hold the second.
+    /// Compare-and-set: expected value, new value.
     Cas(Symbol, Symbol),
-    /// If the key has been written so many times, let it hold this.
+    /// Conditional put: expected version, new value.
     PutAt(u32, Symbol),
-    /// A transaction, as text: it is shown, and not judged here.
+    /// A transaction's text, for display only.
     Transaction(Symbol),
-    /// A batch: accesses that happen together, or not at all. Where they begin among
-    /// [`History::accesses`], and how many there are.
+    /// An atomic batch: offset and length in `History::accesses`.
     Batch(u32, u32),
 }
 
-/// What a batch does with one key.
+/// A single-key access within an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Access {
-    /// The key.
     pub key: Symbol,
-    /// What it asks for.
     pub input: Input,
-    /// What came of it.
     pub output: Output,
 }
 
-/// What came of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Output {
-    /// Nobody knows: it may have happened, or not, or may still happen.
+    /// Indeterminate: the operation may take effect at any time after its call, or never.
     Unknown,
-    /// It is done.
     Done,
-    /// The key holds this; a compare-and-set that found this did nothing.
+    /// The value read. For a compare-and-set, this implies that nothing was written.
     Found(Symbol),
-    /// The key holds this, and has been written so many times.
+    /// The version and value read.
     FoundAt(u32, Symbol),
-    /// It compared, and what it found was something else; it did nothing.
+    /// The comparison failed and nothing was written.
     Differs,
-    /// It never happened.
+    /// Definitely had no effect.
     Never,
 }
 
-/// The moment of a return that did not come.
+/// Return time of an operation that never returned.
 pub const OPEN: u32 = u32::MAX;
 
-/// One operation of one client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Whose, by its number among [`History::clients`].
+    /// Index into `History::clients`.
     pub client: u32,
-    /// On which key; the first one of a batch.
+    /// For a batch, its first key.
     pub key: Symbol,
-    /// What it asked for.
     pub input: Input,
-    /// What came of it; a batch that returned is done, and tells more in its accesses.
+    /// A successful batch is `Done`; its accesses hold the individual outputs.
     pub output: Output,
-    /// When it was called, in the order of all calls and returns.
+    /// Logical time: position among all calls and returns.
     pub call: u32,
-    /// When it returned, in the same order, or [`OPEN`].
+    /// Logical time of the return, or `OPEN`.
     pub back: u32,
-    /// What the call is known by outside: an event of a trace, or a line of a file.
+    /// Trace event or input line of the call.
     pub called: u32,
-    /// What its end is known by outside; that of the call if it never ended.
+    /// Trace event or input line of the return; `call_ref` if there is none.
     pub returned: u32,
 }
 
-/// What clients saw of a store.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// The operations, in the order of their calls.
+    /// In call order.
     pub operations: Vec<Operation>,
-    /// What batches do, batch by batch.
+    /// The accesses of all batches, concatenated.
     pub accesses: Vec<Access>,
-    /// The names of the clients.
+    /// Client names.
     pub clients: Vec<Symbol>,
-    /// Keys, values and names.
+    /// Interned keys, values and client names.
     pub words: Symbols,
-    /// What every key holds at the start.
+    /// Applies to every key.
     pub start: Symbol,
 }
 
 impl History {
-    /// What an operation does with each of its keys, in turn. In a batch, a compare looks at what was there
-    /// before the batch; a read sees what the batch has written so far.
+    /// Iterates over an operation's accesses. In a batch, comparisons see the state before the
+    /// batch, while reads see the batch's earlier writes.
     pub fn each(&self, operation: &Operation) -> impl Iterator<Item = Access> + '_ {
         let Operation { key, input, output, .. } = *operation;
         let (first, count) = match input {
@@ -111,7 +97,7 @@ impl History {
         alone.then_some(Access { key, input, output }).into_iter().chain(of_batch)
     }
 
-    /// True if an operation may change what a key holds.
+    /// Whether the operation may modify a key.
     #[must_use]
     pub fn writes(&self, operation: &Operation) -> bool {
         self.each(operation).any(|access| access.input != Input::Get)
@@ -119,13 +105,12 @@ impl History {
 }
 
 impl Operation {
-    /// True if it is one of several accesses.
     #[must_use]
     pub fn is_batch(&self) -> bool {
         matches!(self.input, Input::Batch(..))
     }
 
-    /// True if nobody knows what came of it.
+    /// Whether the outcome is indeterminate.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.back == OPEN

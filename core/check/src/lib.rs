@@ -1,10 +1,8 @@
-//! Judges of a run: they look at what happened and never change it.
+//! Correctness checkers: linearizability (`linear`), transaction isolation (`isolation`) and
+//! temporal properties (`monitor`). Histories come from a simulation or from a file (`reader`).
 //!
-//! [`watch`] follows one claim through a run. [`linear`] judges a [`History`] of what clients asked and
-//! were told, wherever it comes from: a run, or a file that [`reader`] understands.
-//!
-//! **Invariant:** a violated law is data. Nothing here stops a run, and every judge has a test with
-//! a history that it must refuse.
+//! Invariant: checkers only observe. A violation is returned as data and never stops a run. Every
+//! checker has a test with a history that it must reject.
 #![no_std]
 
 extern crate alloc;

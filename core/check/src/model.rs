@@ -1,19 +1,18 @@
-//! Models: what one client alone would see of a store. The plain truth, against which orders are played.
+//! Sequential specifications, used to replay and validate linearizations.
 
 use super::history::{History, Input, Operation, Output};
 use super::symbol::{Symbol, Symbols};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
-/// What an object does when one operation comes after the other.
+/// The sequential specification of one key.
 pub trait Model {
-    /// What the object is in between.
     type State: Clone + Eq;
 
-    /// Before anything was done; `start` is what its key holds then.
+    /// The initial state, given the key's initial value.
     fn start(&self, start: Option<&str>) -> Self::State;
 
-    /// After an operation with that result; nothing if it cannot have had it then.
+    /// The successor state, or `None` if `output` is illegal in `state`.
     fn step(
         &self,
         state: &Self::State,
@@ -22,7 +21,6 @@ pub trait Model {
         words: &Symbols,
     ) -> Option<Self::State>;
 
-    /// True if the object knows such an operation.
     fn takes(&self, input: Input) -> bool;
 }
 
@@ -35,11 +33,11 @@ pub struct CasRegister;
 /// A key of a store: get, put, append, delete, compare and set.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry;
-/// A key that counts its writes: get with the count, put at a count.
+/// A key whose version counts its writes: versioned get and conditional put.
 #[derive(Clone, Copy, Debug)]
 pub struct VersionedEntry;
 
-/// The text of a word; nothing for the absent one.
+/// Returns `None` for `ABSENT`.
 fn value(words: &Symbols, word: Symbol) -> Option<String> {
     (word != super::symbol::ABSENT).then(|| String::from(words.text(word)))
 }
@@ -167,10 +165,10 @@ impl Model for VersionedEntry {
     }
 }
 
-/// What each key holds; one that is not there holds what every key does at the start.
+/// Keys without an entry are in the initial state.
 pub type Held<S> = BTreeMap<Symbol, S>;
 
-/// What keys hold after an operation; nothing if it cannot have had its result there.
+/// Applies an operation. Returns `None` if its output is illegal.
 pub fn after<M: Model>(
     model: &M,
     history: &History,
@@ -188,12 +186,12 @@ pub fn after<M: Model>(
         let output = if compares && is_open { Output::Done } else { access.output };
         let from = found(if compares { held } else { &next }, access.key);
         match model.step(&from, access.input, output, &history.words) {
-            // What compared and did nothing leaves alone what the batch wrote before.
+            // A failed comparison preserves the batch's earlier writes.
             Some(_) if compares && matches!(output, Output::Differs | Output::Found(_)) => {}
             Some(state) => {
                 next.insert(access.key, state);
             }
-            // A batch of which nobody knows anything did nothing where it could not.
+            // An indeterminate batch whose comparison fails has no effect.
             None if is_open => return Some(held.clone()),
             None => return None,
         }
@@ -201,7 +199,7 @@ pub fn after<M: Model>(
     Some(next)
 }
 
-/// Plays operations in an order; the place of the first that cannot have had its result.
+/// Applies operations in `order`. The error is the position of the first illegal one.
 pub fn play<M: Model>(
     model: &M,
     history: &History,

@@ -1,4 +1,4 @@
-//! Writing a history down, call by call and return by return, refusing what cannot be one.
+//! Builds a well-formed history from calls and returns.
 
 use super::history::{Access, History, Input, OPEN, Operation, Output};
 use super::symbol::{Symbol, Symbols};
@@ -7,34 +7,30 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// Why a call or a return fits into no history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Misfit {
-    /// A client called before its last call had returned; since what that call is known by.
+    /// The client already has an open call, with this `call_ref`.
     Busy(String, u32),
-    /// A client was answered that had not called.
+    /// A return without a matching call.
     Idle(String),
-    /// The answer is to another question than the one that was asked.
+    /// The output is not valid for the named operation.
     Other(String, &'static str),
-    /// There are more operations than can be held.
     TooMany,
 }
 
-/// A history holds at most so many operations.
 pub const OPERATIONS_MAX: usize = 2_000_000;
 
-/// A history that is being written.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
     history: History,
     names: Symbols,
-    /// The open operation of each client, plus one.
+    /// Per client: the open operation's index plus one, or 0.
     open: Vec<u32>,
     moment: u32,
 }
 
 impl Record {
-    /// An empty record; every key holds `start` at first.
+    /// `start` is every key's initial value.
     #[must_use]
     pub fn new(start: Option<&str>) -> Self {
         let mut record = Self::default();
@@ -44,12 +40,11 @@ impl Record {
         record
     }
 
-    /// The number of a key or a value.
     pub fn word(&mut self, text: &str) -> Symbol {
         self.history.words.take(text)
     }
 
-    /// A client calls.
+    /// Records a call and returns the operation's index.
     pub fn call(
         &mut self,
         client: &str,
@@ -81,7 +76,7 @@ impl Record {
         Ok(operation)
     }
 
-    /// A client calls for several things that happen together, or not at all.
+    /// Records the call of an atomic batch.
     pub fn batch(
         &mut self,
         client: &str,
@@ -101,7 +96,6 @@ impl Record {
         Ok(operation)
     }
 
-    /// What a client's open batch asked for.
     pub fn asked_of_batch(&mut self, client: &str) -> Result<&[Access], Misfit> {
         let (_, input) = self.asked(client)?;
         let Input::Batch(first, count) = input else {
@@ -111,7 +105,7 @@ impl Record {
         Ok(self.history.accesses.get(first..first + count).unwrap_or_default())
     }
 
-    /// A client's batch is answered, access by access.
+    /// Records a batch's return, with one output per access.
     pub fn back_of_batch(
         &mut self,
         client: &str,
@@ -134,7 +128,6 @@ impl Record {
         self.back(client, Output::Done, returned)
     }
 
-    /// What the open operation of a client asked for, on which key.
     pub fn asked(&mut self, client: &str) -> Result<(Symbol, Input), Misfit> {
         let client = self.client(client);
         let open = self.open_of(client).ok_or_else(|| Misfit::Idle(self.name(client)))?;
@@ -142,7 +135,7 @@ impl Record {
         Ok((operation.key, operation.input))
     }
 
-    /// A client is answered; an unknown answer leaves the operation open to the end.
+    /// Records a return. `Output::Unknown` frees the client but leaves the operation open.
     pub fn back(&mut self, client: &str, output: Output, returned: u32) -> Result<u32, Misfit> {
         let client = self.client(client);
         let open = self.open_of(client).ok_or_else(|| Misfit::Idle(self.name(client)))?;
@@ -168,20 +161,19 @@ impl Record {
         Ok(())
     }
 
-    /// The history; what is still open stays open to the end.
+    /// Pending calls remain open.
     #[must_use]
     pub fn history(self) -> History {
         self.history
     }
 
-    /// The history so far.
     #[must_use]
     pub fn so_far(&self) -> &History {
         &self.history
     }
 
     fn client(&mut self, name: &str) -> u32 {
-        // The absent word is not among the names, so the first name is number one.
+        // Symbol 0 is `ABSENT`, so names start at 1.
         let number = self.names.take(name).0 - 1;
         if number as usize == self.open.len() {
             self.open.push(0);
@@ -200,7 +192,6 @@ impl Record {
     }
 }
 
-/// True if an answer is one to what was asked.
 fn fits(input: Input, output: Output) -> bool {
     match (input, output) {
         (_, Output::Unknown | Output::Never) | (Input::Transaction(_), _) => true,
@@ -214,7 +205,6 @@ fn fits(input: Input, output: Output) -> bool {
 }
 
 impl Input {
-    /// Its word.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {

@@ -1,34 +1,32 @@
-//! Symbols: every key, value and client of a history is kept once and known by its number.
+//! String interning for keys, values and client names.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::Fold;
 
-/// The number of a word.
+/// An interned string.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Symbol(pub u32);
 
-/// What an absent key holds. It is no text; the empty text is another word.
+/// The value of a missing key; distinct from the empty string.
 pub const ABSENT: Symbol = Symbol(0);
 
-/// All words of a history.
 #[derive(Clone, Debug)]
 pub struct Symbols {
     text: String,
     ends: Vec<u32>,
-    /// Open addressing: a word's number plus one, or nothing; its length is a power of two.
+    /// Open addressing: symbol plus one, or 0 if free. The length is a power of two.
     table: Vec<u32>,
 }
 
 impl Default for Symbols {
     fn default() -> Self {
-        // The first word is the absent one: it is in no table, so no text is equal to it.
+        // `ABSENT` is not in the hash table, so no string interns to it.
         Self { text: String::new(), ends: alloc::vec![0], table: alloc::vec![0; 64] }
     }
 }
 
 impl Symbols {
-    /// The number of a text.
     pub fn take(&mut self, text: &str) -> Symbol {
         let mut slot = self.slot(text);
         if self.table[slot] > 0 {
@@ -44,7 +42,7 @@ impl Symbols {
         Symbol(self.ends.len() as u32 - 1)
     }
 
-    /// The text of a number; that of the absent word is empty.
+    /// Resolves a symbol; `ABSENT` gives the empty string.
     #[must_use]
     pub fn text(&self, word: Symbol) -> &str {
         let at = word.0 as usize;
@@ -53,31 +51,31 @@ impl Symbols {
         self.text.get(from as usize..to as usize).unwrap_or_default()
     }
 
-    /// The text as a person reads it: `null` for the absent word.
+    /// Like `text`, but `ABSENT` gives `null`.
     #[must_use]
     pub fn shown(&self, word: Symbol) -> &str {
         if word == ABSENT { "null" } else { self.text(word) }
     }
 
-    /// How many words there are.
+    /// Number of symbols, including `ABSENT`.
     #[must_use]
     pub fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// True if nothing but the absent word is there.
+    /// Whether `ABSENT` is the only symbol.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.ends.len() == 1
     }
 
-    /// How many bytes of text the words take.
+    /// Total length of the interned strings.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.text.len()
     }
 
-    /// Where a text lies in the table, or the free place for it.
+    /// The slot that holds `text`, or the free slot for it.
     fn slot(&self, text: &str) -> usize {
         let mask = self.table.len() - 1;
         let mut slot = Fold::of(text) as usize & mask;

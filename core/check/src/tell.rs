@@ -1,4 +1,4 @@
-//! Operations in words, as a person writes them on a board.
+//! Formats operations for display.
 
 use super::history::{Access, History, Input, Output};
 use super::symbol::Symbol;
@@ -6,26 +6,23 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A value in words takes at most so many letters; of a longer one the end is what tells it apart.
+/// Longer values are truncated at the front, since appended values differ at the end.
 const VALUE_MAX: usize = 40;
 
-/// How an operation is told.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Keys {
-    /// The key is known.
     Left,
-    /// With its key.
     Named,
 }
 
 impl History {
-    /// What an operation asked for: `put 3`; of a batch, `put x 3 and get y`.
+    /// For example `put 3`, or `put x 3 and get y` for a batch.
     #[must_use]
     pub fn asked(&self, operation: u32) -> String {
         self.each_told(operation, |access, keys| self.question(access, keys))
     }
 
-    /// What came of it: `found 3`.
+    /// For example `found 3`.
     #[must_use]
     pub fn answered(&self, operation: u32) -> String {
         let Some(it) = self.operations.get(operation as usize) else { return String::new() };
@@ -35,13 +32,13 @@ impl History {
         }
     }
 
-    /// Both in the shortest words: `get 3`, `put 3`, `cas 1 to 2 differs`, `put 3 ?`.
+    /// Call and result together: `get 3`, `put 3`, `cas 1 to 2 differs`, `put 3 ?`.
     #[must_use]
     pub fn told(&self, operation: u32) -> String {
         self.told_as(operation, Keys::Left)
     }
 
-    /// The same with the keys, as where several are looked at: `get x = 3`, `put x 3`.
+    /// For example `get x = 3`, `put x 3`.
     #[must_use]
     pub fn told_with_keys(&self, operation: u32) -> String {
         self.told_as(operation, Keys::Named)
@@ -60,7 +57,7 @@ impl History {
         self.each(it).map(|access| self.both(&access, keys)).collect()
     }
 
-    /// What each access of an operation is told as; those of a batch with their keys.
+    /// Formats each access, showing keys in batches.
     fn each_told(&self, operation: u32, tell: impl Fn(&Access, Keys) -> String) -> String {
         let Some(it) = self.operations.get(operation as usize) else { return String::new() };
         let keys = if it.is_batch() { Keys::Named } else { Keys::Left };
@@ -110,7 +107,7 @@ impl History {
         }
     }
 
-    /// Keys in words: `x, y`, or `x, y and 7 more`.
+    /// For example `x, y` or `x, y and 7 more`.
     #[must_use]
     pub fn keys(&self, keys: &[Symbol]) -> String {
         const NAMED: usize = 3;
@@ -123,14 +120,12 @@ impl History {
         }
     }
 
-    /// The name of an operation's client.
     #[must_use]
     pub fn client(&self, operation: u32) -> &str {
         let client = self.operations.get(operation as usize).map_or(0, |it| it.client);
         self.words.text(self.clients.get(client as usize).copied().unwrap_or_default())
     }
 
-    /// A value in words, cut at its beginning if it is long.
     #[must_use]
     pub fn value(&self, word: Symbol) -> String {
         let text = self.words.shown(word);

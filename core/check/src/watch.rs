@@ -1,21 +1,20 @@
-//! Always, sometimes, eventually, at the end: when something must be so, and when that is decided.
+//! Monitors temporal properties over a finite run.
 
 use shardlab_base::{Span, Time};
 
-/// When something must be so.
+/// Specifies when a predicate must hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mood {
-    /// At the end.
     AtEnd,
-    /// At every moment.
     Always,
-    /// At some moment.
+    /// At least once.
     Sometimes,
-    /// From some moment on, to the end; no later than so long after the last fault.
+    /// From some point to the end of the run, optionally starting within this duration of the last
+    /// fault.
     Eventually(Option<Span>),
 }
 
-/// Watches one claim through a run.
+/// Tracks one predicate through a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watch {
     mood: Mood,
@@ -27,19 +26,16 @@ pub struct Watch {
     last_fault: Time,
 }
 
-/// What was decided, when, and by which event.
+/// A property's verdict and the time at which it was decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decision {
-    /// True if it was as it must be.
     pub holds: bool,
-    /// When that was clear.
     pub at: Time,
-    /// The event that made it clear.
+    /// Sequence number of the deciding event.
     pub seq: u32,
 }
 
 impl Watch {
-    /// A watch that has seen nothing.
     #[must_use]
     pub fn new(mood: Mood) -> Self {
         Self {
@@ -53,18 +49,16 @@ impl Watch {
         }
     }
 
-    /// When it must be so.
     #[must_use]
     pub fn mood(&self) -> Mood {
         self.mood
     }
 
-    /// Something was done to the world.
     pub fn fault(&mut self, at: Time) {
         self.last_fault = at;
     }
 
-    /// Sees whether the claim is so after an event.
+    /// Records the predicate's value after event `seq`.
     pub fn see(&mut self, at: Time, seq: u32, so: bool) {
         if !self.seen || self.now != so {
             self.since = (at, seq);
@@ -75,20 +69,19 @@ impl Watch {
         first.get_or_insert((at, seq));
     }
 
-    /// When something was done to the world last.
     #[must_use]
     pub fn last_fault(&self) -> Time {
         self.last_fault
     }
 
-    /// True if it is so now, but has become so too long after the last fault.
+    /// Whether the predicate holds but missed its `Eventually` deadline.
     #[must_use]
     pub fn is_late(&self) -> bool {
         let Mood::Eventually(Some(limit)) = self.mood else { return false };
         self.now && self.since.0 > self.last_fault + limit
     }
 
-    /// What is decided so far; once the run has ended, everything is.
+    /// The verdict, if already decided. Always `Some` once the run has ended.
     #[must_use]
     pub fn decision(&self, ended: Option<(Time, u32)>) -> Option<Decision> {
         let decided = |holds: bool, (at, seq): (Time, u32)| Some(Decision { holds, at, seq });

@@ -1,9 +1,7 @@
-//! Shard-prefixed composite ids, laid out as Pinterest published them: the shard stands in front, so
-//! an id tells where its row lies, and each shard can count for itself.
+//! Pinterest's shard-prefixed IDs. The ID locates its row, and each shard has its own counter.
 
 use super::layout::{Field, Role};
 
-/// Two free bits, 16 of shard, 10 of type, 36 of count.
 pub const FIELDS: &[Field] = &[
     Field::new("reserved", 2, Role::Fixed(0)),
     Field::new("shard", 16, Role::Node),

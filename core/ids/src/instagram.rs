@@ -1,15 +1,13 @@
-//! Instagram's ids: made inside each logical shard of the database, of its time, its number and its
-//! own sequence.
+//! Instagram's IDs: timestamp, logical shard and per-shard sequence.
 //!
-//! The published function takes the sequence modulo 1,024 without a look at the clock; here the
-//! 1,025th id of a millisecond waits for the next one.
+//! The published function wraps the sequence modulo 1,024 regardless of the clock. Here, the
+//! 1,025th ID in a millisecond waits for the next one.
 
 use super::layout::{Field, Role};
 
-/// Moment zero in the published code: 2011-08-24T21:07:01.721Z.
+/// 2011-08-24T21:07:01.721Z, as in the published code.
 pub const EPOCH: u64 = 1_314_220_021_721;
 
-/// 41 bits of time, 13 of shard, 10 of sequence.
 pub const FIELDS: &[Field] = &[
     Field::new("time", 41, Role::Time(EPOCH)),
     Field::new("shard", 13, Role::Node),

@@ -1,33 +1,29 @@
-//! The kinds of ids, each with its name, its fields and its text.
+//! The supported ID schemes.
 
 use super::layout::{Field, Parts, Role, unpack, width};
 use super::{composite, increment, instagram, snowflake, ulid, uuid};
 use alloc::string::{String, ToString};
 
-/// A kind of id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Kind {
-    /// A count for each shard.
+    /// A per-shard counter.
     Increment = 0,
-    /// A UUID of chance.
+    /// Random UUID.
     Uuid4 = 1,
-    /// A UUID that begins with the time.
+    /// Time-ordered UUID.
     Uuid7 = 2,
-    /// A ULID.
     Ulid = 3,
     /// Twitter's Snowflake.
     Snowflake = 4,
     /// Discord's Snowflake.
     Discord = 5,
-    /// Instagram's id.
     Instagram = 6,
-    /// A shard, a type and a count.
+    /// Pinterest's shard, type and counter.
     Composite = 7,
 }
 
 impl Kind {
-    /// Every kind.
     pub const ALL: [Self; 8] = [
         Self::Increment,
         Self::Uuid4,
@@ -39,7 +35,7 @@ impl Kind {
         Self::Composite,
     ];
 
-    /// Its word in a scenario.
+    /// The scenario keyword.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -54,7 +50,6 @@ impl Kind {
         }
     }
 
-    /// What it is, in a line.
     #[must_use]
     pub const fn about(self) -> &'static str {
         match self {
@@ -69,13 +64,12 @@ impl Kind {
         }
     }
 
-    /// The kind that a scenario calls so.
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == word)
     }
 
-    /// Its fields, the highest first.
+    /// The bit layout, most significant field first.
     #[must_use]
     pub const fn fields(self) -> &'static [Field] {
         match self {
@@ -90,13 +84,12 @@ impl Kind {
         }
     }
 
-    /// How many bits it has.
     #[must_use]
     pub fn bits(self) -> u32 {
         width(self.fields(), |_| true)
     }
 
-    /// How many nodes can be told apart; 0 if an id does not say where it was made.
+    /// Returns 0 if the layout has no node field.
     #[must_use]
     pub fn nodes(self) -> u64 {
         match width(self.fields(), |role| role == Role::Node) {
@@ -105,7 +98,7 @@ impl Kind {
         }
     }
 
-    /// Moment zero of its time, in milliseconds since 1970; nothing if it has no time.
+    /// In Unix milliseconds; `None` if the layout has no timestamp.
     #[must_use]
     pub fn epoch(self) -> Option<u64> {
         self.fields().iter().find_map(|field| match field.role {
@@ -114,25 +107,24 @@ impl Kind {
         })
     }
 
-    /// When an id was made, in milliseconds since 1970, if it says so.
+    /// The embedded creation time, in Unix milliseconds.
     #[must_use]
     pub fn made_at(self, id: u128) -> Option<u64> {
         Some(self.epoch()?.saturating_add(self.parts(id).time))
     }
 
-    /// Where an id was made, if it says so.
+    /// The embedded node or shard number.
     #[must_use]
     pub fn made_by(self, id: u128) -> Option<u64> {
         (self.nodes() > 0).then(|| self.parts(id).node)
     }
 
-    /// What an id is made of.
     #[must_use]
     pub fn parts(self, id: u128) -> Parts {
         unpack(self.fields(), id)
     }
 
-    /// An id as it is written.
+    /// The canonical text form.
     #[must_use]
     pub fn text(self, id: u128) -> String {
         match self {

@@ -1,69 +1,57 @@
-//! How an id is put together from fields, and taken apart again.
+//! Packs and unpacks the bit fields of an ID.
 
-/// What a field says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Always the same bits.
     Fixed(u64),
-    /// Milliseconds since that moment, itself in milliseconds since 1970.
+    /// Milliseconds since this epoch, which is in Unix milliseconds.
     Time(u64),
-    /// Which node, machine or shard.
+    /// Node, machine or shard number.
     Node,
-    /// What sort of thing it names.
+    /// The type of the identified entity.
     Sort,
-    /// A count.
     Sequence,
-    /// Chance.
     Random,
 }
 
-/// Some bits of an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Field {
-    /// What the makers of this kind call it.
+    /// The name used in the scheme's specification.
     pub name: &'static str,
-    /// How many bits it has.
     pub bits: u32,
-    /// What it says.
     pub role: Role,
 }
 
 impl Field {
-    /// A field.
     #[must_use]
     pub const fn new(name: &'static str, bits: u32, role: Role) -> Self {
         Self { name, bits, role }
     }
 }
 
-/// What an id is made of. A role that has several fields is spread over them, highest bits first.
+/// One value per role. A role with several fields is split across them, most significant bits
+/// first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Parts {
-    /// Milliseconds since the layout's own moment zero.
+    /// Milliseconds since the layout's epoch.
     pub time: u64,
-    /// Which node.
     pub node: u64,
-    /// What sort of thing.
     pub sort: u64,
-    /// The count.
     pub sequence: u64,
-    /// Chance.
     pub random: u128,
 }
 
-/// The lowest bits of a number.
 #[must_use]
 pub const fn low(number: u128, bits: u32) -> u128 {
     if bits >= 128 { number } else { number & ((1 << bits) - 1) }
 }
 
-/// How many bits the fields of a role have together.
+/// Total bits of the fields whose role matches.
 #[must_use]
 pub fn width(fields: &[Field], fits: impl Fn(Role) -> bool) -> u32 {
     fields.iter().filter(|field| fits(field.role)).map(|field| field.bits).sum()
 }
 
-/// Puts an id together; what does not fit its fields is cut off.
+/// Builds an ID, truncating components to their field widths.
 #[must_use]
 pub fn pack(fields: &[Field], mut parts: Parts) -> u128 {
     let (mut id, mut at) = (0, 0);
@@ -91,7 +79,7 @@ pub fn pack(fields: &[Field], mut parts: Parts) -> u128 {
     id
 }
 
-/// Takes an id apart, field by field, the highest first: each field with its value.
+/// Each field with its value, most significant first.
 pub fn values(fields: &[Field], id: u128) -> impl Iterator<Item = (Field, u128)> {
     let mut left = fields.iter().map(|field| field.bits).sum::<u32>();
     fields.iter().map(move |field| {
@@ -100,7 +88,6 @@ pub fn values(fields: &[Field], id: u128) -> impl Iterator<Item = (Field, u128)>
     })
 }
 
-/// Takes an id apart into what it is made of.
 #[must_use]
 pub fn unpack(fields: &[Field], id: u128) -> Parts {
     let mut parts = Parts::default();

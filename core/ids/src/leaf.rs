@@ -1,24 +1,21 @@
-//! The leaves of a B+-tree: what inserting keys in a given order costs.
+//! Models the leaf level of a B+-tree to measure insert locality.
 //!
-//! Keys that rise fill the last leaf and leave full ones behind. Keys of chance touch leaves all over
-//! the tree, split them in the middle and leave them seven tenths full.
+//! Ascending keys go to the rightmost leaf and leave full pages. Random keys touch pages throughout
+//! the tree and leave them about 69% full (Yao, 1978).
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// What became of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Insert {
-    /// It is in its leaf.
     Fits,
-    /// It is there, and its leaf had to be split.
+    /// Inserted after a page split.
     Split,
-    /// It was there before.
     Known,
 }
 
-/// The leaves in their order.
+/// Leaf pages, keyed by lower bound.
 #[derive(Clone, Debug)]
 pub struct Leaves {
     page: usize,
@@ -28,26 +25,25 @@ pub struct Leaves {
     splits: u64,
     in_last: u64,
     touches: u64,
-    /// How many there were at the end of the last whole stretch.
+    /// `touches` at the end of the last complete window.
     whole: u64,
 }
 
-/// Copies share a leaf until one of them changes it.
+/// Keys are copy-on-write, so clones are cheap.
 #[derive(Clone, Debug, Default)]
 struct Leaf {
     keys: Rc<Vec<u128>>,
-    /// The stretch of inserts in which it was touched last.
+    /// The last window in which an insert touched this leaf.
     touched: u64,
 }
 
-/// Touched leaves are counted over so many inserts.
+/// Window size for counting distinct touched leaves.
 pub const STRETCH: u64 = 1_000;
 
-/// A page has at most so many entries.
 const PAGE_MAX: usize = 10_000;
 
 impl Leaves {
-    /// An empty tree whose leaves hold so many entries, two at least.
+    /// `page_capacity` is in entries, clamped to `2..=MAX_PAGE_CAPACITY`.
     #[must_use]
     pub fn new(page: usize) -> Self {
         let page = page.clamp(2, PAGE_MAX);
@@ -55,7 +51,6 @@ impl Leaves {
         Self { page, leaves, inserts: 0, len: 0, splits: 0, in_last: 0, touches: 0, whole: 0 }
     }
 
-    /// Inserts a key.
     pub fn insert(&mut self, key: u128) -> Insert {
         let last = self.leaves.last_key_value().map_or(0, |(low, _)| *low);
         // The first leaf begins at zero, so there is always one.
@@ -79,7 +74,7 @@ impl Leaves {
             keys.insert(place, key);
             return Insert::Fits;
         }
-        // A key behind all others begins a leaf of its own: what rises leaves full leaves behind.
+        // Rightmost split: a new maximum starts a new leaf, leaving the old one full.
         let at = if low == last && place == keys.len() { place } else { keys.len() / 2 };
         let mut upper = keys.split_off(at);
         if place < at || at < self.page && place == at {
@@ -94,44 +89,41 @@ impl Leaves {
         Insert::Split
     }
 
-    /// Different keys in the tree.
+    /// Number of distinct keys.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.len
     }
 
-    /// True before the first key.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// How many leaves there are.
     #[must_use]
     pub fn leaves(&self) -> u64 {
         self.leaves.len() as u64
     }
 
-    /// How often a leaf was split.
     #[must_use]
     pub fn splits(&self) -> u64 {
         self.splits
     }
 
-    /// How full leaves are, in millionths of their room.
+    /// Fill factor, in parts per million.
     #[must_use]
     pub fn fill(&self) -> u64 {
         self.len * 1_000_000 / (self.leaves() * self.page as u64)
     }
 
-    /// The share of all inserts that went into the last leaf, in millionths.
+    /// Share of inserts into the rightmost leaf, in parts per million.
     #[must_use]
     pub fn in_last(&self) -> u64 {
         self.in_last * 1_000_000 / self.len.max(1)
     }
 
-    /// Different leaves that a thousand inserts touch, in the mean, in millionths; those that all touch where
-    /// there are fewer.
+    /// Mean distinct leaves touched per window, in millionths. Uses the partial window until one is
+    /// complete.
     #[must_use]
     pub fn touched(&self) -> u64 {
         let stretches = self.inserts / STRETCH;
@@ -140,7 +132,7 @@ impl Leaves {
         (u128::from(touches) * 1_000_000 / u128::from(stretches.max(1))) as u64
     }
 
-    /// How many keys each leaf holds, from the first to the last.
+    /// Keys per leaf, in key order.
     pub fn fills(&self) -> impl Iterator<Item = usize> {
         self.leaves.values().map(|leaf| leaf.keys.len())
     }

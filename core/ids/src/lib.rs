@@ -1,18 +1,14 @@
-//! Unique ids: how each kind is laid out bit by bit, how it is made, read back, and what it does to
-//! an index.
+//! Unique ID schemes: bit layouts, generation, decoding and index locality.
 //!
-//! ```text
-//! snowflake   0 | 41 bits of time | 5 | 5 | 12 bits of sequence      sorts by time, needs a number per machine
-//! uuidv7      48 bits of time | 7 | 12 random | 2 | 62 random        sorts by time, needs nobody
-//! uuidv4      48 random       | 4 | 12 random | 2 | 62 random        needs nobody, lands anywhere
-//! composite   2 | 16 bits of shard | 10 | 36 bits of count           says where it lies
-//! ```
+//! - Snowflake: time-ordered; needs a unique number per machine.
+//! - UUIDv7 and ULID: time-ordered; need no coordination.
+//! - UUIDv4: needs no coordination, but scatters index inserts.
+//! - Composite: embeds the shard that holds the row.
 //!
-//! A [`Kind`] is a list of fields; a [`Maker`] fills them with a clock, a node's number, a count and
-//! chance; [`decode`] reads them back out of any text. [`Leaves`] is the bottom row of a B+-tree: it
-//! shows what it costs to insert ids in the order in which they were made.
+//! An `IdScheme` defines the fields, an `IdGenerator` fills them and `decode` parses them.
+//! `LeafPages` measures the cost of inserting IDs into a B+-tree.
 //!
-//! What is left out: ids of less than 64 bits, and the inner nodes of the tree, which are few.
+//! Not modeled: IDs under 64 bits and the tree's inner nodes.
 #![no_std]
 
 extern crate alloc;

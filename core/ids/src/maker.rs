@@ -1,24 +1,23 @@
-//! Makes ids: what a machine must remember so as not to give one twice.
+//! Per-node ID generation.
 
 use super::kind::Kind;
 use super::layout::{Parts, Role, low, pack, width};
 use shardlab_base::Rng;
 use shardlab_base::hash::tagged;
 
-/// What a maker does when its clock shows less than it did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Backwards {
-    /// It makes no id until the clock has caught up, and says so each time.
+    /// Fail until the clock catches up.
     Refuse = 0,
-    /// It waits until the clock has caught up.
+    /// Wait until the clock catches up.
     Wait = 1,
-    /// It believes the clock, and makes ids that it has made before.
+    /// Use the clock anyway, risking duplicates.
     Trust = 2,
 }
 
 impl Backwards {
-    /// Every way, with its word in a scenario and what it means.
+    /// Each policy with its scenario keyword and description.
     pub const ALL: [(Self, &'static str, &'static str); 3] = [
         (Self::Refuse, "refuse", "no id while a clock shows less than it did"),
         (Self::Wait, "wait", "ids wait until a clock that went back has caught up"),
@@ -26,18 +25,17 @@ impl Backwards {
     ];
 }
 
-/// Why there is no id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The clock shows so many milliseconds less than it did.
+    /// The clock moved back by this many milliseconds.
     ClockBack(u64),
-    /// The clock must first show so many milliseconds since 1970: all ids of this one are given.
+    /// Retry at this time, in Unix milliseconds.
     Wait(u64),
-    /// The random part has counted to its end in this millisecond.
+    /// The counter, or this millisecond's random component, is exhausted.
     Full,
-    /// The clock shows a time that the kind cannot say.
+    /// The time is out of range for the scheme.
     Time,
-    /// The node has a number that the kind cannot say.
+    /// The node number is out of range for the scheme.
     Node,
 }
 
@@ -49,29 +47,27 @@ tagged!(Refusal {
     4 Node,
 });
 
-/// One node's maker of ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Maker {
     kind: Kind,
     node: u64,
     backwards: Backwards,
-    /// The time of the last id, since the kind's moment zero; nothing before the first.
+    /// Timestamp of the last ID, in milliseconds since the scheme's epoch.
     last: Option<u64>,
-    /// Ids of the last millisecond, or of all time where a count goes on.
+    /// The sequence counter. Snowflake schemes reset it every millisecond.
     count: u64,
-    /// The count at which the millisecond began, for a sequence that goes round.
+    /// `count` at the start of the millisecond, to detect wraparound.
     first: u64,
     random: u128,
 }
 
 impl Maker {
-    /// A maker that has made nothing.
     #[must_use]
     pub const fn new(kind: Kind, node: u64, backwards: Backwards) -> Self {
         Self { kind, node, backwards, last: None, count: 0, first: 0, random: 0 }
     }
 
-    /// The same maker, behind so many ids where it counts them; a clock's last time is not kept.
+    /// Restores the counter of a counter-based scheme. Time-based schemes are unaffected.
     #[must_use]
     pub const fn behind(mut self, given: u64) -> Self {
         if matches!(self.kind, Kind::Increment | Kind::Composite) {
@@ -80,7 +76,7 @@ impl Maker {
         self
     }
 
-    /// A maker whose last id was this one.
+    /// A generator whose last ID was `id`.
     #[must_use]
     pub fn after(kind: Kind, id: u128) -> Self {
         let parts = kind.parts(id);
@@ -92,13 +88,12 @@ impl Maker {
         maker
     }
 
-    /// What it makes.
     #[must_use]
     pub const fn kind(&self) -> Kind {
         self.kind
     }
 
-    /// Makes the next id at a time that its clock shows, in milliseconds since 1970.
+    /// `now` is the local clock, in Unix milliseconds.
     pub fn make(&mut self, now: u64, rng: &mut Rng) -> Result<u128, Refusal> {
         let fields = self.kind.fields();
         let nodes = self.kind.nodes();
@@ -120,7 +115,8 @@ impl Maker {
             Kind::Uuid7 | Kind::Ulid => {
                 let time = self.time(now)?;
                 let room = width(fields, |role| role == Role::Random);
-                // A clock that stands or goes back: the time stays, the rest counts up.
+                // If the clock stalls or regresses, keep the timestamp and increment the random
+                // bits.
                 parts.time = self.last.map_or(time, |last| last.max(time));
                 parts.random = if self.last.is_none_or(|last| time > last) {
                     low(wide(rng), room)
@@ -141,18 +137,17 @@ impl Maker {
         Ok(pack(fields, parts))
     }
 
-    /// The time since the kind's moment zero, if it fits.
+    /// Fails if the result does not fit the timestamp field.
     fn time(&self, now: u64) -> Result<u64, Refusal> {
         let room = width(self.kind.fields(), |role| matches!(role, Role::Time(_)));
         let time = now.checked_sub(self.kind.epoch().unwrap_or(0)).ok_or(Refusal::Time)?;
         if time >> room == 0 { Ok(time) } else { Err(Refusal::Time) }
     }
 
-    /// The next place in the sequence of a millisecond.
     fn turn(&mut self, time: u64) -> Result<u64, Refusal> {
         let room = width(self.kind.fields(), |role| role == Role::Sequence);
         let epoch = self.kind.epoch().unwrap_or(0);
-        // Instagram's sequence belongs to the database and goes on; Snowflake's begins anew.
+        // Instagram uses a database sequence, which never resets.
         let goes_on = self.kind == Kind::Instagram;
         match self.last {
             Some(last) if time < last && self.backwards != Backwards::Trust => {

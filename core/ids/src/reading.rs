@@ -1,4 +1,4 @@
-//! What a pasted id may be, and what it says bit by bit.
+//! Guesses an ID's scheme from its text and decodes its fields.
 
 use super::kind::Kind;
 use super::layout::{Field, Role, values};
@@ -7,59 +7,45 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// One thing that an id may be.
+/// One possible interpretation of an ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reading {
-    /// Its kind, if it is one that is made here.
+    /// `None` for UUID versions that we do not generate.
     pub kind: Option<Kind>,
-    /// What it is called.
     pub name: String,
-    /// How many bits it has.
     pub bits: u32,
-    /// All its bits.
     pub id: u128,
-    /// When it was made, in milliseconds since 1970, if it says so.
+    /// In Unix milliseconds.
     pub made_at: Option<u64>,
-    /// Where it was made, if it says so.
     pub made_by: Option<u64>,
-    /// True if nothing about it is odd.
+    /// Whether all fields have plausible values.
     pub likely: bool,
-    /// Its fields, the highest first.
+    /// Most significant first.
     pub parts: Vec<Part>,
 }
 
-/// A field of an id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Its name.
     pub name: &'static str,
-    /// Its first bit, counted from the highest, from zero.
+    /// In bits from the most significant bit.
     pub first: u32,
-    /// How many bits it has.
     pub bits: u32,
-    /// Its value.
     pub value: u128,
-    /// What that means.
     pub words: String,
 }
 
-/// Why a text is no id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreadable {
-    /// There is nothing.
     Empty,
-    /// It is longer than any id.
     Long,
-    /// It would be a ULID, but one of more than 128 bits.
+    /// A ULID that exceeds 128 bits.
     Overflow,
-    /// It is a number of more than 64 bits.
+    /// An integer that exceeds 64 bits.
     Large,
-    /// It is nothing known.
     Unknown,
 }
 
 impl Unreadable {
-    /// The problem in a sentence.
     #[must_use]
     pub const fn sentence(self) -> &'static str {
         match self {
@@ -76,13 +62,13 @@ impl Unreadable {
     }
 }
 
-/// The longest text of an id: a UUID as a URN.
+/// Length of a UUID in URN form.
 const LONGEST: usize = 45;
 
-/// Times from Twitter's moment zero to the start of 2038 are likely.
+/// From Twitter's epoch to the start of 2038.
 const LIKELY: core::ops::Range<u64> = super::snowflake::TWITTER_EPOCH..2_145_916_800_000;
 
-/// Everything that a pasted text may be, the best first.
+/// Returns every valid interpretation, plausible ones first.
 pub fn decode(text: &str) -> Result<Vec<Reading>, Unreadable> {
     let text = text.trim();
     if text.is_empty() {
@@ -99,11 +85,11 @@ pub fn decode(text: &str) -> Result<Vec<Reading>, Unreadable> {
         {
             found.push(reading(kind, u128::from(number)));
         }
-        // A negative number in Twitter's or Pinterest's eyes is none of theirs.
+        // Drop schemes whose sign or reserved bits are set.
         found.retain(|reading| reading.parts.iter().all(|part| part.words != WRONG));
     } else if let Some(id) = uuid::parse(text) {
         found.push(universal(id));
-        // A ULID is kept in columns for UUIDs as well.
+        // ULIDs are often stored in UUID columns.
         let other = reading(Kind::Ulid, id);
         if other.likely && !found[0].likely {
             found.push(other);
@@ -121,19 +107,18 @@ pub fn decode(text: &str) -> Result<Vec<Reading>, Unreadable> {
     Ok(likely)
 }
 
-/// What stands for a field that should have other bits.
+/// Description of a fixed field with an unexpected value.
 const WRONG: &str = "not as it must be";
 
-/// An id read as one of that kind.
 #[must_use]
 pub fn reading(kind: Kind, id: u128) -> Reading {
     let made_at = kind.made_at(id);
     let parts = parts(kind.fields(), id);
     let day = 86_400_000;
     let likely = match kind {
-        // A small number is a count; a large one is a count that nobody reached.
+        // Real counters do not get this large.
         Kind::Increment => id < 1 << 40,
-        // A shard, and not only a count.
+        // Requires a nonzero shard.
         Kind::Composite => id >= 1 << 46,
         Kind::Uuid4 => true,
         Kind::Uuid7 | Kind::Ulid => made_at.is_some_and(|at| LIKELY.contains(&at)),
@@ -153,7 +138,6 @@ pub fn reading(kind: Kind, id: u128) -> Reading {
     }
 }
 
-/// A UUID of whatever version.
 fn universal(id: u128) -> Reading {
     let (version, variant) = ((id >> 76) as u8 & 15, (id >> 62) as u8 & 3);
     match (version, variant) {
@@ -177,7 +161,7 @@ fn universal(id: u128) -> Reading {
     }
 }
 
-/// The time of a UUID of version 1 or 6, which count tenths of microseconds from 1582.
+/// Converts a UUIDv1 or v6 timestamp (100 ns ticks since 1582) to Unix milliseconds.
 fn gregorian(id: u128, version: u8) -> Option<u64> {
     let (high, middle, low) =
         ((id >> 96) as u64, (id >> 80) as u64 & 0xffff, (id >> 64) as u64 & 0xfff);
@@ -253,12 +237,12 @@ mod tests {
         assert_eq!(kinds("241294492511762325").len(), 5);
         assert!(kinds("11637205501278089").contains(&Kind::Instagram));
         assert!(kinds("175928847299117063")[..2].contains(&Kind::Discord));
-        // Beyond the sign bit, only kinds without one are left.
+        // With the top bit set, only schemes that use all 64 bits remain.
         assert_eq!(
             kinds("18446744073709551615"),
             [Kind::Discord, Kind::Instagram, Kind::Increment]
         );
-        // A ULID that lies in a column for UUIDs.
+        // A ULID formatted as a UUID.
         assert!(kinds("01563e3a-b5d3-d676-4c61-efb99302bd5b").contains(&Kind::Ulid));
     }
 

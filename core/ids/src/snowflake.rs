@@ -1,16 +1,15 @@
-//! Snowflake ids: time, machine, sequence in 64 bits, so that ids made on many machines sort by time.
+//! Snowflake IDs: timestamp, machine and sequence in 64 bits, sortable by time across machines.
 //!
-//! A machine can make 4,096 in a millisecond. What it must never do is go by a clock that has gone
-//! back: it would make the same ids once more.
+//! Each machine can generate 4,096 IDs per millisecond. Following a clock that moved backwards
+//! produces duplicates.
 
 use super::layout::{Field, Role};
 
-/// Twitter's moment zero: 2010-11-04T01:42:54.657Z.
+/// 2010-11-04T01:42:54.657Z.
 pub const TWITTER_EPOCH: u64 = 1_288_834_974_657;
-/// Discord's moment zero: the start of 2015.
+/// 2015-01-01T00:00:00Z.
 pub const DISCORD_EPOCH: u64 = 1_420_070_400_000;
 
-/// Twitter's layout: a sign, 41 bits of time, 10 of machine, 12 of sequence.
 pub const TWITTER: &[Field] = &[
     Field::new("sign", 1, Role::Fixed(0)),
     Field::new("time", 41, Role::Time(TWITTER_EPOCH)),
@@ -19,7 +18,6 @@ pub const TWITTER: &[Field] = &[
     Field::new("sequence", 12, Role::Sequence),
 ];
 
-/// Discord's layout: no sign, 42 bits of time.
 pub const DISCORD: &[Field] = &[
     Field::new("time", 42, Role::Time(DISCORD_EPOCH)),
     Field::new("worker", 5, Role::Node),

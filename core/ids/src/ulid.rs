@@ -1,34 +1,31 @@
-//! ULIDs: 48 bits of time and 80 of chance, written in 26 letters that sort as the numbers do.
+//! ULIDs: a 48-bit timestamp and 80 random bits, as 26 order-preserving Base32 characters.
 //!
-//! Within a millisecond the random part counts up; when it is full, the next id is refused, as the
-//! specification asks.
+//! Within a millisecond the random component increments. Overflow is an error, as the specification
+//! requires.
 
 use super::layout::{Field, Role};
 use alloc::string::String;
 
-/// 48 bits of time, 80 of chance.
 pub const FIELDS: &[Field] =
     &[Field::new("time", 48, Role::Time(0)), Field::new("randomness", 80, Role::Random)];
 
-/// Crockford's letters: no I, L, O or U.
+/// Crockford's Base32: no I, L, O or U.
 const LETTERS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
-/// Why a text is no ULID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wrong {
-    /// It has not 26 letters of the alphabet.
+    /// Not 26 Base32 characters.
     Shape,
-    /// It has 26 letters but says more than 128 bits: it begins with 8 or more.
+    /// Exceeds 128 bits: the first digit is above 7.
     Large,
 }
 
-/// The 26 letters.
 #[must_use]
 pub fn text(id: u128) -> String {
     (0..26).rev().map(|place| char::from(LETTERS[(id >> (5 * place)) as usize & 31])).collect()
 }
 
-/// Reads 26 letters, small or capital.
+/// Case-insensitive.
 pub fn parse(text: &str) -> Result<u128, Wrong> {
     if text.len() != 26 {
         return Err(Wrong::Shape);

@@ -1,13 +1,12 @@
-//! UUIDs of version 4 and 7 (RFC 9562): 128 bits that need no agreement between machines.
+//! UUID versions 4 and 7 (RFC 9562): 128-bit IDs that need no coordination.
 //!
-//! Version 4 is chance alone. Version 7 begins with the time, so new ids land behind old ones; within
-//! a millisecond the random part counts up, so ids of one maker stay in order.
+//! Version 4 is random. Version 7 starts with a timestamp and increments its random bits within a
+//! millisecond, so each generator's IDs are monotonic.
 
 use super::layout::{Field, Role};
 use alloc::format;
 use alloc::string::String;
 
-/// Version 4: 122 bits of chance.
 pub const FOUR: &[Field] = &[
     Field::new("random_a", 48, Role::Random),
     Field::new("version", 4, Role::Fixed(4)),
@@ -16,7 +15,6 @@ pub const FOUR: &[Field] = &[
     Field::new("random_c", 62, Role::Random),
 ];
 
-/// Version 7: 48 bits of time, 74 of chance.
 pub const SEVEN: &[Field] = &[
     Field::new("unix_ts_ms", 48, Role::Time(0)),
     Field::new("version", 4, Role::Fixed(7)),
@@ -25,7 +23,7 @@ pub const SEVEN: &[Field] = &[
     Field::new("rand_b", 62, Role::Random),
 ];
 
-/// Any other version: what it says is not looked into.
+/// Layout for other versions, with an opaque payload.
 pub const OTHER: &[Field] = &[
     Field::new("high", 48, Role::Random),
     Field::new("version", 4, Role::Sort),
@@ -34,7 +32,7 @@ pub const OTHER: &[Field] = &[
     Field::new("low", 62, Role::Random),
 ];
 
-/// The usual text of a UUID.
+/// The canonical hyphenated form.
 #[must_use]
 pub fn text(id: u128) -> String {
     format!(
@@ -47,7 +45,7 @@ pub fn text(id: u128) -> String {
     )
 }
 
-/// Reads a UUID: with its dashes in their places or without any, in braces, or as a URN.
+/// Accepts the hyphenated, plain, braced and URN forms.
 #[must_use]
 pub fn parse(text: &str) -> Option<u128> {
     let text = text.strip_prefix("urn:uuid:").unwrap_or(text);

@@ -1,43 +1,37 @@
-//! What transactions saw and wrote, version by version, for somebody who judges them.
+//! Log of the versions that transactions read and wrote; input to the isolation checker.
 
 use super::{Filter, Key, TransactionId, Value};
 use alloc::vec::Vec;
 
-/// The number of a version, unique in a table. Of one key the later version has the higher number.
+/// Unique within an engine. Later versions of a key have higher IDs.
 pub type VersionId = u64;
 
-/// One thing that a transaction did with versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Access {
-    /// Who.
     pub by: TransactionId,
-    /// What.
     pub what: Touch,
 }
 
-/// What a transaction did with versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Touch {
-    /// It looked for rows, and saw these versions, whether they fitted or not. Of keys that are not among them it saw
-    /// that there is no row.
+    /// The versions visible to a read, whether or not they matched the filter. Unlisted keys were
+    /// seen as absent.
     Looked(Filter, Vec<(Key, VersionId)>),
-    /// It wrote a version; a row that is deleted has no value.
+    /// A new version; `None` is a tombstone.
     Wrote(Key, VersionId, Option<Value>),
-    /// It took a version back, and goes on.
+    /// A version discarded by a rollback to a savepoint.
     TookBack(Key, VersionId),
 }
 
-/// A list of accesses, kept if somebody asked for it.
+/// Records nothing until enabled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Log(Option<Vec<Access>>);
 
 impl Log {
-    /// Keeps accesses from now on.
     pub(super) fn begin(&mut self) {
         self.0.get_or_insert_default();
     }
 
-    /// True if accesses are kept.
     pub(super) fn is_kept(&self) -> bool {
         self.0.is_some()
     }
@@ -48,7 +42,6 @@ impl Log {
         }
     }
 
-    /// What was kept since the last time.
     pub(super) fn take(&mut self) -> Vec<Access> {
         self.0.as_mut().map(core::mem::take).unwrap_or_default()
     }

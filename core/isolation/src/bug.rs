@@ -1,45 +1,41 @@
-//! Known mistakes of transaction engines that a scenario can switch on.
+//! Planted bugs that a scenario can enable in the engine.
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Bug {
-    /// Who changes a row does not notice that somebody else has deleted it since the snapshot.
+    /// Write-conflict detection misses a concurrent delete.
     BlindDeletes = 0,
-    /// The snapshot is taken anew for each statement, whatever the level promises.
+    /// Every statement takes a new snapshot, regardless of the level.
     LateSnapshot = 1,
-    /// Old versions are thrown away while a snapshot still shows them.
+    /// Garbage collection removes versions still visible to a snapshot.
     EarlyCollect = 2,
-    /// Searches for rows are not followed, only reads of rows by their keys.
+    /// SSI tracks point reads but not predicate reads.
     UntrackedSearches = 3,
-    /// A row is free as soon as it is written, not when its transaction has ended.
+    /// Write locks are released after the write instead of at the end of the transaction.
     EarlyUnlock = 4,
-    /// Two clocks number the commits, and each transaction hears late of those of the other clock.
+    /// Two timestamp oracles; a transaction sees the other oracle's commits late.
     TwoOracles = 5,
-    /// A transaction commits at its own place in time, though others have read there what it replaces.
+    /// A writer's timestamp is not pushed past reads of the rows it overwrites.
     EarlyTimestamp = 6,
-    /// A transaction that has to move in time does not look at its reads again.
+    /// A pushed transaction commits without refreshing its reads.
     BlindRefresh = 7,
-    /// Of serializable transactions only two that have read each other's rows are noticed, not three in a row.
+    /// SSI detects only dangerous structures of two transactions, not of three.
     NearSighted = 8,
-    /// Who was refused begins again at its old time, and sees nothing of what others have committed since.
+    /// A retry reads at the timestamp of the aborted attempt.
     ReusedTimestamp = 9,
-    /// Each row gets a snapshot of its own, when the transaction first comes to it.
+    /// Each row is read from its own snapshot, taken at first access.
     RowSnapshots = 10,
 }
 
-/// A set of mistakes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bugs(u16);
 
 impl Bugs {
-    /// The same set with one more.
     #[must_use]
     pub fn with(self, bug: Bug) -> Self {
         Self(self.0 | 1 << bug as u8)
     }
 
-    /// True if the mistake is made.
     #[must_use]
     pub fn has(self, bug: Bug) -> bool {
         self.0 & 1 << bug as u8 != 0

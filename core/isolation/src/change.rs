@@ -1,4 +1,5 @@
-//! What statements do with rows that no lock guards but that of who has written them.
+//! Statement execution without a lock table: as in PostgreSQL, an uncommitted version locks its
+//! row.
 
 use super::access::Touch;
 use super::bug::Bug;
@@ -68,8 +69,8 @@ impl Engine {
         })
     }
 
-    /// Who has committed another version of a row that a transaction with one snapshot wants to change: it is refused
-    /// then, and need not wait for whom holds the row now.
+    /// First-updater-wins: returns the transaction that committed a newer version of the row. Above
+    /// READ COMMITTED the caller fails without waiting for the current lock holder.
     fn replaced(
         &self,
         id: TransactionId,
@@ -83,7 +84,7 @@ impl Engine {
         (newest.place > place && !is_blind).then_some(newest.by)
     }
 
-    /// Adds a row, unless there is one of its key; whether there is may depend on how another transaction ends.
+    /// Inserts a row. The uniqueness check waits for any active writer of the same key.
     pub(super) fn insert(
         &mut self,
         id: TransactionId,
@@ -103,8 +104,8 @@ impl Engine {
         if newest().any(|version| version.value.is_some()) {
             return self.fail(id, Failure::Exists);
         }
-        // Nobody checks two writers of one row here, as it is another row: PostgreSQL lets a transaction add a row again
-        // that it still sees, and with it one that has no place in any order.
+        // A re-insert creates a new row, so it causes no write conflict with a concurrent delete.
+        // PostgreSQL allows it while the old row is still visible, which is not serializable.
         let sees_it =
             || same().any(|(_, row)| self.seen(id, row).is_some_and(|it| it.value.is_some()));
         if self.is_followed(id) && sees_it() {
@@ -122,7 +123,7 @@ impl Engine {
         }
     }
 
-    /// Logs what a statement saw, which is done.
+    /// Logs the versions that a completed statement read.
     pub(super) fn looked(&mut self, id: TransactionId, running: &mut Running) {
         if let Some(filter) = read_by(running.statement)
             && self.log.is_kept()
@@ -133,7 +134,7 @@ impl Engine {
         }
     }
 
-    /// Does what a statement wants with a row that nobody else holds.
+    /// Applies the statement to a row that no other transaction has locked.
     pub(super) fn touch(
         &mut self,
         id: TransactionId,
@@ -158,7 +159,7 @@ impl Engine {
             *seen = newest.place;
         }
         if newest.place != place {
-            // Somebody has changed it since it was seen.
+            // The row changed after the statement's snapshot.
             let blind = there.is_none() && self.bugs.has(Bug::BlindDeletes);
             if blind {
                 return self.bring_back(id, which, running);
@@ -167,7 +168,7 @@ impl Engine {
                 return Err(Failure::Updated(newest.by));
             }
             if !there.is_some_and(|value| filter.fits(which.0, value)) {
-                // It had to lock the row to look at it again, and PostgreSQL keeps that lock.
+                // PostgreSQL keeps the lock it took for the recheck (EvalPlanQual).
                 if there.is_some() {
                     self.hold(id, which);
                 }
@@ -179,7 +180,7 @@ impl Engine {
                 running.found.extend(there.map(|value| (which.0, value)));
                 self.hold(id, which);
                 if apart {
-                    // Nobody waits for it, so the row is validated at the commit.
+                    // Optimistic locks block no one, so validate the row at commit.
                     self.transactions[id.index()].reads.push(Filter::Key(which.0));
                 }
                 Ok(())
@@ -191,7 +192,7 @@ impl Engine {
         }
     }
 
-    /// Lets a transaction hold a row that it does not write.
+    /// Locks a row without writing a version.
     pub(super) fn hold(&mut self, id: TransactionId, which: RowId) {
         let now = self.places;
         if let Some(place) = self.rows.place(&which)
@@ -204,7 +205,7 @@ impl Engine {
         }
     }
 
-    /// Changes a row that is gone as the snapshot shows it: a mistake.
+    /// `Bug::BlindDeletes`: updates a concurrently deleted row from its snapshot version.
     pub(super) fn bring_back(
         &mut self,
         id: TransactionId,

@@ -1,4 +1,4 @@
-//! Explains an abort: which two statements met, and on which row.
+//! Conflict reports: the row and the two statements that caused an abort.
 
 use super::engine::Engine;
 use super::statement::read_by;
@@ -7,29 +7,26 @@ use super::{Filter, Key, Statement, TransactionId, Value};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// The conflict for which a transaction was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Clash {
-    /// The row.
     pub key: Key,
-    /// The statement of the refused transaction.
+    /// The aborted transaction's statement.
     pub own: Statement,
-    /// The other transaction.
     pub other: TransactionId,
-    /// Its statement.
     pub theirs: Statement,
-    /// Of a deadlock: the transactions from the refused one on, each with the row on which it waits for the next.
+    /// For a deadlock, the wait-for cycle starting at the victim: each transaction with the key it
+    /// waits on.
     pub cycle: Vec<(TransactionId, Key)>,
 }
 
-/// A statement, and the rows that it wrote with their old and new values.
+/// A statement and its writes, each with the old and new value.
 #[derive(Clone, Debug)]
 struct Line {
     statement: Statement,
     wrote: Vec<(Key, [Option<Value>; 2])>,
 }
 
-/// The statements of the transactions that are not forgotten, and the clashes that nobody has asked for yet.
+/// Statements of retained transactions, and the reports not yet taken.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Journal {
     lines: BTreeMap<TransactionId, Vec<Line>>,
@@ -60,7 +57,8 @@ impl Journal {
         self.of(id).next_back().map(|line| line.statement)
     }
 
-    /// The statement with the strongest claim to a row: it wrote it, locked it, read it, or locked the gap around it.
+    /// The statement most relevant to `key`. In order of preference it wrote, locked, read or
+    /// gap-locked the row.
     fn claim(&self, id: TransactionId, key: Key) -> Option<Statement> {
         let strength = |line: &&Line| {
             let is_about = read_by(line.statement).is_some_and(|filter| filter.is_about(key));
@@ -70,7 +68,7 @@ impl Journal {
         self.of(id).max_by_key(strength).map(|line| line.statement)
     }
 
-    /// A row that one transaction has read and another has written, with the read and the write.
+    /// Finds a key that `reader` read and `writer` wrote, with both statements.
     fn dependency(
         &self,
         reader: TransactionId,
@@ -101,13 +99,13 @@ impl Journal {
 }
 
 impl Engine {
-    /// Keeps statements and accesses from now on, for [`Engine::clash`].
+    /// Starts recording statements and accesses for `take_conflict_report`.
     pub fn keep_statements(&mut self) {
         self.keep_accesses();
         self.journal.get_or_insert_default();
     }
 
-    /// Takes the conflict for which a transaction's last statement was refused.
+    /// Takes the report for the transaction's most recent failure.
     pub fn clash(&mut self, id: TransactionId) -> Option<Clash> {
         let clashes = &mut self.journal.as_mut()?.clashes;
         let (_, clash) = clashes.iter().rfind(|(of, _)| *of == id).cloned()?;
@@ -115,14 +113,14 @@ impl Engine {
         Some(clash)
     }
 
-    /// The current statement of a transaction has reached a row that another one holds or has changed.
+    /// Reports that the current statement reached a row that `other` locked or changed.
     pub(super) fn explain(&mut self, id: TransactionId, other: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let key = self.transactions[id.index()].at;
         journal.add(id, other, key, [journal.current(id), journal.claim(other, key)]);
     }
 
-    /// A transaction waits for these, and one of them for it. The shortest such cycle is kept.
+    /// Reports the shortest wait-for cycle from `id` through one of `others`.
     pub(super) fn explain_deadlock(&mut self, id: TransactionId, others: &[TransactionId]) {
         if self.journal.is_none() {
             return;
@@ -152,20 +150,20 @@ impl Engine {
         }
     }
 
-    /// The current statement of an older transaction has reached a row that this one holds.
+    /// Reports that `older` needed a row locked by `id`.
     pub(super) fn explain_wound(&mut self, id: TransactionId, older: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let key = self.transactions[older.index()].at;
         journal.add(id, older, key, [journal.claim(id, key), journal.current(older)]);
     }
 
-    /// Validation has found that another transaction changed a row.
     pub(super) fn explain_stale(&mut self, id: TransactionId, other: TransactionId, key: Key) {
         let Some(journal) = &mut self.journal else { return };
         journal.add(id, other, key, [journal.claim(id, key), journal.claim(other, key)]);
     }
 
-    /// SSI refuses a transaction only if another one has replaced what it read, and has committed. The first one is named.
+    /// An SSI victim has an rw-antidependency on a committed writer. Reports the earliest such
+    /// writer.
     pub(super) fn explain_dependency(&mut self, id: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let committed = |other: &TransactionId| match self.transactions[other.index()].state {

@@ -1,20 +1,20 @@
-//! Where timestamps come from: an oracle that counts commits, or a hybrid logical clock.
+//! Commit timestamps.
 //!
-//! The oracle is the default. An engine that is told the time runs a hybrid logical clock instead (Kulkarni et al., 2014):
-//! the high bits of a timestamp are the largest wall time seen, the low bits count commits since. So a timestamp names a
-//! time of day, and never goes back when the wall clock does.
+//! By default a timestamp oracle counts commits. Calling `observe` turns it into a hybrid logical
+//! clock (Kulkarni et al., 2014): the high bits hold the largest wall time seen, the low bits count
+//! commits since. Timestamps stay monotonic when the wall clock steps back.
 
 use super::engine::Engine;
 
-/// Low bits of a hybrid timestamp. More commits than fit there carry over into the next microsecond.
+/// Width of the logical counter. Overflow carries into the next microsecond.
 const LOGICAL: u32 = 10;
 
-/// A place in the order of commits.
+/// A position in commit order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Timestamp(pub(super) u64);
 
 impl Timestamp {
-    /// The oracle's timestamp after so many commits; loading the table does not count.
+    /// The oracle's timestamp after `commits` commits, excluding the initial load.
     #[must_use]
     pub fn after_commits(commits: u64) -> Self {
         Self(commits.saturating_add(1))

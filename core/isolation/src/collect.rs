@@ -1,4 +1,4 @@
-//! What nobody can see any more is forgotten.
+//! Garbage collection of row versions and finished transactions.
 
 use super::TransactionId;
 use super::engine::Engine;
@@ -6,12 +6,12 @@ use super::row::Version;
 use super::transaction::State;
 use alloc::vec::Vec;
 
-/// So many transactions are never too many.
+/// Added to the pruning threshold so that small tables are left alone.
 const FEW: usize = 16;
 
 impl Engine {
-    /// Forgets versions that nobody can see any more: those that were replaced before the oldest snapshot. How many.
-    /// Transactions that nobody ran beside who still matters are forgotten with them.
+    /// Prunes finished transactions and the versions superseded before the oldest snapshot. Returns
+    /// the number of versions removed since the last call.
     pub fn collect(&mut self) -> usize {
         let oldest = self.forget_ended();
         core::mem::take(&mut self.pruned) + self.forget(oldest)
@@ -33,7 +33,7 @@ impl Engine {
         Some((holder, above.map(|(id, _)| id).collect()))
     }
 
-    /// Forgets transactions that nobody ran beside who still matters; gives the oldest snapshot.
+    /// Prunes the transaction table and dependent state. Returns the oldest active snapshot.
     fn forget_ended(&mut self) -> u64 {
         let oldest = self.oldest().map_or(self.commits, |(snapshot, _)| snapshot);
         self.collected = self.collected.max(oldest);
@@ -46,7 +46,7 @@ impl Engine {
         oldest
     }
 
-    /// Does so once there are twice as many as were left the last time: whoever is known costs all others time.
+    /// Prunes once the table has doubled, since every retained transaction slows the others.
     pub(super) fn forget_some(&mut self) {
         if self.transactions.iter().len() > self.crowd {
             self.forget_ended();
@@ -54,19 +54,17 @@ impl Engine {
         }
     }
 
-    /// The first transaction that is not forgotten.
     #[must_use]
     pub fn first_known(&self) -> TransactionId {
         TransactionId(self.transactions.first() as u32)
     }
 
-    /// How many transactions are not forgotten.
     #[cfg(test)]
     pub(super) fn known(&self) -> usize {
         self.transactions.iter().count()
     }
 
-    /// Forgets versions that were replaced before a commit.
+    /// Removes versions superseded at or before `watermark` and returns their number.
     pub(super) fn forget(&mut self, oldest: u64) -> usize {
         let transactions = &self.transactions;
         let before = |version: &Version| match transactions[version.by.index()].state {

@@ -1,12 +1,12 @@
-//! Who has read what others replaced, among serializable transactions that ran at the same time.
+//! Serializable snapshot isolation (Cahill, Röhm and Fekete, 2008; Ports and Grittner, 2012).
 //!
 //! ```text
-//! T1 ──reads what T2 replaces──▶ T2 ──reads what T3 replaces──▶ T3, committed first
+//! T1 ──rw──▶ T2 (pivot) ──rw──▶ T3, commits first
 //! ```
 //!
-//! Every history without an order has such a place, with T1 and T3 perhaps the same (Fekete et al., 2005). So it is
-//! enough to refuse one of the three, and best the one in the middle. Not every such place is a history without an
-//! order: that is the price of looking no further.
+//! Every non-serializable history under snapshot isolation contains this dangerous structure, where
+//! T1 may equal T3 (Fekete et al., 2005). Aborting one of the three, preferably the pivot,
+//! suffices. Full cycles are not searched for, so some aborts are false positives.
 
 use super::engine::Engine;
 use super::read_set::ReadSet;
@@ -18,7 +18,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
-/// A few transactions in their order, each once.
+/// A small sorted set.
 #[derive(Clone, Debug, Default)]
 struct Few(SmallVec<[TransactionId; 4]>);
 
@@ -30,26 +30,24 @@ impl Few {
     }
 }
 
-/// Who has read what a transaction replaced, and who has replaced what it read.
+/// A transaction's rw-antidependencies: `readers` are incoming, `writers` outgoing.
 #[derive(Clone, Debug, Default)]
 struct Known {
     readers: Few,
     writers: Few,
 }
 
-/// The dependencies of all serializable transactions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Conflicts {
     read_set: ReadSet,
-    /// The dependencies of the transactions that have any, which few do.
+    /// Sparse, since most transactions have no edges.
     known: BTreeMap<TransactionId, Known>,
-    /// The transactions that must not commit.
+    /// Pivots that must abort at their next operation.
     doomed: Vec<TransactionId>,
-    /// The mistake: only two that have read each other's rows are noticed.
+    /// Set by `Bug::NearSighted`.
     pub(super) is_near_sighted: bool,
 }
 
-/// When a transaction committed.
 fn committed(of: TransactionId, all: &Table) -> Option<u64> {
     match all[of.index()].state {
         State::Committed(at) => Some(at),
@@ -57,7 +55,7 @@ fn committed(of: TransactionId, all: &Table) -> Option<u64> {
     }
 }
 
-/// True if a transaction is known to write nothing, and has seen no commit from that one on.
+/// Whether the transaction is known to be read-only and its snapshot predates `ts`.
 fn only_saw_before(of: TransactionId, at: u64, all: &Table) -> bool {
     let it = &all[of.index()];
     let only_reads = it.read_only.is_some() || committed(of, all).is_some() && !it.wrote;
@@ -65,7 +63,7 @@ fn only_saw_before(of: TransactionId, at: u64, all: &Table) -> bool {
 }
 
 impl Conflicts {
-    /// The transactions that have replaced what one has read.
+    /// Transactions that overwrote something `id` read.
     pub(super) fn writers(&self, id: TransactionId) -> &[TransactionId] {
         self.known.get(&id).map_or(&[], |known| &known.writers.0)
     }
@@ -79,7 +77,7 @@ impl Conflicts {
         !self.doomed.is_empty() && self.doomed.contains(&id)
     }
 
-    /// Forgets the transactions with lower numbers.
+    /// Drops all state of transactions below `first`.
     pub(super) fn forget(&mut self, first: TransactionId) {
         self.read_set.forget(first);
         self.doomed.retain(|id| *id >= first);
@@ -92,7 +90,8 @@ impl Conflicts {
         });
     }
 
-    /// A transaction reads, and these have written there what it does not see. False if it must fail.
+    /// Records a read that cannot see the versions of `writers`. Returns false if the reader must
+    /// abort.
     #[inline(always)]
     pub(super) fn reads(
         &mut self,
@@ -108,7 +107,7 @@ impl Conflicts {
         writers.iter().all(|writer| self.depend(id, *writer, id, all))
     }
 
-    /// A transaction changes a row from one value to another. False if it must fail.
+    /// Checks a write against tracked reads. Returns false if the writer must abort.
     #[inline(always)]
     pub(super) fn writes(
         &mut self,
@@ -123,7 +122,7 @@ impl Conflicts {
         self.read_set.is_alone(id, key) || self.overwrites(id, key, [old, new], all)
     }
 
-    /// The same for a row that others may have read.
+    /// Slow path of `on_write`: adds an edge from each concurrent reader.
     #[inline(never)]
     fn overwrites(
         &mut self,
@@ -149,7 +148,8 @@ impl Conflicts {
         readers.0.iter().all(|reader| self.depend(*reader, id, id, all))
     }
 
-    /// A reader has read what a writer replaces; `by` is the one of them that acts, and must fail if this is false.
+    /// Adds the edge `reader` → `writer`. Returns false if `actor`, the one now executing, must
+    /// abort.
     fn depend(
         &mut self,
         reader: TransactionId,
@@ -164,7 +164,7 @@ impl Conflicts {
         self.known.entry(reader).or_default().writers.insert(writer);
         self.known.entry(writer).or_default().readers.insert(reader);
         let (reads_at, writes_at) = (committed(reader, all), committed(writer, all));
-        // The writer is in the middle: somebody who committed first has replaced what it read.
+        // The writer is the pivot if it has an edge to a transaction that committed first.
         let after = |at: u64| {
             reads_at.is_none_or(|reader| at <= reader)
                 && writes_at.is_none_or(|writer| at <= writer)
@@ -174,7 +174,7 @@ impl Conflicts {
         let beyond = self.writers(writer).iter().copied();
         let beyond = beyond.filter(|it| !near || *it == reader);
         let mut danger = beyond.filter_map(|it| committed(it, all)).any(after);
-        // The reader is: the writer has committed first, and somebody has read what the reader replaced.
+        // The reader is the pivot if it has an incoming edge and the writer committed first.
         if let Some(at) = writes_at {
             danger |= self.readers(reader).iter().copied().any(|first| {
                 let gone = all[first.index()].state == State::Aborted || self.is_doomed(first);
@@ -186,7 +186,8 @@ impl Conflicts {
         if !danger {
             return true;
         }
-        // Whoever acts fails, unless it is the one behind the middle: then that one does, as soon as it acts.
+        // The actor aborts, unless it is T1 and the pivot is still active: then the pivot is
+        // doomed.
         if by == writer || writes_at.is_some() {
             return false;
         }
@@ -194,7 +195,7 @@ impl Conflicts {
         true
     }
 
-    /// Whether a transaction may commit. If it is the first of a dangerous three, the one in the middle may not.
+    /// Pre-commit check. Dooms the pivot of each dangerous structure in which `id` is T3.
     #[inline]
     pub(super) fn may_commit(&mut self, id: TransactionId, all: &Table) -> bool {
         if self.is_doomed(id) {
@@ -227,8 +228,7 @@ impl Engine {
         self.conflicts.read_set.count()
     }
 
-    /// Follows what a transaction reads: whoever has written there what it does not see comes after it. False if that
-    /// cannot be.
+    /// Records a read and its rw-antidependencies. Returns false if the reader must abort.
     pub(super) fn reads(&mut self, id: TransactionId, filter: Filter) -> bool {
         let snapshot = self.transactions[id.index()].snapshot.unwrap_or(self.commits);
         let mut writers = Vec::new();
@@ -238,7 +238,7 @@ impl Engine {
         self.conflicts.reads(id, filter, &writers, &self.transactions)
     }
 
-    /// Adds whoever has written a version of a row that a transaction looks for, and does not see.
+    /// Appends the writers of invisible versions whose old or new value matches `filter`.
     #[inline]
     pub(super) fn unseen(
         &self,

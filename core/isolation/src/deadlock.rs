@@ -1,26 +1,24 @@
-//! Deadlock prevention by age: wound-wait and wait-die (Rosenkrantz, Stearns and Lewis, 1978).
+//! Deadlock prevention: wound-wait and wait-die (Rosenkrantz, Stearns and Lewis, 1978).
 //!
-//! All waits point the same way in age, so they form no cycle and nobody searches for one. A retry keeps the age of its first
-//! attempt: in the end it is the oldest, and cannot starve.
+//! All waits are ordered by age, so no cycle can form. A retry inherits the age of its first
+//! attempt and eventually becomes the oldest, which prevents starvation.
 
 use super::engine::Engine;
 use super::transaction::Running;
 use super::{Failure, Step, TransactionId};
 
-/// How an engine deals with deadlocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Deadlocks {
-    /// It searches the waits for a cycle, and aborts one transaction in it.
+    /// Searches the wait-for graph for a cycle and aborts one member.
     #[default]
     Detect,
-    /// An older transaction aborts a younger one that is in its way; a younger one waits.
+    /// An older requester aborts the holder; a younger one waits.
     WoundWait,
     /// An older transaction waits; a younger one aborts itself.
     WaitDie,
 }
 
 impl Engine {
-    /// Chooses how deadlocks are dealt with.
     pub fn handle(&mut self, deadlocks: Deadlocks) {
         self.deadlocks = deadlocks;
     }
@@ -30,7 +28,7 @@ impl Engine {
         self.transactions[id.index()].first_try = Some(first_try);
     }
 
-    /// The first of these that a transaction may not wait for.
+    /// The first of `blockers` that the policy forbids `id` to wait for.
     pub(super) fn forbidden(
         &self,
         id: TransactionId,

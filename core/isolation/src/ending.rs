@@ -1,4 +1,4 @@
-//! How transactions end: what they did counts, or is taken back.
+//! Commit, optimistic validation and rollback.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -10,8 +10,7 @@ use super::{Answer, Failure, Key, Step, Touch, TransactionId};
 use alloc::collections::BTreeSet;
 
 impl Engine {
-    /// Ends a transaction and keeps what it did; those that waited for it go on. A transaction in which something
-    /// failed keeps nothing.
+    /// Commits and releases locks. A failed transaction is rolled back instead.
     pub fn commit(&mut self, id: TransactionId) -> Step {
         match self.transactions.get_mut(id.index()) {
             Some(it) if !it.ended && it.running.is_none() => it.ended = true,
@@ -45,7 +44,7 @@ impl Engine {
             }
             self.publish(id);
         }
-        // Who commits is asked for what he has written: he is not among those that are forgotten.
+        // Prune first: the caller may still ask for this transaction's write set.
         self.forget_some();
         self.commits += 1;
         self.transactions[id.index()].state = State::Committed(self.commits);
@@ -56,8 +55,9 @@ impl Engine {
         Step::Done(Answer::Ended(true))
     }
 
-    /// Who has committed a change since a transaction's snapshot of what that has read or, where reads do not count,
-    /// changed or read for update. One that writes nothing stands where its snapshot does.
+    /// Finds a write committed after the snapshot that overlaps the read set or, if the level does
+    /// not validate reads, the rows written or read for update. Read-only transactions serialize at
+    /// their snapshot and always pass.
     pub(super) fn overtaken(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
         let own = &self.transactions[id.index()];
         let snapshot = own.snapshot.filter(|_| own.wrote)?;
@@ -80,9 +80,9 @@ impl Engine {
         touched.find_map(|(key, _)| Some((self.locks.against(id, On::Row(*key))?, *key)))
     }
 
-    /// Puts what a transaction kept to itself behind all that others have committed meanwhile.
+    /// Moves an optimistic transaction's private versions to the end of their version chains.
     pub(super) fn publish(&mut self, id: TransactionId) {
-        // In the order of the rows, each once.
+        // Sort and deduplicate.
         let touched: BTreeSet<RowId> =
             self.transactions[id.index()].touched.iter().copied().collect();
         for which in touched {
@@ -99,7 +99,6 @@ impl Engine {
         }
     }
 
-    /// Ends a transaction and keeps nothing of it.
     pub fn abort(&mut self, id: TransactionId) {
         if let Some(transaction) = self.transactions.get_mut(id.index()) {
             transaction.ended = true;
@@ -107,7 +106,7 @@ impl Engine {
         }
     }
 
-    /// Takes back what a transaction did, and lets its rows go.
+    /// Discards the transaction's versions and releases its locks.
     pub(super) fn undo(&mut self, id: TransactionId) {
         let transaction = &mut self.transactions[id.index()];
         if transaction.state != State::Active {

@@ -1,4 +1,5 @@
-//! A table and all transactions on it: how they begin, do things, wait and go on.
+//! The transaction engine: begins transactions, dispatches statements, and suspends and resumes
+//! waiters.
 
 use super::access::{Access, Log, VersionId};
 use super::bug::{Bug, Bugs};
@@ -18,26 +19,26 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// A table, and all transactions on it.
+/// A single multi-version table and its transactions.
 #[derive(Clone, Debug, Default)]
 pub struct Engine {
     pub(super) rows: Rows,
-    /// Some key has more than one row.
+    /// Whether any key has had more than one row; see `RowId`.
     pub(super) has_twins: bool,
-    /// Rows with versions to forget, or with none but that of their deletion; some more than once.
+    /// Rows with superseded versions or only a tombstone. May contain duplicates.
     pub(super) stale: Vec<RowId>,
-    /// How many versions were forgotten by those who wrote into their rows.
+    /// Versions removed inline by writers since the last garbage collection.
     pub(super) pruned: usize,
     pub(super) transactions: Table,
-    /// With so many transactions it is looked which can be forgotten.
+    /// Size above which the transaction table is pruned.
     pub(super) crowd: usize,
     pub(super) commits: u64,
     pub(super) places: u64,
     pub(super) conflicts: Conflicts,
-    /// Who waits, the longest first.
+    /// Blocked transactions in FIFO order.
     pub(super) line: Vec<TransactionId>,
     pub(super) locks: Locks,
-    /// Who waited and has failed, so that others go on.
+    /// Transactions aborted while blocked, to be reported by `resume_next`.
     pub(super) failed: Vec<(TransactionId, Failure)>,
     pub(super) deadlocks: Deadlocks,
     pub(super) journal: Option<Journal>,
@@ -45,12 +46,12 @@ pub struct Engine {
     pub(super) collected: u64,
     pub(super) log: Log,
     pub(super) bugs: Bugs,
-    /// For the mistake with a snapshot for each row: when open transactions first came to their rows.
+    /// `Bug::RowSnapshots`: the timestamp of each transaction's first access to each key.
     first_looks: Vec<(TransactionId, Key, u64)>,
 }
 
 impl Engine {
-    /// A table with these rows.
+    /// Loads `rows` in transaction 0.
     #[must_use]
     pub fn new(rows: impl IntoIterator<Item = (Key, Value)>) -> Self {
         let mut engine = Self::default();
@@ -62,30 +63,26 @@ impl Engine {
         engine
     }
 
-    /// Makes these mistakes from now on.
     pub fn make(&mut self, bugs: Bugs) {
         self.bugs = bugs;
         self.conflicts.is_near_sighted = bugs.has(Bug::NearSighted);
     }
 
-    /// Keeps what transactions see and write from now on, for [`Engine::accesses`].
     pub fn keep_accesses(&mut self) {
         self.log.begin();
     }
 
-    /// What transactions saw and wrote since this was asked last.
     pub fn accesses(&mut self) -> Vec<Access> {
         self.log.take()
     }
 
-    /// Begins a transaction.
     pub fn begin(&mut self, level: Level) -> TransactionId {
         let id = TransactionId(self.transactions.next() as u32);
         self.transactions.push(Transaction::new(level));
         id
     }
 
-    /// Begins a transaction of somebody whose last one was another.
+    /// Begins the next transaction of a session. `last` matters only to `Bug::ReusedTimestamp`.
     pub fn begin_after(&mut self, last: TransactionId, level: Level) -> TransactionId {
         let id = self.begin(level);
         let last = &self.transactions[last.index()];
@@ -98,13 +95,11 @@ impl Engine {
         id
     }
 
-    /// Does something in a transaction.
     #[inline]
     pub fn execute(&mut self, id: TransactionId, statement: Statement) -> Step {
         self.act_on_one(id, statement).unwrap_or_else(|| self.start(id, statement))
     }
 
-    /// The general way to run a statement.
     fn start(&mut self, id: TransactionId, statement: Statement) -> Step {
         let commits = self.commits;
         let of_row = self.bugs.has(Bug::RowSnapshots).then(|| self.first_look(id, statement));
@@ -127,7 +122,7 @@ impl Engine {
         }
         let takes_snapshot = match rules.changes {
             Changes::Seen | Changes::First | Changes::Apart | Changes::Ordered => true,
-            // A change sees the newest versions; what reads are to see is settled by the first of them.
+            // Writes see the latest versions; the first plain read takes the snapshot.
             Changes::Locked(_) => matches!(statement, Statement::Read(_)),
         };
         if takes_snapshot {
@@ -182,7 +177,7 @@ impl Engine {
         }
     }
 
-    /// How many commits there were when a transaction first named the row of a statement.
+    /// The timestamp at which the transaction first accessed the statement's key.
     fn first_look(&mut self, id: TransactionId, statement: Statement) -> u64 {
         let Some(Filter::Key(key)) = read_by(statement) else { return self.commits };
         let mut looks = core::mem::take(&mut self.first_looks);
@@ -193,7 +188,8 @@ impl Engine {
         known.unwrap_or(self.commits)
     }
 
-    /// Follows what a statement reads, if its transaction is serializable. False if that cannot be.
+    /// Registers the statement's read with SSI, if tracked. Returns false if the transaction must
+    /// abort.
     pub(super) fn follows(&mut self, id: TransactionId, statement: Statement) -> bool {
         match read_by(statement).filter(|_| self.is_followed(id)) {
             Some(filter) if filter.names_keys() || !self.bugs.has(Bug::UntrackedSearches) => {
@@ -203,8 +199,8 @@ impl Engine {
         }
     }
 
-    /// Lets those go on whose wait is over, and tells how far they have come, the longest wait first. To be asked
-    /// after each end of a transaction, until nobody is left.
+    /// Reports an aborted waiter, or resumes the longest-waiting unblocked statement. Call until it
+    /// returns `None` whenever locks may have been released.
     pub fn go_on(&mut self) -> Option<(TransactionId, Step)> {
         if !self.failed.is_empty() {
             let (id, why) = self.failed.remove(0);
@@ -228,7 +224,6 @@ impl Engine {
         Some((id, self.proceed(id, *running)))
     }
 
-    /// Whether a transaction can still do something.
     #[must_use]
     pub fn is_open(&self, id: TransactionId) -> bool {
         self.transactions.get(id.index()).is_some_and(|it| it.state == State::Active && !it.ended)
@@ -251,8 +246,8 @@ impl Engine {
         own.level == Level::Serializable && own.read_only != Some(Safety::Safe)
     }
 
-    /// A transaction in which something fails is undone at once, up to its last savepoint if it has one; its client still
-    /// has to end it, or to go back to a savepoint.
+    /// Rolls back immediately, to the last savepoint where the level supports that. The client must
+    /// still end the transaction or roll back to a savepoint.
     pub(super) fn fail(&mut self, id: TransactionId, why: Failure) -> Step {
         match why {
             Failure::Updated(other) | Failure::Locked(other) | Failure::Died(other) => {
@@ -272,7 +267,7 @@ impl Engine {
         Step::Failed(why)
     }
 
-    /// Waits for somebody who holds a row since that place in the order of versions.
+    /// Blocks on `other`, which has held the row since version `since`, unless that would deadlock.
     pub(super) fn wait(
         &mut self,
         id: TransactionId,

@@ -1,4 +1,4 @@
-//! The locks of an engine as a list, for screens.
+//! Lists held and requested locks for display.
 
 use super::TransactionId;
 use super::engine::Engine;
@@ -9,13 +9,9 @@ use alloc::vec::Vec;
 /// A lock that a transaction holds or waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Holding {
-    /// The transaction.
     pub by: TransactionId,
-    /// What is locked.
     pub on: On,
-    /// How.
     pub mode: Mode,
-    /// False while it waits.
     pub granted: bool,
 }
 

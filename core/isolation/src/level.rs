@@ -1,38 +1,37 @@
-//! Levels of isolation, each with the rules by which it is kept.
+//! Isolation levels and the concurrency control that implements each.
 //!
-//! | rules | plain reads | changes and locking reads |
+//! | product | plain reads | writes and locking reads |
 //! | --- | --- | --- |
-//! | PostgreSQL | a snapshot | find their rows in the snapshot, and look again or give up where somebody was faster |
-//! | locks alone | the newest version, locked for a moment, until the end, or with the gaps between rows | lock what they come to, and act on the newest version |
-//! | MySQL, InnoDB | a snapshot; at serializable locks | as with locks; gaps are locked from repeatable read on |
-//! | SQL Server | locks, or a snapshot | as with locks; at snapshot they give up where somebody was faster |
-//! | Oracle | a snapshot | as with locks; at serializable they give up where somebody was faster |
-//! | TiDB | a snapshot | as with locks, and no gap is locked |
-//! | FoundationDB | a snapshot | wait for nobody; who has read what others changed meanwhile is refused in the end |
-//! | TiDB, optimistic | a snapshot | wait for nobody; who has changed what others changed meanwhile is refused in the end |
-//! | CockroachDB | a snapshot; at serializable they wait for older writes | begin again or give up where somebody was faster; at serializable a transaction has a place in time, and looks at its reads again if it has to move (`ordering`) |
-//! | YugabyteDB | a snapshot | as with CockroachDB; at repeatable read they wait for nobody |
-//! | Memgraph | a snapshot, or the newest version | wait for nobody, and give up at every level if the row was changed since the transaction began |
+//! | PostgreSQL | snapshot | recheck or abort after a concurrent update |
+//! | pure locking | short, long or next-key locks | lock, then use the latest version |
+//! | MySQL | snapshot; locks if serializable | locking; gap locks from repeatable read up |
+//! | SQL Server | locks or snapshot | locking; first updater wins at snapshot |
+//! | Oracle | snapshot | locking; first updater wins at serializable |
+//! | TiDB | snapshot | locking, without gap locks |
+//! | FoundationDB | snapshot | optimistic; read set validated at commit |
+//! | TiDB, optimistic | snapshot | optimistic; write set validated at commit |
+//! | CockroachDB | snapshot | restart or abort; timestamp ordering at serializable |
+//! | YugabyteDB | snapshot | as CockroachDB; no-wait from repeatable read up |
+//! | Memgraph | snapshot or uncommitted | no-wait; first writer wins at every level |
 
-/// What is promised of what a transaction sees, and whose rules keep it.
+/// An isolation level as one product implements it. The first three are PostgreSQL's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Level {
-    /// Each statement sees what was committed when it began.
+    /// One snapshot per statement.
     ReadCommitted = 0,
-    /// All statements see what was committed when the first one began.
+    /// Snapshot isolation; the first statement takes the snapshot.
     RepeatableRead = 1,
-    /// As if transactions ran one after the other.
+    /// Serializable snapshot isolation (SSI).
     Serializable = 2,
     /// Only writes are locked.
     LockedReadUncommitted = 3,
-    /// A row is locked while it is read.
+    /// Short read locks.
     LockedReadCommitted = 4,
-    /// Rows that were read stay locked.
+    /// Read locks held until commit.
     LockedRepeatableRead = 5,
-    /// So do the gaps between them: strict two-phase locking.
+    /// Strict two-phase locking with gap locks.
     LockedSerializable = 6,
-    /// MySQL's lowest level.
     MySqlReadUncommitted = 7,
     /// MySQL: a snapshot for each read.
     MySqlReadCommitted = 8,
@@ -40,7 +39,6 @@ pub enum Level {
     MySqlRepeatableRead = 9,
     /// MySQL: every read locks.
     MySqlSerializable = 10,
-    /// SQL Server's lowest level.
     SqlServerReadUncommitted = 11,
     /// SQL Server: a row is locked while it is read.
     SqlServerReadCommitted = 12,
@@ -48,100 +46,93 @@ pub enum Level {
     SqlServerReadCommittedSnapshot = 13,
     /// SQL Server: rows that were read stay locked.
     SqlServerRepeatableRead = 14,
-    /// SQL Server: one snapshot for all, and the first who changes a row wins.
+    /// Snapshot isolation; first updater wins.
     SqlServerSnapshot = 15,
     /// SQL Server: gaps are locked, too.
     SqlServerSerializable = 16,
     /// Oracle: a snapshot for each statement.
     OracleReadCommitted = 17,
-    /// Oracle: one snapshot for all, and the first who changes a row wins.
+    /// Snapshot isolation, despite the name.
     OracleSerializable = 18,
     /// TiDB: a snapshot for each read.
     TiDbReadCommitted = 19,
     /// TiDB: one snapshot for all reads, and none for writes.
     TiDbRepeatableRead = 20,
-    /// FoundationDB: nobody waits, and what was read is looked at again in the end.
+    /// FoundationDB: optimistic concurrency control with read validation.
     Optimistic = 21,
-    /// TiDB: nobody waits, and the first who commits a change of a row wins.
+    /// Snapshot isolation; first committer wins.
     TiDbOptimistic = 22,
-    /// CockroachDB: a snapshot for each statement, which begins again where somebody was faster.
+    /// One snapshot per statement; a statement restarts on a write conflict.
     CockroachReadCommitted = 23,
-    /// CockroachDB: one snapshot for all, and the first who changes a row wins.
+    /// Snapshot isolation; first updater wins.
     CockroachRepeatableRead = 24,
-    /// CockroachDB: timestamp ordering, with another look at what was read where a transaction has to move.
+    /// Timestamp ordering with read refresh.
     CockroachSerializable = 25,
-    /// YugabyteDB: a snapshot for each statement, which begins again where somebody was faster.
+    /// One snapshot per statement; a statement restarts on a write conflict.
     YugabyteReadCommitted = 26,
-    /// YugabyteDB: one snapshot for all, and nobody waits: the second one gives up.
+    /// Snapshot isolation with fail-on-conflict.
     YugabyteRepeatableRead = 27,
-    /// YugabyteDB: reads lock what they come to, and nobody waits: the second one gives up.
+    /// Read locks with fail-on-conflict.
     YugabyteSerializable = 28,
-    /// Memgraph: reads see what is not committed, and the second writer of a row gives up.
     MemgraphReadUncommitted = 29,
-    /// Memgraph: a snapshot for each read, and the second writer of a row gives up.
     MemgraphReadCommitted = 30,
-    /// Memgraph: one snapshot for all, and the second writer of a row gives up.
     MemgraphSnapshot = 31,
 }
 
-/// What a plain read sees.
+/// Which versions a plain read sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sight {
-    /// The newest versions, committed or not.
     Newest,
-    /// What was committed when the statement began.
     Statement,
-    /// What was committed when the first statement began that needed it.
+    /// One snapshot, taken by the first statement that needs it.
     Transaction,
-    /// What it locks, for so long.
+    /// The latest versions, under shared locks.
     Locked(Hold),
 }
 
-/// How long what a statement comes to stays locked.
+/// Extent and duration of a statement's locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Hold {
-    /// While it is looked at.
+    /// Released as soon as the row is read.
     Moment,
-    /// Until the end of the transaction, if it fits.
+    /// Matching rows stay locked until the transaction ends.
     Rows,
-    /// Until the end of the transaction, with the gaps beside it, whether it fits or not.
+    /// All scanned rows and their gaps stay locked until the transaction ends.
     Ranges,
 }
 
-/// How a transaction changes rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Changes {
-    /// It finds them in its snapshot, without any lock but that of who has written them.
+    /// Finds rows in the snapshot; uncommitted versions act as locks.
     Seen,
-    /// It locks them, and so long.
+    /// Locks rows and updates their latest versions.
     Locked(Hold),
-    /// It finds them in its snapshot and locks them; who was not the first gives up.
+    /// Finds rows in the snapshot and locks them; aborts after a concurrent update.
     First,
-    /// It keeps its own versions to itself, and gives up in the end if somebody was faster.
+    /// Keeps writes private and validates at commit.
     Apart,
-    /// It finds them in its snapshot, all at once, and gives up or begins again if somebody was faster.
+    /// Finds all rows in the snapshot before writing any; aborts or restarts on conflict.
     Ordered,
 }
 
-/// The rules of a level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Rules {
     pub(super) sight: Sight,
     pub(super) changes: Changes,
-    /// A change announces itself before it locks a row for good, so that of two only one can.
+    /// Writers take an update lock before the exclusive lock, avoiding upgrade deadlocks.
     pub(super) announces: bool,
-    /// Of two that wait for each other the one with fewer changes and locks fails, not the one that asked last.
+    /// The deadlock victim is the transaction with fewer writes and locks, not the last requester.
+    /// Also enables queued lock upgrades and semi-consistent reads.
     pub(super) spares: bool,
-    /// What it has read must still be so when it commits.
+    /// The read set must be unchanged at commit.
     pub(super) tracks: bool,
-    /// It waits for nobody: who comes second gives up.
+    /// A lock conflict aborts the requester.
     pub(super) yields: bool,
-    /// Its reads see later commits, but it may not change what those have changed.
+    /// Reads see later commits, but writing a row that those changed aborts.
     pub(super) first_wins: bool,
 }
 
 impl Level {
-    /// Whether a statement that fails leaves the rest of its transaction alone.
     #[must_use]
     pub fn survives(self) -> bool {
         let rules = self.rules();

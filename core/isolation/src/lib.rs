@@ -1,24 +1,18 @@
-//! Transactions on rows with versions, under the rules of a product's levels of isolation.
+//! An MVCC transaction engine that models the isolation levels of real databases.
 //!
-//! ```text
-//! statement ─▶ snapshot ─▶ rows that fit ─▶ one after the other: free, or held by somebody ─▶ waits
-//!                                                     │
-//!                                  changed since the snapshot? ─▶ looked at again, or refused
-//! ```
+//! Each row has a chain of versions tagged with their writers. A snapshot is a commit timestamp: it
+//! shows everything committed by then, plus the transaction's own writes. Snapshot readers and
+//! writers do not block each other.
 //!
-//! A row keeps its versions, each with the transaction that wrote it. A snapshot is a number of commits: what was
-//! committed by then is in it, and what the transaction has written itself. So nothing that is read waits for a
-//! writer, and no writer for a reader.
+//! The default rules are PostgreSQL's. READ COMMITTED takes a snapshot per statement and rechecks
+//! concurrently updated rows. REPEATABLE READ uses one snapshot and aborts on such rows (first
+//! updater wins). SERIALIZABLE adds `ssi`.
 //!
-//! The first rules are those of PostgreSQL. Read committed takes a snapshot for each statement, and looks again at a row that
-//! somebody else has changed meanwhile; repeatable read has one for all, and refuses to change such a row (first
-//! updater wins); serializable follows on top who has read what others replaced (`conflict`), and refuses a
-//! transaction in whose middle two such dependencies meet (Cahill, Röhm and Fekete, 2008; Ports and Grittner, 2012).
+//! Other products use `locking`, `timestamp_ordering` or optimistic validation, as configured in
+//! `level`. Do not mix levels of different products in one engine.
 //!
-//! Other products lock what they read or change (`locking`), and all of their rules are made of the same few (`level`).
-//! Transactions of different products do not belong into one table.
-//!
-//! **Invariant:** no clock, no chance: the same statements in the same order have the same answers.
+//! Invariant: the engine is deterministic. The same statements in the same order give the same
+//! results.
 #![no_std]
 
 extern crate alloc;

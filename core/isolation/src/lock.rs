@@ -1,31 +1,26 @@
-//! Locks on rows and on the gaps between them, in the order in which they were asked for.
+//! A FIFO lock table for row and gap locks.
 //!
-//! Nobody overtakes: who asks waits for those that hold what it wants, and for those that want it already. Who holds a
-//! lock and wants a stronger one need not wait for those that its own lock holds up, unless it is to stand in line for that,
-//! too, as in InnoDB.
+//! A request waits for conflicting holders and earlier waiters. An upgrade skips the waiters that
+//! its own transaction blocks, unless `strict_fifo` is set, as for InnoDB.
 
 use super::{Holding, Key, TransactionId};
 use alloc::vec::Vec;
 
-/// What a lock lets others do.
+/// Ordered by strength.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mode {
-    /// Others may read.
     Shared,
-    /// Others may read, and nobody else may announce a change.
+    /// Compatible with `Shared`, but not with another `Update`.
     Announced,
-    /// Others may do nothing.
     Exclusive,
 }
 
-/// What is locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum On {
-    /// A row.
     Row(Key),
-    /// All keys between these two, without them: nobody may add one.
+    /// An open key interval; blocks inserts.
     Gap(Key, Key),
-    /// A key that is to be added: it is in a gap.
+    /// Conflicts with gap locks that contain the key.
     New(Key),
 }
 
@@ -35,11 +30,10 @@ struct Lock {
     on: On,
     mode: Mode,
     granted: bool,
-    /// It stands in line even behind those that wait for its own transaction.
+    /// Queues even behind waiters that this transaction blocks.
     in_line: bool,
 }
 
-/// All locks of a table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Locks(Vec<Lock>);
 
@@ -66,14 +60,14 @@ impl Locks {
         self.0.iter().map(|&Lock { by, on, mode, granted, .. }| Holding { by, on, mode, granted })
     }
 
-    /// Those whom the lock at that place has to wait for.
+    /// Transactions that block the request at `index`.
     fn before(&self, at: usize) -> Vec<TransactionId> {
         let Lock { by, on, mode, in_line, .. } = self.0[at];
         let held_up = |waiting: &Lock| {
             let own = self.0.iter().filter(|it| it.granted && it.by == by);
             own.into_iter().any(|own| excludes((own.on, own.mode), (waiting.on, waiting.mode)))
         };
-        // Who locks a gap has seen it already, so it does not wait for those that would add something there.
+        // The gap has already been scanned, so its lock does not queue behind pending inserts.
         let is_gap = matches!(on, On::Gap(..));
         let first = |(place, it): &(usize, &Lock)| {
             it.granted || *place < at && !is_gap && (in_line || !held_up(it))
@@ -88,7 +82,7 @@ impl Locks {
         self.0.iter().any(|it| it.granted && it.by == by && it.on == on && it.mode >= mode)
     }
 
-    /// Asks for a lock: those whom it waits for, nobody if it is granted.
+    /// Requests a lock. Returns the blocking transactions; empty if granted.
     pub(super) fn ask(
         &mut self,
         by: TransactionId,
@@ -108,19 +102,17 @@ impl Locks {
         others
     }
 
-    /// Those whom a transaction waits for.
     pub(super) fn waits_for(&self, by: TransactionId) -> Vec<TransactionId> {
         let all = self.0.iter().enumerate();
         let own = all.filter(|(_, it)| it.by == by && !it.granted);
         own.flat_map(|(at, _)| self.before(at)).collect()
     }
 
-    /// Takes back what a transaction waits for.
     pub(super) fn give_up(&mut self, by: TransactionId) {
         self.0.retain(|it| it.by != by || it.granted);
     }
 
-    /// Another transaction that holds a lock which forbids to write there.
+    /// Another transaction whose granted lock prevents writing `target`.
     pub(super) fn against(&self, by: TransactionId, on: On) -> Option<TransactionId> {
         let mut others = self.0.iter().filter(|it| it.granted && it.by != by);
         others.find(|it| excludes((it.on, it.mode), (on, Mode::Exclusive))).map(|it| it.by)
@@ -134,17 +126,15 @@ impl Locks {
         }
     }
 
-    /// Lets a lock go.
     pub(super) fn release(&mut self, by: TransactionId, on: On, mode: Mode) {
         self.0.retain(|it| it.by != by || it.on != on || it.mode != mode);
     }
 
-    /// Lets go whatever a transaction holds or waits for.
     pub(super) fn release_all(&mut self, by: TransactionId) {
         self.0.retain(|it| it.by != by);
     }
 
-    /// How many kinds of locks a transaction has or wants.
+    /// Number of distinct lock modes held or requested, for choosing a deadlock victim.
     pub(super) fn weight(&self, by: TransactionId) -> usize {
         let modes = [Mode::Shared, Mode::Announced, Mode::Exclusive];
         let has = |mode: &Mode| self.0.iter().any(|it| it.by == by && it.mode == *mode);
@@ -181,7 +171,7 @@ mod tests {
         assert!(locks.ask(two, (On::Gap(2, 5), Mode::Exclusive), false).is_empty());
         assert!(locks.ask(two, (On::New(9), Mode::Exclusive), false).is_empty());
         assert_eq!(locks.ask(two, (On::New(3), Mode::Exclusive), false), [one]);
-        // Who waits to add something keeps nobody from locking that gap, too.
+        // A pending insert does not block a new gap lock.
         assert!(locks.ask(three, (On::Gap(2, 4), Mode::Shared), false).is_empty());
         assert_eq!(locks.ask(one, (On::New(6), Mode::Exclusive), false), [] as [TransactionId; 0]);
     }
@@ -192,7 +182,7 @@ mod tests {
         assert!(locks.ask(one, (On::Row(1), Mode::Announced), false).is_empty());
         assert_eq!(locks.ask(two, (On::Row(1), Mode::Announced), false), [one]);
         assert!(locks.ask(three, (On::Row(1), Mode::Shared), false).is_empty());
-        // The one that waits for the first one does not hold that up.
+        // The upgrade skips `two`, which is waiting for `one`.
         assert_eq!(locks.ask(one, (On::Row(1), Mode::Exclusive), false), [three]);
         locks.give_up(one);
         assert_eq!(locks.ask(one, (On::Row(1), Mode::Exclusive), true), [two, three]);

@@ -1,4 +1,4 @@
-//! Statements that lock what they come to, and act on the newest version of it.
+//! Lock-based execution: statements lock the rows they scan and act on the latest versions.
 
 use super::engine::Engine;
 use super::level::{Changes, Hold, Rules, Sight};
@@ -9,17 +9,14 @@ use super::transaction::Running;
 use super::{Answer, Busy, Deadlocks, Failure, Filter, Key, Statement, Step, TransactionId, Value};
 use alloc::vec::Vec;
 
-/// Why a statement does not go on.
 enum Stop {
-    /// These hold what it needs.
     Waits(Vec<TransactionId>),
-    /// It fails, and its transaction with it.
     Fails(Failure),
-    /// It fails, and its transaction goes on.
     Alone(Failure),
 }
 
-/// How a statement locks: a row while it looks at it, a row that fits, and for how long.
+/// Lock modes and scope of a statement: `scan_mode` to examine a row, `write_mode` to change a
+/// match.
 #[derive(Clone, Copy)]
 struct Plan {
     rules: Rules,
@@ -43,7 +40,7 @@ impl Plan {
 }
 
 impl Engine {
-    /// True if a statement locks what it comes to, by the rules of its transaction.
+    /// Whether the statement uses the lock table at this transaction's level.
     pub(super) fn takes_locks(&self, id: TransactionId, statement: Statement) -> bool {
         let rules = self.rules(id);
         match statement {
@@ -52,9 +49,9 @@ impl Engine {
         }
     }
 
-    /// Goes from row to row.
+    /// Starts or resumes a statement, locking rows in key order.
     pub(super) fn lock_through(&mut self, id: TransactionId, mut running: Running) -> Step {
-        // The row that it waited for may have gone with the transaction that added it.
+        // The awaited row is gone if its inserter rolled back.
         let at = self.transactions[id.index()].at;
         if !matches!(running.statement, Statement::Insert(..)) && !self.rows.contains_key(&(at, 0))
         {
@@ -112,7 +109,7 @@ impl Engine {
         Ok(())
     }
 
-    /// The next row behind a key that a filter can be about.
+    /// The next existing key after `after` that `filter` covers.
     fn next(&self, after: Option<Key>, filter: Filter) -> Option<Key> {
         let (first, last) = filter.bounds();
         let from = after.map_or(Some(first), |after| after.checked_add(1))?;
@@ -120,14 +117,14 @@ impl Engine {
         keys.take_while(|key| *key <= last).find(|key| filter.is_about(*key))
     }
 
-    /// The gap in which a key lies, or the one before it if there is a row of it.
+    /// The gap containing `key`, or the gap before it if the row exists.
     fn gap(&self, key: Key) -> (Key, Key) {
         let before = self.rows.before(&(key, 0)).map_or(Key::MIN, |((key, _), _)| *key);
         let after = self.rows.from(&(key, 0)).next().map_or(Key::MAX, |((key, _), _)| *key);
         (before, after)
     }
 
-    /// Locks where there was no row: a key that was asked for, or all behind the last row.
+    /// Locks the gaps around missing keys, or the gap after the last row.
     fn lock_rest(&mut self, id: TransactionId, filter: Filter, mode: Mode) {
         let (mut gaps, keys): (Vec<(Key, Key)>, Vec<Key>) = match filter {
             Filter::Key(key) => (Vec::new(), Vec::from([key])),
@@ -156,7 +153,7 @@ impl Engine {
         if others.is_empty() { Ok(()) } else { Err(Stop::Waits(others)) }
     }
 
-    /// The newest version of a row, without those that optimistic transactions still keep to themselves.
+    /// The latest version, ignoring private writes of optimistic transactions.
     fn current(&self, key: Key) -> Option<Version> {
         let is_private = |by| self.is_active(by) && self.rules(by).changes == Changes::Apart;
         self.rows.get(&(key, 0))?.versions.iter().rfind(|it| !is_private(it.by)).copied()
@@ -172,7 +169,7 @@ impl Engine {
         let (which, on) = ((key, 0), On::Row(key));
         let fits = |value: Option<Value>| value.is_some_and(|value| filter.fits(key, value));
         let first = plan.rules.changes == Changes::First;
-        // Who takes its rows from a snapshot comes only to those that fit there.
+        // Snapshot writers visit only rows that match in their snapshot.
         let seen = self.rows.get(&which).and_then(|row| self.seen(id, row));
         if first && !fits(seen.and_then(|version| version.value)) {
             return Ok(());
@@ -182,7 +179,8 @@ impl Engine {
             let Stop::Waits(others) = stop else { return Err(stop) };
             let committed = self.rows.get(&which).and_then(|row| self.committed(row));
             let passes = match running.statement {
-                // InnoDB looks at what is committed before it waits, if it locks no gaps.
+                // InnoDB's semi-consistent read: without gap locks, skip a locked row whose
+                // committed version does not match.
                 Statement::Update(..) => {
                     plan.rules.spares
                         && plan.hold < Hold::Ranges
@@ -241,7 +239,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Adds a row, once nobody holds the gap and nobody else the key.
+    /// Inserts after acquiring the insert-intention and row locks.
     fn add(
         &mut self,
         id: TransactionId,
@@ -263,7 +261,7 @@ impl Engine {
             return Err(Stop::Fails(Failure::Updated(newest.by)));
         }
         if newest.is_some_and(|version| version.value.is_some()) {
-            // The failure tells that the row is there: that is a read, and is locked like one.
+            // A duplicate-key error reveals the row, so it is locked like a read.
             let keeps = matches!(self.rules(id).sight, Sight::Locked(Hold::Rows | Hold::Ranges));
             match (had, keeps) {
                 (true, _) => {}
@@ -276,7 +274,7 @@ impl Engine {
         self.write(id, (key, 0), (None, Some(value))).map_err(Stop::Fails)
     }
 
-    /// Waits, unless somebody waits in a circle: then one of them fails.
+    /// Blocks, or aborts a victim if waiting would deadlock.
     fn wait_for_locks(
         &mut self,
         id: TransactionId,
@@ -308,7 +306,8 @@ impl Engine {
         self.proceed(id, running)
     }
 
-    /// Who waits for a transaction that waits for it, perhaps through others.
+    /// Searches the wait-for graph for a cycle through `id` and returns the member that waits for
+    /// `id`.
     fn circle(&self, id: TransactionId) -> Option<TransactionId> {
         let (mut known, mut left) = (Vec::from([id]), Vec::from([id]));
         while let Some(next) = left.pop() {

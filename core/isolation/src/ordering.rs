@@ -1,13 +1,11 @@
-//! Timestamp ordering: a transaction has a place in time, that of its snapshot, and stands there among all others.
+//! Multi-version timestamp ordering, after CockroachDB.
 //!
-//! ```text
-//! it changes a row ─▶ nobody has read it at a later time ─▶ it commits at its own time
-//!                └─▶ somebody has ─▶ it must move behind all others ─▶ what it read is looked at again ─▶ commits, or not
-//! ```
+//! A serializable transaction commits at its snapshot timestamp, unless it writes a key that was
+//! read at that timestamp or later. It is then pushed past all commits and must refresh its reads.
+//! Readers wait for write intents with earlier timestamps.
 //!
-//! Who reads waits for whom has written there at an earlier time and is not through, as it would have to see that. These are
-//! the rules of CockroachDB. Its weaker levels have the same way to change rows, without any place in time: a statement
-//! looks for all its rows, and changes them once nobody holds any of them.
+//! Weaker levels share the write path: a statement finds all its rows, then writes once none is
+//! locked.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -22,7 +20,7 @@ use super::{
 use alloc::vec::Vec;
 
 impl Engine {
-    /// Does a statement as a whole, from its beginning.
+    /// Runs a whole statement, restarting it after a wait.
     pub(super) fn in_order(&mut self, id: TransactionId, mut running: Running) -> Step {
         let (rules, statement) = (self.rules(id), running.statement);
         let Some(filter) = read_by(statement) else { return Step::Failed(Failure::Busy) };
@@ -83,7 +81,7 @@ impl Engine {
         })
     }
 
-    /// Who has written at an earlier time what a transaction wants to read, and is not through.
+    /// Finds an uncommitted write covered by `filter`, at or below the reader's timestamp.
     fn unsettled(
         &self,
         id: TransactionId,
@@ -100,12 +98,13 @@ impl Engine {
         })
     }
 
-    /// Who is in a writer's way in the lock table, as YugabyteDB's serializable level is. It stays there until it ends.
+    /// A conflicting holder in the lock table, which YugabyteDB's serializable level uses. Such
+    /// locks last until the transaction ends.
     fn locker(&self, id: TransactionId, on: On) -> Option<(TransactionId, VersionId)> {
         self.locks.against(id, on).map(|other| (other, 0))
     }
 
-    /// Open transactions that have written what a filter is about have to commit behind all others.
+    /// Pushes the active writers of keys that `filter` covers.
     fn push_writers(&mut self, filter: Filter) {
         let writers =
             self.about(filter).flat_map(|(_, row)| &row.versions).map(|version| version.by);
@@ -115,7 +114,7 @@ impl Engine {
         }
     }
 
-    /// Where a row can be added, if there is none of that key.
+    /// Checks an insert for lock, uniqueness and write conflicts.
     fn place_for(&self, id: TransactionId, key: Key) -> Result<RowId, Stop> {
         if let Some(other) = self.locker(id, On::New(key)).or(self.locker(id, On::Row(key))) {
             return Err(Stop::Waits(other));
@@ -135,7 +134,8 @@ impl Engine {
         }
     }
 
-    /// The changes of a statement, if nobody else holds or has changed one of its rows.
+    /// Computes the statement's writes, provided none of its rows is locked or concurrently
+    /// updated.
     fn all_free(
         &mut self,
         id: TransactionId,
@@ -180,7 +180,8 @@ impl Engine {
         Ok(changes)
     }
 
-    /// Whether somebody has read, at the time of a transaction or later, what that changes now.
+    /// Whether another transaction read `key` at or after this one's timestamp (the timestamp cache
+    /// check).
     fn is_read_later(&self, id: TransactionId, key: Key) -> bool {
         if self.bugs.has(Bug::EarlyTimestamp) {
             return false;
@@ -193,7 +194,7 @@ impl Engine {
         })
     }
 
-    /// Commits a transaction at its own time, or behind all others if it has to move.
+    /// Commits at the snapshot timestamp or, if pushed, at a new one after a read refresh.
     pub(super) fn commit_in_order(&mut self, id: TransactionId) -> Step {
         let own = &self.transactions[id.index()];
         if !own.is_moved || !own.wrote {
@@ -213,7 +214,7 @@ impl Engine {
         let now = self.commits;
         let own = &mut self.transactions[id.index()];
         (own.state, own.snapshot) = (State::Committed(now), Some(now));
-        // It has read at this time now: who has written there and is not through comes later.
+        // The reads moved to the new timestamp, so push their active writers past it.
         for filter in own.reads.clone() {
             self.push_writers(filter);
         }
@@ -222,13 +223,11 @@ impl Engine {
     }
 }
 
-/// A row with what it holds before and after a change.
+/// Row, old value and new value.
 type Changed = (RowId, Option<Value>, Option<Value>);
 
-/// Why a statement does not go on.
 enum Stop {
-    /// That one holds what it needs, since then.
+    /// The lock holder and the version since which it has held the row.
     Waits((TransactionId, VersionId)),
-    /// It fails.
     Fails(Failure),
 }

@@ -1,7 +1,7 @@
-//! The short way for what most statements are: a read or a change of one row by its key, where nobody is in the way.
+//! Fast path for uncontended point reads and updates: one lookup, latest version only.
 //!
-//! One descent finds the row, and its newest version says all. Whatever is not so simple goes the long way, and so does
-//! everything while somebody keeps a log; a test holds the answers of both beside each other.
+//! Everything else, and every statement while the access log is enabled, takes the general path. A
+//! differential test compares the two.
 
 use super::bug::Bugs;
 use super::engine::Engine;
@@ -11,11 +11,10 @@ use super::transaction::State;
 use super::{Answer, Failure, Filter, Level, Statement, Step, TransactionId, Value};
 use smallvec::SmallVec;
 
-/// Room for so many written rows is made at once.
 const TOUCHED: usize = 16;
 
 impl Engine {
-    /// Does a statement about one row; nothing if that needs the long way.
+    /// Returns `None` if the statement needs the general path.
     #[inline]
     pub(super) fn act_on_one(&mut self, id: TransactionId, statement: Statement) -> Option<Step> {
         let (key, change) = match statement {
@@ -37,7 +36,8 @@ impl Engine {
             _ => return None,
         };
         let tracks = own.level == Level::Serializable;
-        // The row's lock stands for the read of an update, unless a savepoint can take that lock back.
+        // An update's write lock subsumes its read, unless a savepoint rollback could release the
+        // lock.
         let tracks_read = tracks && (change.is_none() || !own.savepoints.is_empty());
         let place = self.rows.place_of(key)?;
         let newest = self.rows.newest(place);
@@ -45,7 +45,7 @@ impl Engine {
         if change.is_some() && newest.is_held {
             return None;
         }
-        // It sees the newest version, so it misses no writer.
+        // The latest version is visible, so there are no invisible writers.
         if tracks_read && !self.conflicts.reads(id, Filter::Key(key), &[], &self.transactions) {
             return Some(self.fail(id, Failure::Dependencies));
         }
@@ -60,7 +60,6 @@ impl Engine {
         Some(Step::Done(Answer::Changed(1)))
     }
 
-    /// Whether a transaction sees the newest version of a row.
     #[inline]
     fn sees(&self, id: TransactionId, newest: Newest) -> bool {
         self.transactions.is_past(newest.by)
@@ -75,7 +74,7 @@ impl Engine {
         self.places += 1;
         let version = Version { value: Some(new), by: id, place: self.places };
         let count = self.rows.change_at(place, |row| {
-            // Nobody sees what lies before a version that everybody sees.
+            // Versions older than a frozen one are dead.
             let past = row.versions.iter().rposition(|it| self.transactions.is_past(it.by));
             if let Some(past) = past.filter(|past| *past > 0) {
                 self.pruned += row.versions.drain(..past).count();

@@ -1,8 +1,9 @@
-//! Transactions that are declared read-only: safe snapshots, deferrable ones, and reads in the past.
+//! Read-only transactions: safe snapshots, DEFERRABLE and time-travel reads.
 //!
-//! A read-only transaction can only be part of an anomaly if a writer that was open at its snapshot commits after reading
-//! something that was replaced before that snapshot. Once all those writers have ended otherwise, the snapshot is safe:
-//! its reads are no longer tracked, and it causes no abort (Ports and Grittner, 2012, section 4.2).
+//! A read-only transaction can join an anomaly only if a writer active at its snapshot commits with
+//! an rw-antidependency on a transaction inside that snapshot. Once all those writers have ended
+//! without one, the snapshot is safe and needs no SSI tracking (Ports and Grittner, 2012, section
+//! 4.2).
 
 use super::engine::Engine;
 use super::level::Sight;
@@ -12,26 +13,23 @@ use super::{Failure, Level, Statement, Step, Timestamp, TransactionId};
 /// Which snapshot a read-only transaction takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadOnly {
-    /// The one that its level gives it.
+    /// The level's usual snapshot.
     Now,
-    /// Under SSI it waits for a safe one.
+    /// Under SSI, waits for a safe snapshot.
     Deferrable,
-    /// That of a past timestamp.
     AsOf(Timestamp),
 }
 
-/// What is known of a read-only transaction's snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Safety {
-    /// It is not known to be safe, so reads are tracked.
+    /// Not known to be safe; reads are tracked.
     Tracked,
-    /// It is not known to be safe, so reads wait.
+    /// Not known to be safe; reads wait.
     Deferred,
     Safe,
 }
 
 impl Engine {
-    /// Begins a transaction that will not write.
     pub fn begin_read_only(
         &mut self,
         level: Level,
@@ -44,7 +42,7 @@ impl Engine {
             ReadOnly::AsOf(Timestamp(at)) if level == Level::CockroachReadCommitted => {
                 (Level::CockroachRepeatableRead, Some(at))
             }
-            // The past needs no locks, and is the same for all statements.
+            // Historical reads take no locks and share one snapshot.
             ReadOnly::AsOf(Timestamp(at)) => {
                 let keeps = level.rules().sight == Sight::Transaction;
                 (if keeps { level } else { Level::RepeatableRead }, Some(at))
@@ -59,7 +57,7 @@ impl Engine {
         Ok(id)
     }
 
-    /// Refuses or defers a statement of a read-only transaction; nothing if it may run.
+    /// Rejects or defers a statement. Returns `None` if it may run.
     pub(super) fn admit(&mut self, id: TransactionId, statement: Statement) -> Option<Step> {
         if !matches!(statement, Statement::Read(_)) {
             return Some(self.fail(id, Failure::ReadOnly));
@@ -91,7 +89,7 @@ impl Engine {
         })
     }
 
-    /// True if a writer has committed after a snapshot, and belongs before a commit that is in it.
+    /// Whether a writer committed after `snapshot` with an rw-antidependency on a commit inside it.
     fn is_unsafe(&self, snapshot: u64) -> bool {
         let is_in =
             |id: &TransactionId| matches!(self.state(*id), State::Committed(at) if at <= snapshot);

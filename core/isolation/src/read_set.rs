@@ -1,12 +1,13 @@
-//! What serializable transactions have read, indexed so that a writer finds the readers of its row at once.
+//! SSI's SIREAD locks, indexed so that a writer finds a row's readers quickly.
 //!
-//! Reads are appended to one list. Those of the same key, or for the same value, are chained from a hash table, the newest
-//! first; all other searches share one chain. A chain ends where the list was cut off, so forgetting touches no chain.
+//! Reads are appended to one log. Key and value equality reads are chained from hash buckets,
+//! newest first; other predicates share one chain. A chain ends where the log is truncated, so
+//! pruning rewrites no links.
 
 use super::{Filter, Key, TransactionId, Value};
 use alloc::vec::Vec;
 
-/// There are two to the power of this many chains for keys and values, and behind them the one for other searches.
+/// Log2 of the number of hash buckets. `PREDICATE_BUCKET` follows them.
 const BITS: u32 = 10;
 const WIDE: usize = 1 << BITS;
 
@@ -14,11 +15,11 @@ const WIDE: usize = 1 << BITS;
 struct Read {
     filter: Filter,
     by: TransactionId,
-    /// The number of the read before it in its chain.
+    /// Sequence number of the previous read in the bucket.
     before: u64,
 }
 
-/// Reads by their numbers, from one.
+/// Reads by sequence number, starting at 1.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadSet {
     reads: Vec<Read>,
@@ -67,13 +68,13 @@ impl ReadSet {
         self.reads.push(Read { filter, by, before });
     }
 
-    /// True if surely nobody else has read a row: there is no search, and the chain of its key has only reads of that one.
+    /// Conservative check that no other transaction has read `key`.
     #[inline(always)]
     pub(super) fn is_alone(&self, id: TransactionId, key: Key) -> bool {
         self.last_search <= self.forgotten && self.chained(chain(key)).all(|read| read.by == id)
     }
 
-    /// Names each transaction that has read a row with its old or its new value; some more than once.
+    /// Visits each transaction whose read matches the old or new value, possibly more than once.
     #[inline]
     pub(super) fn readers(
         &self,
@@ -104,7 +105,7 @@ impl ReadSet {
         }
     }
 
-    /// Forgets the oldest reads, up to the first one of a transaction that is still known.
+    /// Truncates the log up to the first read of a retained transaction.
     pub(super) fn forget(&mut self, first: TransactionId) {
         let gone = self.reads.iter().take_while(|read| read.by < first).count();
         self.reads.drain(..gone);

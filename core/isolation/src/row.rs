@@ -4,23 +4,23 @@ use super::access::VersionId;
 use super::{Key, TransactionId, Value};
 use smallvec::SmallVec;
 
-/// One version of a row; a row that is deleted has no value.
+/// A row version; a `None` value is a tombstone.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
     pub(super) value: Option<Value>,
     pub(super) by: TransactionId,
-    /// Rows are gone through in the order in which their versions were written.
+    /// Also determines scan order, like a tuple's position in a heap.
     pub(super) place: VersionId,
 }
 
-/// Which row: its key, and the how manieth of that key it is. Who adds a row again whose deletion an old snapshot does
-/// not show has two of them.
+/// Key and incarnation. Re-inserting a deleted key creates a new row, so an old snapshot may see
+/// two.
 pub(super) type RowId = (Key, u32);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Row {
-    /// The oldest first; the two that most rows have at most stand in the row itself.
+    /// Oldest first. Most rows have at most two, stored inline.
     pub(super) versions: SmallVec<[Version; 2]>,
-    /// Who holds it without having written it, and since when in the order of versions.
+    /// Holder of a lock taken without a write, and the version counter at that time.
     pub(super) held: Option<(TransactionId, VersionId)>,
 }

@@ -1,18 +1,17 @@
-//! The rows of a table in the order of their keys.
+//! Paged row storage in key order.
 //!
-//! They lie in pages: the keys beside each other, then what the newest version of each row says, and apart from both the
-//! rows with all their versions. Most statements need nothing but the newest version, and touch no more.
+//! A page stores IDs, latest-version summaries and version chains in separate arrays, because most
+//! statements need only the first two.
 
 use super::row::{Row, RowId};
 use super::{Key, TransactionId, Value};
 use alloc::vec::Vec;
 
-/// A page has at most so many rows.
 const PAGE: usize = 64;
-/// A search within a page first looks at one of so many keys.
+/// An in-page search first probes every `STRIDE`th key.
 const STRIDE: usize = 8;
 
-/// What the newest version of a row says.
+/// Cached summary of a row's latest version.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Newest {
     pub(super) by: TransactionId,
@@ -47,21 +46,20 @@ struct Page {
     rows: Vec<Row>,
 }
 
-/// Where a row lies, until one is added or taken away.
+/// Page and slot. Invalidated by any insert or removal.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Place(usize, usize);
 
-/// Rows by their ids.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rows {
-    /// None is empty.
+    /// No page is empty.
     pages: Vec<Page>,
-    /// The first id of each page but the first one, or one between both.
+    /// Separator keys: `fences[i]` is the lower bound of page `i + 1`.
     fences: Vec<RowId>,
     len: usize,
 }
 
-/// The order of ids, without a branch that nobody can foresee.
+/// Branch-free `<`, avoiding mispredictions in binary search.
 fn is_before(one: &RowId, other: &RowId) -> bool {
     (one.0 < other.0) | (one.0 == other.0) & (one.1 < other.1)
 }
@@ -71,7 +69,7 @@ impl Rows {
         self.len
     }
 
-    /// The page in which a row lies or would lie, and its place there.
+    /// Returns the page, the slot or insertion point, and whether the row exists.
     fn find(&self, id: &RowId) -> (usize, usize, bool) {
         let page = self.fences.partition_point(|fence| !is_before(id, fence));
         let ids = self.pages.get(page).map_or(&[][..], |page| &page.ids);
@@ -84,13 +82,12 @@ impl Rows {
         if is_there { self.pages[page].rows.get(at) } else { None }
     }
 
-    /// Where a row lies.
     pub(super) fn place(&self, id: &RowId) -> Option<Place> {
         let (page, at, is_there) = self.find(id);
         is_there.then_some(Place(page, at))
     }
 
-    /// Where the row of a key lies, in a table that never had two rows of one key.
+    /// Point lookup. Requires that no key has had more than one incarnation.
     #[inline]
     pub(super) fn place_of(&self, key: Key) -> Option<Place> {
         let page = self.fences.partition_point(|fence| fence.0 <= key);
@@ -102,7 +99,6 @@ impl Rows {
         (ids.get(at)?.0 == key).then_some(Place(page, at))
     }
 
-    /// What the newest version at a place says.
     pub(super) fn newest(&self, Place(page, at): Place) -> Newest {
         self.pages[page].newest[at]
     }
@@ -111,7 +107,7 @@ impl Rows {
         &self.pages[page].rows[at]
     }
 
-    /// Changes the row at a place.
+    /// Mutates a row and refreshes its cached summary.
     pub(super) fn change_at<T>(
         &mut self,
         Place(page, at): Place,
@@ -123,7 +119,6 @@ impl Rows {
         changed
     }
 
-    /// Changes a row, if it is there.
     pub(super) fn change<T>(
         &mut self,
         id: &RowId,
@@ -137,7 +132,6 @@ impl Rows {
         self.find(id).2
     }
 
-    /// Where a row lies, which is made if there is none.
     pub(super) fn make(&mut self, id: RowId) -> Place {
         let (mut page, mut at, is_there) = self.find(&id);
         if !is_there {
@@ -147,7 +141,7 @@ impl Rows {
             }
             let full = &mut self.pages[page];
             if full.ids.len() == PAGE {
-                // Keys that come in their order leave full pages behind.
+                // Split at the end on append, so that sequential inserts fill pages.
                 let cut = if at == PAGE { PAGE } else { PAGE / 2 };
                 let rest = Page {
                     ids: full.ids.split_off(cut),
@@ -190,7 +184,7 @@ impl Rows {
         self.pages.iter().flat_map(|page| page.ids.iter().zip(&page.rows))
     }
 
-    /// The rows from one key to another, page by page, with what their newest versions say.
+    /// Page slices for an inclusive key range.
     pub(super) fn between(
         &self,
         (first, last): (Key, Key),
@@ -210,7 +204,6 @@ impl Rows {
         self.iter().next_back()
     }
 
-    /// The rows from one on.
     pub(super) fn from(&self, id: &RowId) -> impl Iterator<Item = (&RowId, &Row)> + use<'_> {
         let (page, at, _) = self.find(id);
         let (first, rest) = self.pages.get(page..).and_then(<[Page]>::split_first).unzip();
@@ -219,7 +212,6 @@ impl Rows {
         first.into_iter().flatten().chain(rest)
     }
 
-    /// The last row before one.
     pub(super) fn before(&self, id: &RowId) -> Option<(&RowId, &Row)> {
         let (page, at, _) = self.find(id);
         let (page, at) = match at.checked_sub(1) {

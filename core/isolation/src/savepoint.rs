@@ -1,14 +1,10 @@
-//! Savepoints: what a transaction did since one of them can be taken back alone.
+//! Savepoints, with PostgreSQL's semantics.
 //!
-//! ```text
-//! write x ─▶ savepoint a ─▶ write y ─▶ fails ─▶ rollback to a ─▶ y is free again, x is still held
-//! ```
+//! A failed statement immediately rolls back to the last savepoint, and the transaction stays
+//! failed until ROLLBACK TO. Rows written or locked after the savepoint are released, also to
+//! existing waiters. Reads stay tracked.
 //!
-//! The rules are those of PostgreSQL. A statement that fails takes back at once what was done since the last savepoint, and
-//! nothing but a way back helps then. Rows that were written or locked since are free for others, also for those that wait
-//! for them already. What was read stays read.
-//!
-//! Where statements lock what they come to, the locks stay until the transaction ends, as in InnoDB.
+//! Locks in the lock table are held until the transaction ends, as in InnoDB.
 
 use super::access::{Touch, VersionId};
 use super::engine::Engine;
@@ -16,21 +12,19 @@ use super::transaction::State;
 use super::{Answer, Failure, Step, TransactionId};
 use alloc::vec::Vec;
 
-/// The name of a savepoint.
 pub type Label = u32;
 
-/// What a transaction does with its savepoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Point {
-    /// It sets one. An older one of the same name is hidden by it.
+    /// Shadows an older savepoint of the same name.
     Set(Label),
-    /// It takes back what it did since, and the savepoints that it has set since.
+    /// Undoes later work and drops later savepoints.
     Back(Label),
-    /// It forgets that one and those that it has set since, and keeps what it did.
+    /// Drops this and later savepoints, keeping their work.
     Release(Label),
 }
 
-/// A savepoint: versions and holds from that place on came after it.
+/// Versions and row locks numbered `start_version` or higher came after the savepoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Savepoint {
     label: Label,
@@ -38,7 +32,6 @@ pub(super) struct Savepoint {
 }
 
 impl Engine {
-    /// Sets a savepoint in a transaction, goes back to one, or forgets it.
     pub fn mark(&mut self, id: TransactionId, point: Point) -> Step {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
             return Step::Failed(Failure::Busy);
@@ -79,7 +72,7 @@ impl Engine {
         Step::Done(Answer::Marked)
     }
 
-    /// Takes back what a transaction did since a savepoint, and lets go what it holds since.
+    /// Discards versions and row locks newer than the savepoint and unblocks their waiters.
     pub(super) fn take_back(&mut self, id: TransactionId, Savepoint { at, .. }: Savepoint) {
         let mut gone = Vec::new();
         for which in self.transactions[id.index()].touched.clone() {

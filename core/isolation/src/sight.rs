@@ -1,4 +1,4 @@
-//! Which versions a transaction sees, and which rows somebody else holds.
+//! MVCC visibility and snapshot scans.
 
 use super::access::VersionId;
 use super::bug::{Bug, Bugs};
@@ -12,21 +12,18 @@ use super::{Filter, Key, TransactionId, Value};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-/// By the mistake with two clocks one hears of so many commits of the other one late.
+/// `Bug::TwoOracles`: delay, in commits, before the other oracle's commits become visible.
 const LATE: u64 = 2;
 
-/// By what a transaction tells which versions it sees.
 #[derive(Clone, Copy)]
 struct View {
     id: TransactionId,
-    /// The newest ones, committed or not.
     newest: bool,
     snapshot: u64,
-    /// The mistake with two clocks.
+    /// Set by `Bug::TwoOracles`.
     hears_late: bool,
 }
 
-/// What a read has found so far.
 struct Found {
     id: TransactionId,
     view: View,
@@ -48,7 +45,7 @@ impl Engine {
         all.filter_map(|((key, _), row)| newest(row).map(|(id, value)| (*key, id, value))).collect()
     }
 
-    /// The rows that a transaction has written, as it left them; one that it deleted has no value.
+    /// The final value of each key the transaction wrote; `None` for a delete.
     #[must_use]
     pub fn written(&self, id: TransactionId) -> Vec<(Key, Option<Value>)> {
         let mut written: BTreeMap<Key, Version> = BTreeMap::new();
@@ -71,13 +68,11 @@ impl Engine {
         self.rows.iter().filter_map(|((key, _), row)| Some((*key, newest(row)?))).collect()
     }
 
-    /// The newest version of a row that was committed.
     pub(super) fn committed(&self, row: &Row) -> Option<Version> {
         let committed = |it: &&Version| matches!(self.state(it.by), State::Committed(_));
         row.versions.iter().rfind(committed).copied()
     }
 
-    /// The version that a transaction sees of a row.
     pub(super) fn seen(&self, id: TransactionId, row: &Row) -> Option<Version> {
         self.shown(self.view(id), row)
     }
@@ -108,8 +103,8 @@ impl Engine {
         row.versions.iter().rfind(is_seen).copied()
     }
 
-    /// The rows that a plain read sees, in the order of their keys; and whoever has written there what it does not see,
-    /// if it is `followed`.
+    /// Returns the visible matching rows in key order and, if `tracked`, the writers of invisible
+    /// versions.
     pub(super) fn read(
         &self,
         id: TransactionId,
@@ -118,7 +113,7 @@ impl Engine {
     ) -> (Vec<(Key, Value)>, Vec<TransactionId>) {
         let (view, rows, writers) = (self.view(id), Vec::new(), Vec::new());
         let mut found = Found { id, view, filter, followed, rows, writers };
-        // Each kind of search has a loop of its own, as most rows take no longer than their test.
+        // Monomorphize per filter, since the predicate dominates the cost per row.
         match filter {
             Filter::All => self.scan(&mut found, self.rows.len()),
             Filter::Range(_, count) => self.scan(&mut found, self.rows.len().min(count as usize)),
@@ -131,14 +126,14 @@ impl Engine {
                 found.rows.extend(value.map(|value| (which.0, value)));
             }),
         }
-        // Who adds a row again that it still sees has two of that key.
+        // Re-inserting a still visible key yields two rows for it.
         if self.has_twins {
             found.rows.sort();
         }
         (found.rows, found.writers)
     }
 
-    /// Takes all rows within a filter's bounds, at most so many. A page without recent changes is copied as it is.
+    /// Reads all rows within the filter's bounds. Fully frozen pages are copied in bulk.
     fn scan(&self, found: &mut Found, most: usize) {
         found.rows.reserve(most);
         for page @ (ids, newest, _) in self.rows.between(found.filter.bounds()) {
@@ -160,7 +155,6 @@ impl Engine {
         }
     }
 
-    /// Goes through the rows of a page. Of most of them everybody sees the newest version.
     fn search_page(
         &self,
         found: &mut Found,
@@ -179,7 +173,7 @@ impl Engine {
         });
     }
 
-    /// Whether a read sees the newest version of a row: then nobody has written there what it does not see.
+    /// When true, the row has no invisible writer and its version chain can be skipped.
     fn is_settled(&self, found: &Found, newest: Newest) -> bool {
         let is_committed = match self.state(newest.by) {
             State::Committed(at) => at <= found.view.snapshot,
@@ -188,10 +182,10 @@ impl Engine {
         is_committed && self.bugs == Bugs::default()
     }
 
-    /// What a read sees of a row that has changed lately.
+    /// Slow path for recently modified rows.
     #[inline(never)]
     fn look_closely(&self, found: &mut Found, (key, _): &RowId, row: &Row) -> Option<Value> {
-        // A writer matters only if some version of the row fits.
+        // A writer matters only if some version matches.
         let may_fit = |filter| match filter {
             Filter::Value(wanted) => row.versions.iter().any(|it| it.value == Some(wanted)),
             filter => filter.is_about(*key),
@@ -203,7 +197,7 @@ impl Engine {
         self.shown(found.view, row)?.value
     }
 
-    /// The versions that a transaction sees of the rows that a statement can be about.
+    /// Visible versions of all rows the statement covers, matching or not.
     pub(super) fn all_seen(
         &self,
         id: TransactionId,
@@ -214,14 +208,13 @@ impl Engine {
         self.about(filter).filter_map(place).collect()
     }
 
-    /// The rows that a filter can be about.
     pub(super) fn about(&self, filter: Filter) -> impl Iterator<Item = (&RowId, &Row)> {
         let (first, last) = filter.bounds();
         let rows = self.rows.from(&(first, 0)).take_while(move |((key, _), _)| *key <= last);
         rows.filter(move |((key, _), _)| filter.is_about(*key))
     }
 
-    /// The rows that a transaction sees and a filter fits, in the order of their versions.
+    /// Visible rows that match `filter`, in version order.
     pub(super) fn fitting(&self, id: TransactionId, filter: Filter) -> VecDeque<(RowId, u64)> {
         let fits = |(which, row): (&RowId, &Row)| {
             let version = self.seen(id, row)?;
@@ -232,7 +225,7 @@ impl Engine {
         rows.into()
     }
 
-    /// Who else holds a row, and since when in the order of versions.
+    /// Another active transaction that locks the row, and the version since which it has.
     pub(super) fn holder(
         &self,
         id: TransactionId,

@@ -1,27 +1,24 @@
-//! What a transaction can be asked, and what it is answered.
+//! Statements, their results and their errors.
 
 use super::TransactionId;
 use shardlab_base::hash::tagged;
 use smallvec::SmallVec;
 
-/// What a row is known by.
 pub type Key = i64;
 
-/// What a row holds.
 pub type Value = i64;
 
-/// A few of the keys from 0 to 63.
+/// A bit set of keys in `0..64`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KeySet(u64);
 
 impl KeySet {
-    /// The same with that key; a key beyond 63 is not taken up.
+    /// Adds `key`, ignoring keys out of range.
     #[must_use]
     pub fn and(self, key: Key) -> Self {
         Self(self.0 | Self::bit(key))
     }
 
-    /// Whether a key is one of them.
     #[must_use]
     pub fn has(self, key: Key) -> bool {
         self.0 & Self::bit(key) != 0
@@ -32,25 +29,21 @@ impl KeySet {
     }
 }
 
-/// Which rows a statement is about.
+/// A statement's WHERE predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Filter {
-    /// All of them.
     All,
-    /// The one of that key.
     Key(Key),
-    /// Those of these keys.
     Keys(KeySet),
-    /// Those in a range: its first key, and how many keys it spans.
+    /// First key and number of keys.
     Range(Key, u32),
-    /// Those that hold that value.
     Value(Value),
-    /// Those whose value leaves no rest when it is divided by that number.
+    /// Rows whose value is divisible by this number.
     Multiple(Value),
 }
 
 impl Filter {
-    /// Whether it can be about a row of that key, whatever that holds.
+    /// Whether a row with this key could match, whatever its value.
     #[must_use]
     pub fn is_about(self, key: Key) -> bool {
         match self {
@@ -61,7 +54,7 @@ impl Filter {
         }
     }
 
-    /// The lowest and the highest key that it can be about.
+    /// Inclusive bounds of the covered keys.
     pub(super) fn bounds(self) -> (Key, Key) {
         match self {
             Self::Key(key) => (key, key),
@@ -71,13 +64,11 @@ impl Filter {
         }
     }
 
-    /// Whether it names the rows that it is about, instead of looking for them.
     #[must_use]
     pub fn names_keys(self) -> bool {
         matches!(self, Self::Key(_) | Self::Keys(_))
     }
 
-    /// Whether it is about a row.
     #[must_use]
     pub fn fits(self, key: Key, value: Value) -> bool {
         match self {
@@ -89,12 +80,11 @@ impl Filter {
     }
 }
 
-/// What becomes of a value.
+/// The SET clause of an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Change {
-    /// It is this.
     To(Value),
-    /// It is so much more.
+    /// Adds to the current value, wrapping on overflow.
     By(Value),
 }
 
@@ -109,34 +99,26 @@ impl Change {
     }
 }
 
-/// What to do about a row that somebody else holds.
+/// How a locking read treats a locked row: wait, NOWAIT or SKIP LOCKED.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum Busy {
-    /// Wait until it is free.
     Wait = 0,
-    /// Fail at once.
     NoWait = 1,
-    /// Leave it out.
     Skip = 2,
 }
 
-/// What a transaction is asked to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statement {
-    /// Read rows.
     Read(Filter),
-    /// Read rows, and hold them until the end.
+    /// SELECT FOR UPDATE.
     Lock(Filter, Busy),
-    /// Change rows.
     Update(Filter, Change),
-    /// Delete rows.
     Delete(Filter),
-    /// Add a row.
     Insert(Key, Value),
 }
 
-/// What a statement reads, if it reads: a change reads the rows that it changes.
+/// The predicate a statement reads. Writes read the rows they target.
 pub(super) fn read_by(statement: Statement) -> Option<Filter> {
     match statement {
         Statement::Read(filter)
@@ -147,55 +129,48 @@ pub(super) fn read_by(statement: Statement) -> Option<Filter> {
     }
 }
 
-/// What a statement brought.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The rows that were read, in the order of their keys.
+    /// Rows in key order.
     Rows(SmallVec<[(Key, Value); 1]>),
-    /// So many rows were changed.
+    /// Number of affected rows.
     Changed(u32),
-    /// A savepoint was set, gone back to, or released.
+    /// A savepoint operation succeeded.
     Marked,
-    /// The transaction has ended; false if nothing of it was kept, as a statement had failed.
+    /// True if committed; false if rolled back because a statement had failed.
     Ended(bool),
 }
 
-/// Why a statement failed, and with it its transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// Another transaction has changed the row since the snapshot.
     Updated(TransactionId),
-    /// With these reads and writes among others, no order of transactions explains what all have seen.
+    /// Serialization failure due to read/write dependencies.
     Dependencies,
-    /// It waits for whom waits for it.
     Deadlock,
     /// Wound-wait: that older transaction needed a lock that this one held.
     Wounded(TransactionId),
     /// Wait-die: it would have had to wait for that older transaction.
     Died(TransactionId),
-    /// It was declared read-only, and tried to write or lock.
+    /// Write or lock in a read-only transaction.
     ReadOnly,
-    /// It was to read at a timestamp that is below the watermark, or in the future.
+    /// The requested timestamp is below the GC watermark or in the future.
     NoSnapshot,
-    /// There is a row of that key.
+    /// Duplicate key.
     Exists,
-    /// Somebody holds the row, and it was not to wait.
+    /// Lock conflict under a no-wait policy.
     Locked(TransactionId),
-    /// There is no savepoint of that name.
     NoSavepoint,
     /// The transaction has failed before.
     Aborted,
-    /// There is no such transaction, or it still does something else.
+    /// The transaction is unknown, has ended, or has a statement in progress.
     Busy,
 }
 
-/// How far a statement has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// It is done.
     Done(Answer),
-    /// It waits for the end of that transaction.
+    /// Blocked by this transaction.
     Waits(TransactionId),
-    /// It has failed.
     Failed(Failure),
 }

@@ -1,11 +1,11 @@
-//! The transactions of an engine by their numbers, without those that nothing depends on any more.
+//! The transaction table.
 
 use super::transaction::{State, Transaction};
 use super::{Level, TransactionId};
 use alloc::collections::VecDeque;
 use core::ops::{Index, IndexMut};
 
-/// Transactions by their numbers. Whoever is forgotten counts as one that was committed before all others.
+/// Transactions by ID. A pruned ID is frozen: it counts as committed before all others.
 #[derive(Clone, Debug)]
 pub(super) struct Table {
     first: usize,
@@ -26,17 +26,16 @@ impl Table {
         past
     }
 
-    /// The number that the next transaction gets.
     pub(super) fn next(&self) -> usize {
         self.first + self.all.len()
     }
 
-    /// The number of the first one that is known.
+    /// The lowest retained ID.
     pub(super) fn first(&self) -> usize {
         self.first
     }
 
-    /// True if a transaction is forgotten: everybody sees what it has written.
+    /// Whether the transaction was pruned, making its writes visible to every snapshot.
     pub(super) fn is_past(&self, id: TransactionId) -> bool {
         id.index() < self.first
     }
@@ -53,7 +52,6 @@ impl Table {
         self.all.get_mut(at.checked_sub(self.first)?)
     }
 
-    /// All with their numbers.
     pub(super) fn all(&self) -> impl Iterator<Item = (TransactionId, &Transaction)> {
         (self.first as u32..).map(TransactionId).zip(&self.all)
     }
@@ -62,8 +60,8 @@ impl Table {
         self.all.iter()
     }
 
-    /// Forgets the oldest ones that have ended, up to the first that ran beside somebody who still matters: one that is
-    /// active, or has committed since the oldest snapshot.
+    /// Drops finished transactions from the front, up to the first that overlapped one that is
+    /// active or committed after `watermark`.
     pub(super) fn forget(&mut self, oldest: u64) {
         let matters = |it: &&Transaction| match it.state {
             State::Active => true,
@@ -72,7 +70,7 @@ impl Table {
         };
         let snapshots = self.all.iter().filter(matters).filter_map(|it| it.snapshot);
         let beside = snapshots.min().unwrap_or(oldest).min(oldest);
-        // Where transactions have places in time, it matters who has read at the same one.
+        // Under timestamp ordering, reads at an equal timestamp still conflict.
         let is_timed = |it: &Transaction| it.level == Level::CockroachSerializable;
         let is_past = |it: &Transaction| match it.state {
             State::Active => false,

@@ -1,4 +1,4 @@
-//! The interleavings by which products are compared, with what PostgreSQL answers at each level.
+//! Schedule runners, and the Hermitage suite with PostgreSQL's results.
 
 mod corners;
 mod forgetting;
@@ -17,7 +17,7 @@ use shardlab_base::Rng;
 
 const LEVELS: [Level; 3] = [Level::ReadCommitted, Level::RepeatableRead, Level::Serializable];
 
-/// Some transactions on one table, each step told in a word.
+/// An executed schedule and the outcome of each step.
 struct Play {
     engine: Engine,
     told: Vec<String>,
@@ -43,17 +43,16 @@ fn word(step: &Step) -> String {
 }
 
 impl Play {
-    /// Plays steps such as `1 r1`, `2 u1=12`, `1 c`: of which transaction, and what.
+    /// Runs steps such as `1 r1; 2 u1=12; 1 c`: a session number, then an operation.
     fn of(level: Level, steps: &str) -> Self {
         Self::with(level, Deadlocks::Detect, steps)
     }
 
-    /// The same with a way to deal with deadlocks. `o`, `oD` and `o3` begin anew: read-only, deferrable, as of a commit.
+    /// `o`, `oD` and `o3` restart a session as read-only, deferrable, or as of commit 3.
     fn with(level: Level, deadlocks: Deadlocks, steps: &str) -> Self {
         Self::each([level; 3], deadlocks, steps)
     }
 
-    /// The same with a level for each transaction.
     fn each(levels: [Level; 3], deadlocks: Deadlocks, steps: &str) -> Self {
         let mut play = Self { engine: Engine::new([(1, 10), (2, 20)]), told: Vec::new() };
         play.engine.handle(deadlocks);
@@ -222,7 +221,7 @@ fn the_interleavings_of_hermitage_have_the_answers_of_postgresql() {
 
 #[test]
 fn who_cannot_change_a_row_any_more_does_not_wait_for_it() {
-    // Found by random plays beside a server.
+    // Found by differential testing against PostgreSQL.
     let steps = "1 r1; 3 u2=40; 3 c; 2 u2=41; 1 u2=30; 2 c";
     assert_eq!(Play::of(Level::RepeatableRead, steps).told.join(" "), "1=10 ok ok ok cu ok");
     assert_eq!(Play::of(Level::ReadCommitted, steps).told.join(" "), "1=10 ok ok ok w ok 1:ok");
@@ -230,7 +229,7 @@ fn who_cannot_change_a_row_any_more_does_not_wait_for_it() {
 
 #[test]
 fn who_looks_at_a_row_again_holds_it_though_it_does_not_fit() {
-    // Found by random plays beside a server.
+    // Found by differential testing against PostgreSQL.
     let steps = "3 u2=15; 1 dv20; 3 c; 2 u2=16; 1 c";
     assert_eq!(Play::of(Level::ReadCommitted, steps).told.join(" "), "ok w ok 1:ok w ok 2:ok");
 }
@@ -260,7 +259,7 @@ fn versions_that_somebody_can_see_are_kept() {
     assert_eq!(engine.rows(), [(1, 4)]);
 }
 
-/// What a transaction did that was committed: its statements with their answers.
+/// A committed transaction's statements and results.
 type Done = Vec<(Statement, Answer)>;
 
 fn random(rng: &mut Rng) -> Statement {
@@ -281,28 +280,25 @@ fn random(rng: &mut Rng) -> Statement {
     }
 }
 
-/// What became of a few transactions at once.
 struct Mixed {
-    /// Those that were committed: their numbers, and what they did.
+    /// Parallel to `histories`.
     committed: Vec<TransactionId>,
     done: Vec<Done>,
-    /// How many there were.
+    /// Transactions started.
     count: usize,
     /// The rows at the end.
     rows: Vec<(i64, i64)>,
-    /// Somebody was refused.
+    /// Whether any transaction aborted on a conflict.
     refused: bool,
     accesses: Vec<Access>,
-    /// The versions at the start.
     start: Vec<(i64, VersionId, i64)>,
 }
 
-/// Plays up to four transactions at once.
+/// Randomly interleaves two to four transactions.
 fn mixed(level: Level, rng: &mut Rng) -> Mixed {
     mixed_with(level, Bugs::default(), rng)
 }
 
-/// The same with an engine that makes mistakes.
 fn mixed_with(level: Level, bugs: Bugs, rng: &mut Rng) -> Mixed {
     let mut engine = Engine::new(ROWS);
     engine.make(bugs);
@@ -359,7 +355,7 @@ fn is_refused(told: &Step) -> bool {
 
 const ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
 
-/// Whether transactions have the same answers, and leave the same rows, one after the other in some order.
+/// Searches for a serial order that reproduces all results and the final rows.
 fn has_order(done: &mut Vec<Done>, before: &mut Vec<usize>, rows: &[(i64, i64)]) -> bool {
     let mut engine = Engine::new(ROWS);
     for at in before.iter() {

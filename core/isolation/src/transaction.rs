@@ -1,4 +1,4 @@
-//! One transaction, and the statement that it is at.
+//! Per-transaction and per-statement state.
 
 use super::access::VersionId;
 use super::read_only::Safety;
@@ -9,7 +9,7 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// The number of a transaction, from nought.
+/// Assigned sequentially from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TransactionId(pub u32);
 
@@ -19,31 +19,30 @@ impl TransactionId {
     }
 }
 
-/// How a transaction stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Active,
-    /// The how manieth commit it was.
+    /// Commit timestamp.
     Committed(u64),
     Aborted,
 }
 
-/// A statement on its way.
+/// Resumable state of a statement.
 #[derive(Clone, Debug)]
 pub(super) struct Running {
     pub(super) statement: Statement,
-    /// The rows that are left, each with the place of the version that was seen.
+    /// Remaining rows, each with the version visible when the statement began.
     pub(super) rows: VecDeque<(RowId, u64)>,
     pub(super) found: Vec<(Key, Value)>,
     pub(super) changed: u32,
     pub(super) waits_for: Option<TransactionId>,
-    /// Since when that one holds what it waits for, in the order of versions.
+    /// The version since which `waits_for` has held the row.
     pub(super) held_since: VersionId,
-    /// That one has let it go, though it goes on itself.
+    /// `waits_for` released the row by rolling back to a savepoint.
     pub(super) is_free: bool,
-    /// The versions that it saw, if somebody keeps a log.
+    /// Input to the access log.
     pub(super) seen: Vec<(RowId, VersionId)>,
-    /// The last row that it is through with, if it goes from one to the next.
+    /// The last key that a locking scan finished.
     pub(super) after: Option<Key>,
 }
 
@@ -62,7 +61,7 @@ impl Running {
         }
     }
 
-    /// Notes which version of a row it has seen in the end.
+    /// Records the version read, replacing any earlier entry for the row.
     pub(super) fn saw(&mut self, which: RowId, version: Option<VersionId>) {
         self.seen.retain(|(row, _)| *row != which);
         self.seen.extend(version.map(|version| (which, version)));
@@ -73,32 +72,31 @@ impl Running {
 pub(super) struct Transaction {
     pub(super) level: Level,
     pub(super) snapshot: Option<u64>,
-    /// The timestamp of its reads, if that is not its snapshot.
+    /// Overrides `snapshot` for reads.
     pub(super) reads_at: Option<u64>,
     pub(super) state: State,
     pub(super) wrote: bool,
-    /// Its client has ended it, or knows that it has ended.
+    /// The client has called commit or abort.
     pub(super) ended: bool,
     pub(super) running: Option<Box<Running>>,
-    /// It has to commit behind all others: somebody has read, or committed, at a later time what it changes.
+    /// Must commit at a new timestamp because a written key was read at a later one.
     pub(super) is_moved: bool,
-    /// It holds rows that it has not written.
+    /// Holds locks on rows it has not written.
     pub(super) holds: bool,
-    /// The rows that it has written or held.
+    /// Rows written or locked.
     pub(super) touched: Vec<RowId>,
-    /// What it has looked for, if that is looked at again in the end.
+    /// Predicates for commit-time validation.
     pub(super) reads: Vec<Filter>,
-    /// Where it can go back to, the oldest first.
+    /// Oldest first.
     pub(super) savepoints: Vec<Savepoint>,
-    /// Something in it has failed, and what it did before its last savepoint still stands.
+    /// A statement failed, but work before the last savepoint is intact.
     pub(super) has_failed: bool,
-    /// The first attempt of the same work, if this is a retry: its age counts.
+    /// For a retry, the attempt whose age deadlock prevention uses.
     pub(super) first_try: Option<TransactionId>,
-    /// Why it was aborted between two statements; the next one is told.
+    /// An abort between statements, reported to the next one.
     pub(super) untold: Option<Failure>,
-    /// If it was declared read-only: what is known of its snapshot.
+    /// Set if declared read-only.
     pub(super) read_only: Option<Safety>,
-    /// The row that its current statement has reached.
     pub(super) at: Key,
 }
 

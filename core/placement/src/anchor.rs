@@ -1,42 +1,35 @@
-//! AnchorHash: a fixed set of buckets, some of them working; a key that meets a bucket that is out is
-//! sent on among those that worked when it went.
+//! AnchorHash (Mendelson et al., 2018).
 //!
-//! ```text
-//! buckets   0  1  2̶  3  4̶  5      key → 4 (out) → among the five that were left: 2 (out) → … → 3
-//! ```
-//!
-//! Any node can leave, and only its keys move; the last one that left comes back to the very same
-//! keys. A lookup takes a few hashes, however many nodes there are. The capacity is chosen at the
-//! start. Mendelson et al., 2018.
+//! Keys hash into a fixed set of buckets. A key that hits a removed bucket is rehashed among the
+//! buckets that were working at its removal. Any node can leave and only its keys move; re-adding
+//! the last removed bucket restores its keys. Unlike in the paper, capacity doubles when exhausted.
 
 use super::{Owners, Place, Placement, Spot};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 
-/// Buckets, of which some work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
-    /// How many worked when a bucket went; 0 while it works.
+    /// Working-set size just after each bucket's removal; 0 while it works (the paper's A).
     out: Vec<u32>,
-    /// The successor of a bucket that went.
+    /// Replacement of each removed bucket (K).
     next: Vec<u32>,
-    /// Which bucket stands at a place of the working set, and where each bucket stands.
+    /// The working set (W); `location` is its inverse (L).
     standing: Vec<u32>,
     place: Vec<u32>,
-    /// Buckets that are out, the last one on top.
+    /// Stack of removed buckets (R).
     free: Vec<u32>,
     nodes: Vec<NodeId>,
     working: u32,
 }
 
 impl Anchor {
-    /// Room for so many nodes, none of which is there yet.
     #[must_use]
     pub fn new(capacity: u32) -> Self {
         let numbers: Vec<u32> = (0..capacity.max(1)).collect();
         Self {
-            // Buckets go one after the other, the last one first.
+            // Start as if all buckets had been removed in descending order.
             out: numbers.clone(),
             next: numbers.clone(),
             standing: numbers.clone(),
@@ -88,7 +81,7 @@ impl Anchor {
         Some(bucket)
     }
 
-    /// Doubles the capacity when it is used up; keys move as if everything were new.
+    /// Doubles the capacity, which remaps all keys.
     fn grow(&mut self) {
         let nodes: Vec<NodeId> = self.working_nodes();
         let mut wider = Self::new(self.out.len() as u32 * 2);

@@ -1,16 +1,12 @@
-//! Bounded load: a ring on which a node that is full lets a key go on to the next one.
+//! Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, SODA 2018).
 //!
-//! ```text
-//! bound = ⌈(1+ε)·m/n⌉        key ○→ n1 (full) → n2 (full) → n3 ◀ here
-//! ```
+//! A key goes to the first node clockwise that holds fewer than ⌈(1+ε)·m/n⌉ keys. Placement depends
+//! on arrival order, so the caller stores each key's owner. After a membership change, a key moves
+//! only if its node left, a new node precedes its owner, or it is among the newest on an overloaded
+//! node.
 //!
-//! No node ever holds more than the bound, whatever the arcs. It depends on the order in which keys
-//! came, so somebody must remember where each key went. When nodes come or go, keys that would now
-//! be taken earlier on their way are taken, the newest keys of a node above the bound go on, and
-//! nothing else moves. Mirrokni, Thorup and Zadimoghaddam, SODA 2018.
-//!
-//! The paper's keys are distinct. Rows that share a shard key stay together here, so they need a node with room for all of
-//! them. If there is none they go to the emptiest node, and that one is above the bound.
+//! The paper assumes distinct keys. Here rows with the same shard key stay together. If no node has
+//! room for them all, the least loaded node takes them and exceeds the bound.
 
 use super::keys::KeySet;
 use super::ring::Ring;
@@ -19,7 +15,6 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// A ring with loads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounded {
     ring: Ring,
@@ -30,38 +25,36 @@ pub struct Bounded {
 }
 
 impl Bounded {
-    /// An empty ring whose nodes may hold so many hundredths more than the mean.
+    /// `slack_percent` is ε: how far a node may exceed the mean load.
     #[must_use]
     pub fn new(vnodes: u32, over: u32) -> Self {
         Self { ring: Ring::new(vnodes), over, loads: BTreeMap::new(), placed: 0, steps: 0 }
     }
 
-    /// The ring beneath.
     #[must_use]
     pub fn ring(&self) -> &Ring {
         &self.ring
     }
 
-    /// How many keys a node may hold, of so many in all.
+    /// Per-node capacity for a total of `keys` keys.
     #[must_use]
     pub fn bound(&self, keys: u32) -> u32 {
         let nodes = self.loads.len().max(1) as u64;
         (u64::from(keys) * u64::from(100 + self.over)).div_ceil(100 * nodes) as u32
     }
 
-    /// How many keys each node holds.
     #[must_use]
     pub fn loads(&self) -> &BTreeMap<NodeId, u32> {
         &self.loads
     }
 
-    /// How many full points were passed so far.
+    /// Number of ring points skipped so far.
     #[must_use]
     pub fn steps(&self) -> u64 {
         self.steps
     }
 
-    /// The first node on the way from a position that a test lets through.
+    /// The first node clockwise from `position` that satisfies `fits`.
     fn first(
         &mut self,
         position: u64,
@@ -78,7 +71,6 @@ impl Bounded {
         None
     }
 
-    /// Places one more key where a node may hold no more than a bound.
     pub fn take(&mut self, position: u64, bound: u32) -> Option<NodeId> {
         let points = self.ring.points();
         let from = self.ring.first(position).min(points.len());
@@ -93,7 +85,7 @@ impl Bounded {
         None
     }
 
-    /// Places one more row. The first row of a key takes the room for all of them.
+    /// The first row of a key reserves capacity for all its rows.
     pub fn deal(&mut self, position: u64, bound: u32, rows: &mut Rows<'_>) -> Option<NodeId> {
         let count = match rows.of(position) {
             Row::Later(node) => return Some(node),
@@ -107,14 +99,14 @@ impl Bounded {
         Some(node)
     }
 
-    /// The first node on the way that has room for so many rows, or else the emptiest one.
+    /// Falls back to the least loaded node if none has room.
     fn with_room(&mut self, position: u64, rows: u32, bound: u32) -> Option<NodeId> {
         self.first(position, |_, load| load + rows <= bound)
             .or_else(|| self.loads.iter().min_by_key(|(_, load)| **load).map(|(node, _)| *node))
     }
 
-    /// Begins to place keys again after nodes came or went; `held` says where each key is, in the
-    /// order in which they came.
+    /// Starts rebalancing after a membership change. `assignments` holds each key's owner in
+    /// arrival order.
     #[must_use]
     pub fn settling(&self, held: &[NodeId]) -> Settling {
         let empty = self.loads.iter().filter(|(_, load)| **load == 0);
@@ -124,7 +116,7 @@ impl Bounded {
         Settling { bound, fresh, counted: false, next: 0, newest: held.len(), homes: Vec::new() }
     }
 
-    /// Goes on with it until so much work is done; true once every key is in its place.
+    /// Rebalances until `budget` is spent. Returns true when finished.
     pub fn settle(
         &mut self,
         settling: &mut Settling,
@@ -159,7 +151,7 @@ impl Bounded {
             settling.next += 1;
             *work = work.saturating_sub(16 + self.steps - before);
         }
-        // A larger n has a lower bound: the newest keys above it go on.
+        // More nodes lower the bound, so overloaded nodes shed their newest keys.
         while settling.newest > 0 {
             if *work == 0 {
                 return false;
@@ -183,7 +175,6 @@ impl Bounded {
         true
     }
 
-    /// Counts what each node that is there holds.
     fn count(&mut self, held: &[NodeId]) {
         let mut loads: BTreeMap<NodeId, u32> = BTreeMap::new();
         for node in self.loads.keys() {
@@ -197,7 +188,7 @@ impl Bounded {
         self.loads = loads;
     }
 
-    /// A key moves if its node is gone, or if a node that came is met before its own.
+    /// Moves a key if its owner left or a new node with room precedes its owner.
     fn reconsider(
         &mut self,
         (bound, fresh): (u32, &[NodeId]),
@@ -245,14 +236,14 @@ pub struct Rows<'a> {
 }
 
 enum Row {
-    /// The pass meets its key for the first time; the key has so many rows.
+    /// First occurrence, with the key's total row count.
     First(u32),
     /// Its key was placed here.
     Later(NodeId),
 }
 
 impl<'a> Rows<'a> {
-    /// Goes on with a pass; `homes` is empty at its start.
+    /// Resumes a pass; `group_owners` is empty at its start.
     pub fn new(keys: &'a KeySet, homes: &'a mut Vec<Option<NodeId>>) -> Self {
         homes.resize(keys.repeated().len(), None);
         Self { repeated: keys.repeated(), homes }
@@ -274,14 +265,13 @@ impl<'a> Rows<'a> {
     }
 }
 
-/// Keys under a bound on their way to where they belong after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settling {
     bound: u32,
-    /// Nodes that held nothing, in order.
+    /// Nodes that held no keys, sorted.
     fresh: Vec<NodeId>,
     counted: bool,
-    /// The next key to be reconsidered, and behind the next newest one.
+    /// Cursor of the forward pass; `shed_cursor` then runs backwards.
     next: usize,
     newest: usize,
     homes: Vec<Option<NodeId>>,
@@ -309,7 +299,7 @@ impl Placement for Bounded {
     }
 
     fn join(&mut self, place: &Place<'_>) {
-        // The bound is the same for all.
+        // Weights are ignored: all nodes share one bound.
         self.ring.join(&Place { weight: 100, ..place.clone() });
         self.loads.entry(place.node).or_default();
     }

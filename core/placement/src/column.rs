@@ -12,36 +12,28 @@
 
 use alloc::vec::Vec;
 
-/// A table of equal rows.
+/// A table of fixed-width rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
     /// Bytes of each column; the first is the key.
     pub columns: Vec<u64>,
-    /// How many rows there are.
     pub rows: u64,
-    /// Bytes of a page.
     pub page: u64,
-    /// Bytes of a row's header.
     pub header: u64,
 }
 
-/// A question that is asked often.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
-    /// Which columns it wants.
     pub columns: Vec<usize>,
-    /// Of which rows.
     pub reach: Reach,
-    /// Its share of all questions, in millionths.
+    /// Share of all queries, in millionths.
     pub share: u32,
 }
 
-/// Which rows a question wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// One, by its key.
+    /// Point lookup by key.
     Row,
-    /// All of them.
     Scan,
 }
 
@@ -50,14 +42,11 @@ pub enum Reach {
 pub struct Extent {
     /// Rows that share a page; 0 if a row is larger than a page.
     pub rows_in_page: u64,
-    /// Pages that reading one row reads.
     pub pages_in_row: u64,
-    /// Pages in all.
     pub pages: u64,
 }
 
 impl Table {
-    /// The pages of a group of columns.
     #[must_use]
     pub fn extent(&self, group: &[usize]) -> Extent {
         let page = self.page.max(1);
@@ -78,8 +67,7 @@ impl Table {
         }
     }
 
-    /// The groups that a question must read: those with a column that it wants, or the first if it
-    /// wants nothing but the key.
+    /// Groups containing a queried column, or the first group for a key-only query.
     #[must_use]
     pub fn needed(&self, groups: &[Vec<usize>], query: &Query) -> Vec<usize> {
         let wants = |column: &usize| *column > 0 && query.columns.contains(column);
@@ -91,7 +79,6 @@ impl Table {
         }
     }
 
-    /// Bytes that a question reads.
     #[must_use]
     pub fn read(&self, groups: &[Vec<usize>], query: &Query) -> u64 {
         let pages = self.needed(groups, query).into_iter().map(|group| {
@@ -104,7 +91,6 @@ impl Table {
         pages.fold(0, u64::saturating_add).saturating_mul(self.page)
     }
 
-    /// Bytes that a question of the mix reads in the mean.
     #[must_use]
     pub fn mean(&self, groups: &[Vec<usize>], mix: &[Query]) -> u64 {
         let shares: u128 = mix.iter().map(|query| u128::from(query.share)).sum();
@@ -115,7 +101,6 @@ impl Table {
         u64::try_from(bytes / shares.max(1)).unwrap_or(u64::MAX)
     }
 
-    /// Bytes that all pages take.
     #[must_use]
     pub fn stored(&self, groups: &[Vec<usize>]) -> u64 {
         let pages = groups.iter().map(|group| self.extent(group).pages);

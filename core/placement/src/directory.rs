@@ -1,12 +1,8 @@
-//! A directory: a table says for every tenant which node holds it, and anything can be moved alone.
+//! Directory-based sharding: a lookup table maps each tenant (a key's first part) to a node.
 //!
-//! ```text
-//! acme → n2     globex → n1     initech → n3        a large tenant gets a node of its own
-//! ```
-//!
-//! The first part of a key is its tenant. When the keys are first seen, tenants are dealt out by
-//! size, the largest first, each to the node with the most room. A new tenant goes by its hash until
-//! somebody enters it. The table grows with the tenants, and a client that caches it may use an old one.
+//! Tenants are initially assigned largest first to the least loaded node, and can be moved
+//! individually. Unlisted tenants are hashed. The table grows with the tenant count, and cached
+//! copies can go stale.
 
 use super::keys::KeySet;
 use super::list::first_part;
@@ -18,7 +14,6 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
 
-/// A tenant's entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
     tenant: Rc<[u8]>,
@@ -26,7 +21,6 @@ struct Entry {
     keys: u32,
 }
 
-/// Tenants on nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
     /// By the hash of the tenant, which is quicker to compare than its name.
@@ -35,12 +29,11 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// The tenants with their nodes.
     pub fn tenants(&self) -> impl Iterator<Item = (&[u8], NodeId)> {
         self.entries.values().map(|entry| (&*entry.tenant, entry.node))
     }
 
-    /// Sees the keys that there are, and enters every tenant.
+    /// Assigns every tenant in `keys`, largest first.
     pub fn learn<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) {
         let mut sizes: BTreeMap<u64, (u32, &[u8])> = BTreeMap::new();
         for key in keys {
@@ -58,7 +51,6 @@ impl Directory {
         }
     }
 
-    /// Lays a tenant on a node.
     pub fn give(&mut self, tenant: &[u8], node: NodeId) {
         let new = || Entry { tenant: tenant.into(), node, keys: 0 };
         self.entries.entry(Family::Xxh3.of(tenant)).or_insert_with(new).node = node;
@@ -75,7 +67,6 @@ impl Directory {
         own.map(|entry| u64::from(entry.keys)).sum()
     }
 
-    /// How full every node is.
     fn loads(&self) -> Vec<Filled> {
         let mut keys: BTreeMap<NodeId, u64> = BTreeMap::new();
         for entry in self.entries.values() {
@@ -112,7 +103,7 @@ impl Placement for Directory {
         true
     }
 
-    /// Entries lie by their hashes as points do on a ring, and are found as quickly.
+    /// Reuses the ring's index for fast lookups by hash.
     fn place(&self, keys: &KeySet, range: core::ops::Range<usize>, held: &mut Vec<NodeId>) {
         let entries = self.entries.iter().map(|(hash, entry)| (*hash, entry.node)).collect();
         let entries = Ring::of(Circle::Wide(Family::Xxh3), entries);
@@ -138,7 +129,7 @@ impl Placement for Directory {
         self.nodes.sort();
         let mut weights: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
         let mut all: u64 = self.entries.values().map(|entry| u64::from(entry.keys)).sum();
-        // The largest tenants of the fullest nodes come, as long as they fit.
+        // Take the largest tenants that fit from overloaded nodes.
         let mut order: Vec<(u32, u64)> =
             self.entries.iter().map(|(tenant, entry)| (entry.keys, *tenant)).collect();
         order.sort_by(|one, two| two.cmp(one));
@@ -177,12 +168,11 @@ impl Placement for Directory {
             entry.node = heir.node;
             heir.keys += u64::from(entry.keys);
         }
-        // Without anybody left, nobody has anything.
+        // Entries still point here only if the last node left.
         self.entries.retain(|_, entry| entry.node != node);
     }
 }
 
-/// How full a node is.
 struct Filled {
     node: NodeId,
     keys: u64,

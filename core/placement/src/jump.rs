@@ -1,21 +1,16 @@
-//! Jump hash: a key's generator jumps from bucket to bucket, and the last one before N owns it.
+//! Jump consistent hash (Lamping and Veach, 2014).
 //!
-//! ```text
-//! buckets  0  1  2  3  4  5  6  7 …
-//! key      ●─────▶●────────▶●───────────▶(11)      with 7 buckets: 5, with 12: 11
-//! ```
-//!
-//! Nothing to remember but N, perfectly even, and from N to N+1 only the new bucket gains keys. But
-//! buckets are numbers without names: only the last one can go. A node that leaves from the middle
-//! hands its number to the last node, so twice as much moves. Lamping and Veach, 2014.
+//! Needs only the bucket count, and growing moves keys only to the new bucket. Only the last bucket
+//! can be removed, so the last node takes over the number of a node that leaves from the middle,
+//! which moves twice as many keys.
 
 use super::{Owners, Place, Placement, Spot};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 
-/// The bucket of a hash, of so many. The division is the published one: it is exact in the same way
-/// on every machine.
+/// Maps a hash to `0..buckets`. The paper's floating-point division is deterministic across
+/// platforms.
 #[must_use]
 pub fn jump(mut key: u64, buckets: u32) -> u32 {
     let (mut bucket, mut next) = (0_u32, 0_u64);
@@ -28,14 +23,14 @@ pub fn jump(mut key: u64, buckets: u32) -> u32 {
     bucket
 }
 
-/// Nodes in the order in which they came.
+/// Nodes indexed by bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Jump {
     nodes: Vec<NodeId>,
 }
 
 impl Jump {
-    /// The node whose number is the highest: it can leave without another one taking its number.
+    /// The only node that can leave without renumbering another.
     #[must_use]
     pub fn last(&self) -> Option<NodeId> {
         self.nodes.last().copied()
@@ -46,7 +41,7 @@ impl Placement for Jump {
     fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         let (len, mut key) = (self.nodes.len() as u32, spot.position);
-        // Copies go where other generators of the same key end.
+        // Rehash the key for each further replica.
         for _ in 0..64 * count {
             if len == 0 || owners.len() >= count.min(len as usize) {
                 return owners;

@@ -1,8 +1,4 @@
-//! A ring with points laid by hand: the picture of the textbook, to the percent.
-//!
-//! ```text
-//! n1 at 0 %   n2 at 25 %   n3 at 50 %   n4 at 75 %        n5 comes at 60 %: it takes 50 % to 60 %
-//! ```
+//! A hash ring whose points the scenario sets explicitly, for textbook examples.
 
 use super::ring::{Circle, Ring};
 use super::{Owners, Place, Placement, Spot};
@@ -11,23 +7,20 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
 
-/// A ring whose points stand in the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Laid {
-    /// The name of a node and where its point lies, of 2^64 places.
+    /// Node names and ring positions.
     points: Rc<[(Rc<str>, u64)]>,
     ring: Ring,
 }
 
 impl Laid {
-    /// These points, of no node yet.
     #[must_use]
     pub fn new(points: &Rc<[(Rc<str>, u64)]>) -> Self {
         let ring = Ring::of(Circle::Wide(Family::Xxh3), Vec::new());
         Self { points: points.clone(), ring }
     }
 
-    /// The ring beneath.
     #[must_use]
     pub fn ring(&self) -> &Ring {
         &self.ring
@@ -62,7 +55,7 @@ impl Placement for Laid {
         let before = points.len();
         points.extend(own.map(|(_, at)| (*at, place.node)));
         if points.len() == before {
-            // Nobody said where: its name does.
+            // No configured point: hash the name.
             points.push((Family::Xxh3.of(place.name.as_bytes()), place.node));
         }
         self.ring = Ring::of(self.ring.circle(), points);

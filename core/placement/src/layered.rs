@@ -1,11 +1,7 @@
-//! Partitions of partitions: by region, then by hash; by month, then by hash; and so on.
+//! Composite partitioning, such as by region, then month, then hash.
 //!
-//! ```text
-//! key eu:2026-03:17      region ─▶ eu ─▶ month ─▶ from 2026-03 ─▶ hash ─▶ 2 of 4      one partition
-//! ```
-//!
-//! A key's parts between colons are its columns. Each level cuts by one column: by a list of values,
-//! by ranges, or by hash. A query that names a column reads only the partitions that can hold it.
+//! A key's colon-separated parts are its columns. Each level partitions one column by list, range
+//! or hash.
 
 use super::list::part;
 use super::table::Table;
@@ -17,14 +13,13 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
 use shardlab_base::hash::tagged;
 
-/// How a level cuts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cut {
-    /// One partition a value, and one for all others.
+    /// One partition per value, plus a default partition.
     Values(Rc<[Rc<str>]>),
-    /// From each of these values on, and one before the first.
+    /// Range partitions with these lower bounds, plus one below the first.
     From(Rc<[Rc<str>]>),
-    /// So many partitions by hash.
+    /// Number of hash partitions.
     Hash(u32),
 }
 
@@ -34,19 +29,16 @@ tagged!(Cut {
     2 Hash(a),
 });
 
-/// One level.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Level {
-    /// The column's name.
     pub column: Rc<str>,
-    /// Which part of the key it is, from nought; a hash level may take the whole key.
+    /// Zero-based key part; `None` uses the whole key.
     pub part: Option<u32>,
-    /// How it cuts.
     pub cut: Cut,
 }
 
 impl Level {
-    /// How many partitions it makes.
+    /// Number of partitions; at least 1.
     #[must_use]
     pub fn len(&self) -> u32 {
         match &self.cut {
@@ -55,7 +47,6 @@ impl Level {
         }
     }
 
-    /// True if it makes no partition, which cannot be.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -79,18 +70,15 @@ impl Level {
     }
 }
 
-/// Partitions on nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layered {
     levels: Rc<[Level]>,
     table: Table,
 }
 
-/// More partitions than this are not made.
 pub const PARTITIONS_MAX: u32 = 65_536;
 
 impl Layered {
-    /// The partitions of these levels, on no node yet.
     #[must_use]
     pub fn new(levels: &Rc<[Level]>) -> Self {
         let count = levels.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
@@ -103,13 +91,11 @@ impl Layered {
         &self.levels
     }
 
-    /// The node of each partition.
     #[must_use]
     pub fn pieces(&self) -> &[NodeId] {
         self.table.pieces()
     }
 
-    /// The partition of a key.
     #[must_use]
     pub fn partition(&self, key: &[u8]) -> usize {
         let mut number = 0_usize;
@@ -119,8 +105,8 @@ impl Layered {
         number % self.table.pieces().len()
     }
 
-    /// How many nodes have partitions in which keys from one to another can lie: a level is cut down to one of its
-    /// partitions where both have the same value, and all columns before it too.
+    /// Counts the nodes that a key range can touch. A level is pruned if its column is in the
+    /// bounds' common prefix.
     #[must_use]
     pub fn between(&self, from: &[u8], to: &[u8]) -> usize {
         let alike = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));
@@ -143,7 +129,6 @@ impl Layered {
         nodes.collect::<BTreeSet<NodeId>>().len()
     }
 
-    /// Lays a partition on a node.
     pub fn give(&mut self, partition: usize, node: NodeId) {
         self.table.give(partition, node);
     }

@@ -1,27 +1,24 @@
-//! Which node owns a key: one strategy a file, all behind one small trait.
+//! Key placement strategies behind the `Placement` trait. A strategy maps keys to nodes; it moves
+//! no data.
 //!
-//! A strategy sees a key's bytes and its position among 2^64 places. It says who owns it, who holds
-//! the copies, what share of all places each node has, and what a router must remember to know all
-//! that; nodes come and go one at a time. It moves nothing itself.
-//!
-//! | strategy | a node joins | a lookup | a router remembers |
+//! | strategy | keys moved on join | lookup | router state |
 //! | --- | --- | --- | --- |
-//! | [`Modulo`] | almost all keys move | one division | the nodes |
-//! | [`Ring`] | 1/(N+1) | an index and a step | V points a node |
-//! | [`Rendezvous`] | 1/(N+1) | a score a node | the nodes |
-//! | [`Skeleton`] | a little more | a score a level and child | the nodes |
-//! | [`Jump`] | 1/(N+1), at the end only | some divisions | a number |
-//! | [`Maglev`] | a little more | a table | the table |
-//! | [`MultiProbe`] | 1/(N+1) | so many steps as probes | a point a node |
-//! | [`Bounded`] | a little more | a walk | V points a node, the loads |
-//! | [`Anchor`] | 1/(N+1) | a few hashes | four numbers a node |
-//! | [`Slots`] | 1/(N+1), by slots | a table | the table |
-//! | [`Range`] | what one decides | a search | the split points |
-//! | [`List`], [`Layered`] | what one decides | a search | the values |
-//! | [`Directory`] | what one decides | a search | an entry a tenant |
+//! | `Modulo` | almost all | one division | node list |
+//! | `Ring` | 1/(N+1) | indexed search | V points per node |
+//! | `Rendezvous` | 1/(N+1) | O(N) scores | node list |
+//! | `Skeleton` | slightly more | O(log N) scores | node list |
+//! | `Jump` | 1/(N+1), append only | O(log N) | bucket count |
+//! | `Maglev` | slightly more | table read | table |
+//! | `MultiProbe` | 1/(N+1) | k probes | one point per node |
+//! | `Bounded` | slightly more | ring walk | ring and loads |
+//! | `Anchor` | 1/(N+1) | a few hashes | four integers per bucket |
+//! | `Slots` | 1/(N+1), whole slots | table read | table |
+//! | `Range` | by policy | binary search | split points |
+//! | `List`, `Layered` | by policy | search | values |
+//! | `Directory` | by policy | search | one entry per tenant |
 //!
-//! **Invariant:** no messages, no time, no chance. The same nodes, coming and going in the same
-//! order, give the same owners.
+//! Invariant: placement is deterministic. The same sequence of joins and leaves gives the same
+//! owners.
 #![no_std]
 
 extern crate alloc;
@@ -79,52 +76,44 @@ use keys::KeySet;
 use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
 
-/// A node as a strategy sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place<'a> {
-    /// The node.
     pub node: NodeId,
-    /// Its name, which decides its points: numbers may differ from run to run, names do not.
+    /// Hashed instead of the ID, because names are stable across runs.
     pub name: &'a str,
-    /// Its weight in hundredths.
+    /// In hundredths; 100 is the default.
     pub weight: u32,
 }
 
-/// A key as a strategy sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spot<'k> {
-    /// Where it lies among 2^64 places, by XXH3.
+    /// XXH3 hash of `key`.
     pub position: u64,
-    /// Its bytes.
     pub key: &'k [u8],
 }
 
 impl<'k> Spot<'k> {
-    /// The spot of a key.
     #[must_use]
     pub fn of(key: &'k [u8]) -> Self {
         Self { position: Family::Xxh3.of(key), key }
     }
 }
 
-/// A way to place keys on nodes.
 pub trait Placement {
-    /// The node that owns a key, and those that hold its copies: at most `count` in all.
+    /// Up to `count` distinct replicas, primary first.
     fn owners(&self, spot: Spot<'_>, count: usize) -> Owners;
 
-    /// The node that owns a key.
     fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
         self.owners(spot, 1).as_slice().first().copied()
     }
 
-    /// True if the bytes of a key decide, and not its position alone.
+    /// Whether lookups use the key's bytes and not only its hash.
     fn reads_keys(&self) -> bool {
         false
     }
 
-    /// Adds the node of each of very many keys, from one to another, in their order; nobody's are the
-    /// world's. The loop is here so that each strategy has its own, with nothing between it and the
-    /// lookup.
+    /// Appends the owner of each key in `range`, or `NodeId::WORLD` if it has none. A trait method,
+    /// so that the loop is monomorphized per strategy.
     fn place(&self, keys: &KeySet, range: core::ops::Range<usize>, held: &mut Vec<NodeId>) {
         let node = |spot| self.owner(spot).unwrap_or(NodeId::WORLD);
         if self.reads_keys() {
@@ -135,16 +124,15 @@ pub trait Placement {
         }
     }
 
-    /// What share of all places a node owns, in millionths; of keys or of values where a strategy
-    /// knows no places.
+    /// The node's share of the hash space, in millionths; of keys or values for strategies that do
+    /// not hash.
     fn share(&self, node: NodeId) -> u32;
 
-    /// How many bytes a router must remember.
+    /// Size of the routing state.
     fn bytes(&self) -> u64;
 
-    /// Lets a node in, or gives one that is in another weight.
+    /// Adds a node, or updates its weight.
     fn join(&mut self, place: &Place<'_>);
 
-    /// Lets a node go.
     fn leave(&mut self, node: NodeId);
 }

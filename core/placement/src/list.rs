@@ -1,10 +1,6 @@
-//! A list: the first part of a key is a value, and each value lies on the node that a table names.
+//! List partitioning on a key's first part. Unlisted values go to the first node.
 //!
-//! ```text
-//! eu:17 → eu → n1      us:99 → us → n2      br:3 → not on the list → the first node
-//! ```
-//!
-//! Data stays where the law or the latency wants it; balance is whatever the values make of it.
+//! Suits data residency and locality, but does not balance load.
 
 use super::{Owners, Place, Placement, Spot};
 use alloc::rc::Rc;
@@ -18,23 +14,21 @@ pub fn first_part(key: &[u8]) -> &[u8] {
     &key[..end]
 }
 
-/// A part of a key between colons; empty if there are not so many.
+/// The zero-based colon-separated part; empty if missing.
 #[must_use]
 pub fn part(key: &[u8], number: usize) -> &[u8] {
     key.split(|byte| *byte == b':').nth(number).unwrap_or(&[])
 }
 
-/// Values on nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
-    /// The values in order, each with the name of its node.
+    /// (value, node name) pairs.
     wanted: Rc<[(Rc<str>, Rc<str>)]>,
     values: Vec<(Rc<str>, NodeId)>,
     nodes: Vec<NodeId>,
 }
 
 impl List {
-    /// Values with the names of their nodes.
     #[must_use]
     pub fn new(wanted: &Rc<[(Rc<str>, Rc<str>)]>) -> Self {
         Self { wanted: wanted.clone(), values: Vec::new(), nodes: Vec::new() }
@@ -46,7 +40,6 @@ impl List {
         &self.values
     }
 
-    /// Lays a value on a node.
     pub fn give(&mut self, value: &[u8], node: NodeId) {
         match self.values.iter_mut().find(|(known, _)| known.as_bytes() == value) {
             Some(known) => known.1 = node,

@@ -1,14 +1,9 @@
-//! Maglev: every node fills a table in its own order, one turn after the other.
+//! Maglev hashing (Eisenbud et al., NSDI 2016).
 //!
-//! ```text
-//! n1 wants 3 0 4 1 5 2 6      table  0  1  2  3  4  5  6
-//! n2 wants 0 2 4 6 1 3 5            n2 n1 n2 n1 n3 n3 n1     (by turns: n1 n2 n3 n1 n2 …)
-//! n3 wants 3 4 5 6 0 1 2
-//! ```
-//!
-//! A lookup is one read of the table. Nodes differ by one slot at most. When a node comes or goes,
-//! the table is filled anew, and a few slots more than needed change hands: the larger the table, the
-//! fewer. Weights are turns: a node of weight 50 fills every second time. Eisenbud et al., NSDI 2016.
+//! Nodes take turns claiming the next free slot in their own permutation of a lookup table. Equally
+//! weighted nodes differ by at most one slot; a node of half the weight skips every other turn. A
+//! membership change rebuilds the table and moves slightly more slots than necessary, fewer in
+//! larger tables.
 
 use super::{Owners, Place, Placement, Spot};
 use alloc::string::String;
@@ -16,11 +11,9 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::Family;
 
-/// A slot that nobody has filled yet.
 const FREE: u32 = u32::MAX;
 
-/// Fills a table of so many slots, a prime, from each node's offset and skip and its weight in
-/// hundredths; slots hold numbers of nodes.
+/// Builds a table of node indexes from each node's (offset, skip) and weight. `size` must be prime.
 #[must_use]
 pub fn fill(size: u32, orders: &[(u32, u32)], weights: &[u32]) -> Vec<u32> {
     let mut filling = Filling::new(size, orders, weights);
@@ -29,24 +22,23 @@ pub fn fill(size: u32, orders: &[(u32, u32)], weights: &[u32]) -> Vec<u32> {
     filling.table
 }
 
-/// Tables of more slots are too large for the memory near a processor.
+/// Larger tables do not fit in the CPU cache.
 const SMALL: u32 = 1 << 18;
 
-/// A table while it is filled: five million slots take a second, so it can be done in parts.
+/// Populates a table incrementally; five million slots take about a second.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Filling {
     table: Vec<u32>,
-    /// One bit a slot, set once it is filled: a slot is looked at many times, and bits of a large table
-    /// stay near the processor where its slots do not. Empty for a small table.
+    /// Occupancy bitmap, which stays in cache when the table does not. Empty for small tables.
     taken: Vec<u64>,
     skips: Vec<u32>,
     weights: Vec<u32>,
     heaviest: u32,
     even: bool,
-    /// Where each node looks next, and what it has saved up for its turn.
+    /// Each node's next slot to probe.
     next: Vec<u32>,
     credit: Vec<u32>,
-    /// Whose turn it is, and how many slots are free.
+    /// The node whose turn is next.
     node: usize,
     left: u32,
 }
@@ -69,7 +61,7 @@ impl Filling {
         }
     }
 
-    /// Fills slots until so much work is done, a look at a slot or at a node each; true once none is free.
+    /// Spends one unit of `work` per turn or probe. Returns true when the table is full.
     fn step(&mut self, work: &mut u64) -> bool {
         match self.taken.is_empty() {
             true => self.turns::<false>(work),
@@ -77,8 +69,7 @@ impl Filling {
         }
     }
 
-    /// The nodes' turns; `BITS` if [`Self::taken`] is kept. All that changes with each turn is in variables of its own:
-    /// behind `self` it would be written to memory each time.
+    /// `BITS` selects the bitmap. Loop state is copied to locals to keep it in registers.
     fn turns<const BITS: bool>(&mut self, work: &mut u64) -> bool {
         let Self { table, taken, skips, weights, next, credit, .. } = self;
         let (size, heaviest, even) = (table.len() as u32, self.heaviest, self.even);
@@ -127,39 +118,35 @@ pub fn prime_from(number: u32) -> u32 {
     (number.max(2)..).find(|n| is_prime(*n)).unwrap_or(2)
 }
 
-/// A table of nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Maglev {
     size: u32,
     nodes: Vec<(NodeId, String, u32)>,
     table: Vec<NodeId>,
-    /// The next table, while it is filled.
     filling: Option<Filling>,
 }
 
 impl Maglev {
-    /// The size that the paper and others take.
     pub const SIZE: u32 = 65_537;
 
-    /// A table of at least so many slots.
+    /// Rounds `size` up to a prime.
     #[must_use]
     pub fn new(size: u32) -> Self {
         Self { size: prime_from(size), nodes: Vec::new(), table: Vec::new(), filling: None }
     }
 
-    /// The slots in order.
     #[must_use]
     pub fn table(&self) -> &[NodeId] {
         &self.table
     }
 
-    /// Lets many nodes in, filling the table once.
+    /// Adds nodes with a single rebuild.
     pub fn join_all(&mut self, places: &[Place<'_>]) {
         self.join_later(places);
         self.finish();
     }
 
-    /// Lets many nodes in; the table is the old one until [`Self::advance`] has filled the new one.
+    /// The old table stays in use until `advance` finishes.
     pub fn join_later(&mut self, places: &[Place<'_>]) {
         for place in places {
             self.nodes.retain(|(node, ..)| *node != place.node);
@@ -168,13 +155,13 @@ impl Maglev {
         self.begin();
     }
 
-    /// Lets a node go; the table is the old one until [`Self::advance`] has filled the new one.
+    /// The old table stays in use until `advance` finishes.
     pub fn leave_later(&mut self, node: NodeId) {
         self.nodes.retain(|(other, ..)| *other != node);
         self.begin();
     }
 
-    /// Fills the table until so much work is done; true once it is full.
+    /// Continues the rebuild until `work` is spent. Returns true when finished.
     pub fn advance(&mut self, work: &mut u64) -> bool {
         let Some(filling) = &mut self.filling else { return true };
         if !filling.step(work) {

@@ -1,18 +1,11 @@
-//! Hash modulo: the position, divided by the number of nodes; the rest is the owner.
+//! Hash modulo the node count.
 //!
-//! ```text
-//! hash(key) mod 4:  0 → n1   1 → n2   2 → n3   3 → n4
-//! hash(key) mod 5:  0 → n1   1 → n2   2 → n3   3 → n4   4 → n5     four keys in five have moved
-//! ```
-//!
-//! Perfectly even and nothing to remember, until the number of nodes changes: from N to N+1 nodes,
-//! N/(N+1) of all keys have another owner. Weights mean nothing here.
+//! Evenly balanced, but growing from N to N+1 nodes moves N/(N+1) of the keys. Ignores weights.
 
 use super::{Owners, Place, Placement, Spot};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Nodes in a row.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Modulo {
     nodes: Vec<NodeId>,
@@ -42,7 +35,7 @@ impl Placement for Modulo {
     }
 
     fn join(&mut self, place: &Place<'_>) {
-        // The row is kept in order, so that the same nodes give the same owners.
+        // Sorted, so that owners do not depend on join order.
         if let Err(at) = self.nodes.binary_search(&place.node) {
             self.nodes.insert(at, place.node);
         }

@@ -1,8 +1,8 @@
-//! The nodes that hold a key: the first one serves it, the others hold copies.
+//! The replica set of a key.
 
 use shardlab_base::NodeId;
 
-/// A short row of different nodes.
+/// An inline list of distinct nodes, primary first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owners {
     nodes: [NodeId; Self::MAX],
@@ -10,13 +10,11 @@ pub struct Owners {
 }
 
 impl Owners {
-    /// No key has more copies than this.
+    /// Maximum replication factor.
     pub const MAX: usize = 8;
 
-    /// Nobody.
     pub const NONE: Self = Self { nodes: [NodeId::WORLD; Self::MAX], len: 0 };
 
-    /// One node alone.
     #[must_use]
     pub fn one(node: NodeId) -> Self {
         let mut owners = Self::NONE;
@@ -24,7 +22,7 @@ impl Owners {
         owners
     }
 
-    /// Adds a node behind the others, unless it is there or there is no room.
+    /// Appends `node`, unless it is present or the list is full.
     pub fn add(&mut self, node: NodeId) {
         if usize::from(self.len) < Self::MAX && !self.contains(node) {
             self.nodes[usize::from(self.len)] = node;
@@ -32,7 +30,7 @@ impl Owners {
         }
     }
 
-    /// Adds nodes of a row, from a place on and around its end, until there are so many.
+    /// Appends `nodes` from index `first`, wrapping around, until there are `count` owners.
     pub fn fill(&mut self, row: &[NodeId], first: usize, count: usize) {
         let (before, behind) = row.split_at(first.min(row.len()));
         for node in behind.iter().chain(before) {
@@ -43,25 +41,21 @@ impl Owners {
         }
     }
 
-    /// How many there are.
     #[must_use]
     pub fn len(&self) -> usize {
         usize::from(self.len)
     }
 
-    /// True if there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// True if the node is one of them.
     #[must_use]
     pub fn contains(&self, node: NodeId) -> bool {
         self.as_slice().contains(&node)
     }
 
-    /// The nodes, the first one first.
     #[must_use]
     pub fn as_slice(&self) -> &[NodeId] {
         &self.nodes[..usize::from(self.len)]

@@ -1,4 +1,4 @@
-//! Nodes placed by one of the strategies: a closed set, so that a map is a plain value.
+//! An enum over all placement strategies, so that a map can be cloned and compared.
 
 use super::keys::KeySet;
 use super::layered::Layered;
@@ -12,45 +12,27 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 
-/// Nodes and where keys go among them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Placed {
-    /// By the rest of a division.
     Modulo(Modulo),
-    /// On a circle.
     Ring(Ring),
-    /// On a circle, by hand.
     Laid(Laid),
-    /// On a product's circle.
     Preset(Preset),
-    /// By the highest score.
     Rendezvous(Rendezvous),
-    /// By the highest score on a tree.
     Skeleton(Skeleton),
-    /// By jumps.
     Jump(Jump),
-    /// By a table filled in turns.
     Maglev(Maglev),
-    /// By several probes.
     MultiProbe(MultiProbe),
-    /// On a circle, by load.
     Bounded(Bounded),
-    /// Among working buckets.
     Anchor(Anchor),
-    /// By slots.
     Slots(Slots),
-    /// By order.
     Range(Range),
-    /// By a list of values.
     List(List),
-    /// By levels of partitions.
     Layered(Layered),
-    /// By entries.
     Directory(Directory),
 }
 
 impl Placed {
-    /// No nodes yet, by that strategy.
     #[must_use]
     pub fn new(strategy: &Strategy) -> Self {
         match strategy {
@@ -76,12 +58,11 @@ impl Placed {
         }
     }
 
-    /// These nodes by that strategy.
     #[must_use]
     pub fn of(strategy: &Strategy, places: &[Place<'_>]) -> Self {
         let mut placed = Self::new(strategy);
         match &mut placed {
-            // Tables that are filled once for all, and tokens at even distances.
+            // Batch joins build tables once and space tokens evenly.
             Self::Maglev(maglev) => maglev.join_all(places),
             Self::Preset(preset) => preset.join_all(places),
             Self::Ring(ring) => ring.join_all(places),
@@ -90,8 +71,8 @@ impl Placed {
         placed
     }
 
-    /// True if so many nodes come together at the start: a table is filled once for all of them, tokens
-    /// lie at even distances, and a small ring is sorted once.
+    /// Whether `count` initial nodes should join at once, to build a table once, space tokens
+    /// evenly or sort a small ring once.
     #[must_use]
     pub fn joins_together(&self, count: usize) -> bool {
         match self {
@@ -100,18 +81,18 @@ impl Placed {
         }
     }
 
-    /// Lets nodes in. Nothing may be looked up until [`Self::advance`] is through.
+    /// Lookups are invalid until `advance` returns true.
     pub fn join_later(&mut self, places: &[Place<'_>]) {
         match self {
             Self::Maglev(maglev) => maglev.join_later(places),
             Self::Ring(ring) => ring.join_all(places),
-            // Its tokens lie at even distances only for those that come first.
+            // Only the initial nodes get evenly spaced tokens.
             Self::Preset(preset) if preset.ring().points().is_empty() => preset.join_all(places),
             _ => places.iter().for_each(|place| self.join(place)),
         }
     }
 
-    /// Lets a node go. Nothing may be looked up until [`Self::advance`] is through.
+    /// Lookups are invalid until `advance` returns true.
     pub fn leave_later(&mut self, node: NodeId) {
         match self {
             Self::Maglev(maglev) => maglev.leave_later(node),
@@ -119,7 +100,7 @@ impl Placed {
         }
     }
 
-    /// Works on a table that takes long, until so much work is done; true once it can be used.
+    /// Continues a deferred rebuild until `budget` is spent. Returns true when the map is usable.
     pub fn advance(&mut self, work: &mut u64) -> bool {
         match self {
             Self::Maglev(maglev) => maglev.advance(work),
@@ -127,7 +108,7 @@ impl Placed {
         }
     }
 
-    /// About how much work it is to look a key up: a look at a node, a point or a slot is one.
+    /// Approximate cost of a lookup, in visits to a node, point or slot.
     #[must_use]
     pub fn lookup_cost(&self) -> u64 {
         match self {
@@ -138,7 +119,7 @@ impl Placed {
         }
     }
 
-    /// About how much work it was to let a node in or go, without a table that is filled later.
+    /// Approximate cost of a join or leave, excluding deferred rebuilds.
     #[must_use]
     pub fn change_cost(&self) -> u64 {
         64 + match self {
@@ -149,7 +130,7 @@ impl Placed {
         }
     }
 
-    /// Sees the keys that there are; strategies that place by them draw their lines.
+    /// Lets data-dependent strategies choose split points or assign tenants.
     pub fn learn<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
         match self {
             Self::Range(range) => range.learn(keys),
@@ -158,14 +139,13 @@ impl Placed {
         }
     }
 
-    /// True if it wants to see keys before it places them.
     #[must_use]
     pub fn learns(&self) -> bool {
         matches!(self, Self::Range(_) | Self::Directory(_))
     }
 
-    /// Lays what a key belongs to on a node: its slot, its range, its value or its tenant. False if
-    /// this strategy moves nothing alone.
+    /// Assigns the key's slot, range, value or tenant to `node`. Returns false if the strategy does
+    /// not support that.
     pub fn give(&mut self, key: &[u8], node: NodeId) -> bool {
         match self {
             Self::Slots(slots) => slots.give(slots.slot(Spot::of(key)), node),
@@ -178,7 +158,7 @@ impl Placed {
         true
     }
 
-    /// The points on a circle, by position; none if it has none.
+    /// Sorted ring points; empty without a ring.
     #[must_use]
     pub fn points(&self) -> &[(u64, NodeId)] {
         match self {
@@ -191,7 +171,7 @@ impl Placed {
         }
     }
 
-    /// The node of each fixed piece, such as slots; none if it has none.
+    /// The owner of each slot or fixed partition; empty if there are none.
     #[must_use]
     pub fn pieces(&self) -> &[NodeId] {
         match self {
@@ -202,10 +182,10 @@ impl Placed {
         }
     }
 
-    /// What share of all places each of these nodes has, in millionths.
+    /// Each node's share of the hash space, in millionths.
     #[must_use]
     pub fn shares(&self, nodes: &[NodeId]) -> Vec<u32> {
-        // A table may have millions of pieces, so they are counted by number.
+        // Tables can have millions of slots, so count in one pass.
         let width = nodes.iter().map(|node| node.index() + 1).max().unwrap_or(0);
         let counted = |owners: &mut dyn Iterator<Item = NodeId>| -> Vec<u32> {
             let mut counts = alloc::vec![0_u64; width];
@@ -227,9 +207,9 @@ impl Placed {
         }
     }
 
-    /// All of these nodes in the order in which a key would go to them: on a circle the order of the
-    /// circle, without nodes that have no point on it; elsewhere the owners of as many copies as a key can
-    /// have, and then the others, drawn by the key, so that a node that comes or goes shifts no other.
+    /// Nodes in the key's order of preference. Rings go clockwise and omit nodes without points.
+    /// Other strategies list the replicas, then the rest by rendezvous hash, so that membership
+    /// changes keep their relative order.
     #[must_use]
     pub fn walk(&self, spot: Spot<'_>, nodes: impl Iterator<Item = NodeId>) -> Vec<NodeId> {
         let ring = match self {
@@ -253,7 +233,7 @@ impl Placed {
             }
         };
         let from = points.partition_point(|(point, _)| *point < at);
-        // Once all were met, the rest of the way brings nobody new.
+        // Stop once every node is listed.
         let all = ring.map_or(usize::MAX, Ring::count);
         let mut walk = Vec::new();
         for (_, node) in points[from..].iter().chain(&points[..from]) {

@@ -1,8 +1,6 @@
-//! Keys placed on paper in parts: a million keys on a thousand nodes take many seconds, and somebody who
-//! waits for them wants to see how far it is and to stop it.
+//! Incremental key placement, so that long computations can report progress and be cancelled.
 //!
-//! Work is counted in steps of about a nanosecond or a few: a look at a slot, a point, or a node. The
-//! same placing takes the same work on every machine.
+//! Work is counted in deterministic units of a few nanoseconds: one visit to a slot, point or node.
 
 use super::bounded::{Rows, Settling};
 use super::keys::KeySet;
@@ -11,14 +9,11 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// The least keys that are placed at once.
 const KEYS_AT_ONCE: u64 = 256;
-/// A directory makes an index of its entries first, so it places more at once.
+/// Larger, because a directory builds an index per batch.
 const ENTRIES_AT_ONCE: u64 = 65_536;
-/// What seeing a key costs where a strategy learns from the keys.
 const LEARN: u64 = 16;
 
-/// Keys that are being placed.
 #[derive(Clone, Debug)]
 pub struct Placing {
     placed: Placed,
@@ -29,28 +24,26 @@ pub struct Placing {
 
 #[derive(Clone, Debug)]
 enum Stage {
-    /// Nodes are let in, from that one on.
+    /// The nodes and the index of the next to join.
     Nodes(Rc<[(Rc<str>, u32)]>, usize),
-    /// A table is filled; then keys are seen, if this is the first time.
+    /// True for the initial placement, which then fits the strategy to the keys.
     Table(bool),
-    /// Every key is looked up.
     Keys,
-    /// Keys are dealt out under a bound; where those with several rows have gone.
+    /// Owners of duplicated keys assigned so far.
     Deal(Vec<Option<NodeId>>),
-    /// Keys under a bound move on after a change.
     Settle(Settling),
     Done,
 }
 
 impl Placing {
-    /// Keys on nodes, for the first time; of each node its name and its weight in hundredths.
+    /// `nodes` holds names and weights in hundredths.
     #[must_use]
     pub fn first(strategy: &Strategy, nodes: &[(Rc<str>, u32)], keys: &Rc<KeySet>) -> Self {
         let stage = Stage::Nodes(nodes.into(), 0);
         Self { placed: Placed::new(strategy), keys: keys.clone(), held: Vec::new(), stage }
     }
 
-    /// Keys after a change of the nodes; `held` says where each of them is until now.
+    /// Places keys again after a membership change, given their current owners.
     #[must_use]
     pub fn again(placed: Placed, keys: &Rc<KeySet>, held: &[NodeId]) -> Self {
         let (held, stage) = match &placed {
@@ -60,7 +53,7 @@ impl Placing {
         Self { placed, keys: keys.clone(), held, stage }
     }
 
-    /// How many keys are placed so far, and of how many.
+    /// Keys placed and total keys.
     #[must_use]
     pub fn progress(&self) -> (usize, usize) {
         let done = match &self.stage {
@@ -71,7 +64,7 @@ impl Placing {
         (done, self.keys.len())
     }
 
-    /// Goes on until so much work is done, or a little more; true once all is placed.
+    /// Runs until `budget` is spent, possibly overshooting. Returns true when finished.
     pub fn step(&mut self, work: &mut u64) -> bool {
         while *work > 0 {
             match &mut self.stage {
@@ -110,7 +103,7 @@ impl Placing {
         matches!(self.stage, Stage::Done)
     }
 
-    /// The nodes, and where each key is among them. What is not placed yet is placed at once.
+    /// Runs to completion and returns the map and each key's owner.
     #[must_use]
     pub fn finish(mut self) -> (Placed, Vec<NodeId>) {
         let mut work = u64::MAX;
@@ -154,23 +147,19 @@ impl Placing {
     }
 }
 
-/// Keys placed for the first time.
 #[derive(Clone, Debug)]
 pub struct Start {
-    /// The nodes, as they place.
     pub placed: Rc<Placed>,
     /// The node of each key.
     pub held: Rc<Vec<NodeId>>,
 }
 
 impl Start {
-    /// Places keys on nodes, of each its name and its weight in hundredths.
     #[must_use]
     pub fn of(strategy: &Strategy, nodes: &[(Rc<str>, u32)], keys: &Rc<KeySet>) -> Self {
         Self::placed(Placing::first(strategy, nodes, keys))
     }
 
-    /// What was placed in parts.
     #[must_use]
     pub fn placed(placing: Placing) -> Self {
         let (placed, held) = placing.finish();
@@ -178,18 +167,15 @@ impl Start {
     }
 }
 
-/// Keys and nodes, and where the keys are placed at first.
 #[derive(Clone, Debug)]
 pub struct Given {
-    /// Its nodes with their weights in hundredths.
+    /// Names and weights in hundredths.
     pub nodes: Vec<(Rc<str>, u32)>,
-    /// Its keys.
     pub keys: Rc<KeySet>,
-    /// Where those are placed.
     pub start: Rc<Start>,
 }
 
-/// Lets the next node in, or all of them where a table is filled once for all; what it cost.
+/// Joins the next node, or all of them if the strategy prefers a batch. Returns the cost.
 fn enter(placed: &mut Placed, nodes: &[(Rc<str>, u32)], next: &mut usize) -> u64 {
     let place = |number: usize| {
         let (name, weight) = &nodes[number];

@@ -1,7 +1,6 @@
-//! Rings exactly as products lay them: ketama for memcached, Cassandra's two partitioners.
+//! Rings compatible with libketama and Cassandra's two partitioners.
 //!
-//! Their points depend on all nodes together, by the share of weight or by even distances, so each
-//! has its own way to let a node in.
+//! Their points depend on the whole membership, so each has its own join logic.
 
 use super::ring::{Circle, Ring};
 use super::{Owners, Place, Placement, Spot};
@@ -11,8 +10,8 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::md5;
 
-/// The points of libketama: for each server with its memory, 40 digests a server in the mean, four
-/// points a digest. The share is worked out in single precision, as the library does.
+/// libketama's points for (address, memory) pairs: on average 40 digests per server, four points
+/// per digest. Shares use `f32`, as the library does.
 #[must_use]
 pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
     let memory: u128 = servers.iter().map(|(_, memory)| u128::from(*memory)).sum();
@@ -31,7 +30,6 @@ pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
     points
 }
 
-/// A ring that a product lays.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Preset {
     ring: Ring,
@@ -39,19 +37,17 @@ pub struct Preset {
 }
 
 impl Preset {
-    /// An empty ring on that circle.
     #[must_use]
     pub fn new(circle: Circle) -> Self {
         Self { ring: Ring::on(circle, 1), nodes: Vec::new() }
     }
 
-    /// The ring beneath.
     #[must_use]
     pub fn ring(&self) -> &Ring {
         &self.ring
     }
 
-    /// Lets many nodes in at once: tokens then lie at even distances.
+    /// Replaces the membership. Cassandra tokens are spaced evenly.
     pub fn join_all(&mut self, places: &[Place<'_>]) {
         self.nodes =
             places.iter().map(|place| (place.node, place.name.into(), place.weight)).collect();
@@ -110,10 +106,10 @@ impl Placement for Preset {
         }
         match self.ring.circle() {
             Circle::Ketama => self.ring = self.ketama(),
-            // A token cannot weigh more or less.
+            // Tokens ignore weight changes.
             _ if !new => {}
             circle => {
-                // A new node takes the upper half of the widest arc.
+                // A new token bisects the widest arc.
                 let mut points = self.ring.points().to_vec();
                 let mut before = points.last().map_or(0, |(last, _)| *last);
                 let mut widest = (0, 0);

@@ -1,8 +1,6 @@
-//! Which partitions a question about columns can touch, and why the others cannot hold an answer.
+//! Partition pruning for a conjunction of column predicates.
 //!
-//! A question is conditions that must all hold; each names a column and the values it may have. For
-//! every level the conditions on its column leave some of its partitions; a level that no condition
-//! names leaves them all. By hash only equality helps: neighbours lie anywhere.
+//! Each level is pruned by the conditions on its column. Hash levels are pruned only by equality.
 
 use super::layered::{Cut, Level};
 use alloc::format;
@@ -11,16 +9,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 
-/// What must hold of a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Test {
-    /// It is one of these.
     In(Rc<[Rc<str>]>),
-    /// It is not below this.
     AtLeast(Rc<str>),
-    /// It is below this.
     Below(Rc<str>),
-    /// It is not one of these.
     NotIn(Rc<[Rc<str>]>),
 }
 
@@ -31,40 +24,30 @@ tagged!(Test {
     3 NotIn(a),
 });
 
-/// A test of a column.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition {
-    /// The column's name.
     pub column: Rc<str>,
-    /// What must hold.
     pub test: Test,
 }
 
-/// What is left of one level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Left {
-    /// The level's column.
     pub column: Rc<str>,
-    /// How many partitions it has.
     pub of: u32,
-    /// Which of them can hold an answer, and how they are called.
+    /// Index and name of each partition that may contain a match.
     pub kept: Vec<(u32, String)>,
-    /// Why.
     pub reason: String,
 }
 
-/// A question's way through the levels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
     /// The levels, the outermost first.
     pub levels: Vec<Left>,
     /// Partitions that are read.
     pub touched: u32,
-    /// Partitions that there are.
     pub of: u32,
 }
 
-/// Works out which partitions a question touches.
 #[must_use]
 pub fn prune(levels: &[Level], question: &[Condition]) -> Explanation {
     let levels: Vec<Left> = levels.iter().map(|level| left(level, question)).collect();
@@ -91,7 +74,6 @@ fn left(level: &Level, question: &[Condition]) -> Left {
     Left { column: level.column.clone(), of: level.len(), kept, reason }
 }
 
-/// True if a partition can hold a value that passes.
 fn possible(level: &Level, number: u32, test: &Test) -> bool {
     match (&level.cut, test) {
         (_, Test::In(values)) => values.iter().any(|value| level.find(value.as_bytes()) == number),
@@ -121,7 +103,6 @@ fn passes(value: &Rc<str>, test: &Test) -> bool {
     }
 }
 
-/// How a partition of a level is called.
 #[must_use]
 pub fn called(level: &Level, number: u32) -> String {
     match &level.cut {
@@ -137,7 +118,7 @@ pub fn called(level: &Level, number: u32) -> String {
 }
 
 impl Explanation {
-    /// The way as an indented tree, the form in which databases print it.
+    /// Renders an EXPLAIN-style tree.
     #[must_use]
     pub fn shown(&self) -> String {
         let mut text = format!("read {} of {} partitions\n", self.touched, self.of);
@@ -160,11 +141,11 @@ impl Explanation {
     }
 }
 
-/// Reads conditions such as `region = eu and day >= 2026-03 and day < 2026-05`.
+/// Parses conditions such as `region = eu and day >= 2026-03`.
 ///
 /// # Errors
 ///
-/// Says in a sentence what was not understood.
+/// Returns a message describing the syntax error.
 pub fn question(text: &str) -> Result<Vec<Condition>, String> {
     let spaced = ["<=", ">=", "!=", "<", ">", "=", "(", ")", ","].iter().fold(
         String::from(text),
@@ -173,7 +154,7 @@ pub fn question(text: &str) -> Result<Vec<Condition>, String> {
             sign => text.replace(sign, &format!(" {sign} ")),
         },
     );
-    // Single signs are set apart where they are not part of a double one.
+    // Split off the single-character operators.
     let mut words: Vec<String> = Vec::new();
     for word in spaced.split_whitespace() {
         if matches!(word, "<=" | ">=" | "!=") {
@@ -211,7 +192,7 @@ pub fn question(text: &str) -> Result<Vec<Condition>, String> {
             "!=" => Test::NotIn(one(value("!=")?)),
             ">=" => Test::AtLeast(value(">=")?),
             "<" => Test::Below(value("<")?),
-            // The next text in order is the same one with the least letter behind it.
+            // Appending NUL gives a string's immediate successor.
             ">" => Test::AtLeast(format!("{}\0", value(">")?).into()),
             "<=" => Test::Below(format!("{}\0", value("<=")?).into()),
             "in" => {

@@ -1,13 +1,7 @@
-//! Ranges: keys in their own order, cut at split points; a range lies on one node.
+//! Range partitioning: the ordered key space is cut at split points, and each range has one owner.
 //!
-//! ```text
-//! ──────────┬────────────┬──────────┬───────────        a range scan asks one node or two,
-//!   n1      "g"   n2     "n"   n3   "t"   n4             not all of them
-//! ```
-//!
-//! Neighbouring keys stay together, which is the point, and the trouble: keys that grow (times,
-//! numbers) all go to the last range. A range that is too large is split, one that is small is merged
-//! with its neighbour; that changes the map, and moves nothing by itself.
+//! Scans touch few nodes, but monotonic keys all hit the last range. Splits and merges change only
+//! the map.
 
 use super::keys::KeySet;
 use super::{Owners, Place, Placement, Spot};
@@ -15,34 +9,29 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Where a range begins, and the node that it lies on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Piece {
-    /// The first key that belongs to it; the first range begins with the empty key.
+    /// Inclusive lower bound; empty for the first range.
     pub start: Rc<[u8]>,
-    /// Its node.
     pub node: NodeId,
 }
 
-/// Ranges on nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Range {
     pieces: Vec<Piece>,
     nodes: Vec<(NodeId, u32)>,
-    /// Some keys in order, from which sizes are guessed when a node joins.
+    /// Sorted key sample for estimating range sizes.
     sample: Rc<Vec<Rc<[u8]>>>,
-    /// Ranges a node that are cut when the keys are first seen.
+    /// Used for the initial split.
     each: usize,
 }
 
-/// More keys than this are not kept to guess sizes by.
 const SAMPLE_MAX: usize = 4_096;
 
-/// About so many keys are put in order to find the cuts.
 const LEARNED: usize = 50_000;
 
 impl Range {
-    /// One range over everything, cut at these keys.
+    /// Creates unassigned ranges split at `splits`.
     #[must_use]
     pub fn new(splits: &[Rc<str>], each: u32) -> Self {
         let mut starts: Vec<Rc<[u8]>> = alloc::vec![Rc::from(&b""[..])];
@@ -53,7 +42,6 @@ impl Range {
         Self { pieces: pieces.collect(), each: each.max(1) as usize, ..Self::default() }
     }
 
-    /// The ranges in order.
     #[must_use]
     pub fn pieces(&self) -> &[Piece] {
         &self.pieces
@@ -65,8 +53,7 @@ impl Range {
         self.pieces.partition_point(|piece| &*piece.start <= key).saturating_sub(1)
     }
 
-    /// The ranges of very many keys. The first bytes of a key mostly tell its range; only keys that
-    /// begin like a cut are compared.
+    /// Bulk `find`. Compares 8-byte prefixes, and full keys only on ties.
     fn found<'k>(
         &'k self,
         keys: &'k KeySet,
@@ -93,7 +80,7 @@ impl Range {
         counts
     }
 
-    /// The ranges that keys from one to another, the last one excluded, can lie in.
+    /// Indexes of the ranges overlapping `from..to`.
     #[must_use]
     pub fn between(&self, from: &[u8], to: &[u8]) -> core::ops::Range<usize> {
         let first = self.find(from);
@@ -101,8 +88,7 @@ impl Range {
         first..behind.max(first + 1).min(self.pieces.len())
     }
 
-    /// Cuts the range of a key in two; the key is the first one of the new range, which stays where
-    /// it is. False if there is a cut already.
+    /// Starts a new range at `at` on the same node. Returns false if one already starts there.
     pub fn split(&mut self, at: &[u8]) -> bool {
         let found = self.find(at);
         match self.pieces.get(found) {
@@ -125,7 +111,6 @@ impl Range {
         there
     }
 
-    /// Lays the range of a key on a node.
     pub fn give(&mut self, key: &[u8], node: NodeId) {
         let found = self.find(key);
         if let Some(piece) = self.pieces.get_mut(found) {
@@ -144,11 +129,10 @@ impl Range {
         least.map(|(node, _)| *node)
     }
 
-    /// Sees the keys that there are: without cuts so far, it is cut so that all nodes have alike.
+    /// Samples `keys` and, if there are no splits yet, splits at their quantiles.
     pub fn learn<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
-        // Of very many keys, every so many-th tells as well where to cut.
         let apart = (keys.len() / LEARNED).max(1);
-        // The first bytes mostly tell the order, and lie nearer than the key.
+        // Inline prefixes decide most comparisons without a cache miss.
         let mut seen: Vec<(u64, &[u8])> = keys.step_by(apart).map(|key| (head(key), key)).collect();
         seen.sort();
         let seen: Vec<&[u8]> = seen.into_iter().map(|(_, key)| key).collect();
@@ -183,7 +167,7 @@ impl Range {
         sizes
     }
 
-    /// Takes ranges, or halves of them, from the fullest nodes until a node has its part.
+    /// Moves ranges or their tails from the fullest nodes until `node` has its share.
     fn preload(&mut self, node: NodeId) {
         if self.sample.is_empty() {
             return;
@@ -191,7 +175,7 @@ impl Range {
         let all: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
         let own = self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, w)| *w);
         let wanted = (self.sample.len() as u64 * u64::from(own) / all.max(1)) as usize;
-        // Ranges that cannot be cut, as their end is one key with many rows.
+        // Ranges whose tail is a single hot key.
         let mut whole: Vec<Rc<[u8]>> = Vec::new();
         for _ in 0..4 * self.nodes.len() + self.pieces.len() {
             let sizes = self.sizes();
@@ -223,7 +207,8 @@ impl Range {
                     || self.sample[end - sizes[at]] == stays
                     || !self.split(&stays)
                 {
-                    // Else the large key has a range of its own now, and what lay before it can move.
+                    // If the split succeeded instead, the hot key is isolated and the keys before
+                    // it can move.
                     whole.push(self.pieces[at].start.clone());
                 }
             } else {
@@ -274,7 +259,7 @@ impl Placement for Range {
         self.nodes.sort();
         let homeless = self.pieces.iter().any(|piece| piece.node == NodeId::WORLD);
         if homeless || (fresh && self.sample.is_empty()) {
-            // Before there are keys, ranges are dealt out in order.
+            // Without a sample, assign ranges evenly in order.
             let (pieces, nodes) = (self.pieces.len(), &self.nodes);
             for (at, piece) in self.pieces.iter_mut().enumerate() {
                 piece.node = nodes[at * nodes.len() / pieces].0;
@@ -295,7 +280,7 @@ impl Placement for Range {
     }
 }
 
-/// The first bytes of a key as a number, which is in order where keys are.
+/// The first 8 bytes as an order-preserving integer.
 fn head(key: &[u8]) -> u64 {
     let mut bytes = [0; 8];
     let len = key.len().min(8);

@@ -1,17 +1,10 @@
-//! Which group should own which shard: as even as capacities allow, with as few moves as can be.
+//! Assigns shards to groups in proportion to capacity, with the fewest moves.
 //!
-//! ```text
-//! capacities 1 1 1, ten shards          quotas  3⅓ 3⅓ 3⅓   ──▶   4 3 3
-//! owners before   a a a a a b b b b b   c joins
-//! owners after    a a a a c b b b c c   three moves; nobody else loses anything
-//! ```
+//! A group's quota is `shards · capacity / total capacity`, rounded down or up. Groups already
+//! above their share are rounded up first, which saves moves.
 //!
-//! The fair share of a group is `shards · capacity / all capacities`. A group gets that number rounded down
-//! or up, and which groups are rounded up is where moves can be saved: first those that have more than
-//! their share already. What a group has beyond its number goes to those that have less.
-//!
-//! **Invariant:** the result depends on the sets of groups and owners, not on the order in which groups are
-//! given, so every replica of a controller finds the same one.
+//! Invariant: the result does not depend on the order of the groups, so all controller replicas
+//! agree.
 
 pub mod costs;
 
@@ -21,9 +14,8 @@ use alloc::vec::Vec;
 /// A group that may own shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Member<G> {
-    /// Which.
     pub group: G,
-    /// How much it can bear, compared with others; nothing at all if zero.
+    /// Relative capacity; 0 drains the group.
     pub capacity: u32,
 }
 
@@ -31,11 +23,9 @@ pub struct Member<G> {
 #[derive(Clone, Copy, Debug)]
 struct Quota<G> {
     group: G,
-    /// How many it has now.
     has: u64,
     /// Its fair share, rounded down.
     low: u64,
-    /// What was cut off by that.
     rest: u64,
 }
 
@@ -52,7 +42,7 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
             Quota { group: it.group, has, low: share / whole, rest: share % whole }
         })
         .collect();
-    // Who has more than its share keeps one more for free; then who misses most of its share.
+    // Round up groups above their share first, then by largest remainder.
     all.sort_by_key(|it| (it.has <= it.low, u64::MAX - it.rest, it.group));
     let mut left = count - all.iter().map(|it| it.low).sum::<u64>().min(count);
     let mut quotas = BTreeMap::new();
@@ -64,8 +54,7 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
     quotas
 }
 
-/// The owners of all shards after groups have come or gone. Without a group that can bear anything nobody
-/// owns anything.
+/// Returns each shard's new owner; all `None` if no group has capacity.
 #[must_use]
 pub fn rebalance<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> Vec<Option<G>> {
     let mut room = quotas(owners, members);
@@ -170,7 +159,7 @@ mod tests {
             }
             let after = rebalance(&before, &members);
             assert!(is_fair(&after, &members));
-            // What is fair stays as it is.
+            // Rebalancing is idempotent.
             assert_eq!(rebalance(&after, &members), after);
             for place in 0..members.len() {
                 let other = rng.below(members.len() as u64) as usize;

@@ -1,13 +1,8 @@
-//! Rendezvous: every node draws a score for the key, and the highest score owns it.
+//! Rendezvous (highest random weight) hashing (Thaler and Ravishankar, 1998).
 //!
-//! ```text
-//! key ○     n1: 41   n2: 87 ◀ owner   n3: 12   n4: 80 ◀ first copy
-//! ```
-//!
-//! Nothing to remember but the nodes; the next highest scores hold the copies; a new node takes only
-//! the keys for which it draws the highest score. The price is a score a node for every lookup. With
-//! weights a score is -w / ln(u): shares are then exactly as the weights. Thaler and Ravishankar,
-//! 1998; Schindelhauer and Schomaker, 2005.
+//! Every node scores the key; the highest score owns it and the next ones hold replicas. Lookups
+//! are O(N). The weighted score -w / ln(u) makes shares proportional to weights (Schindelhauer and
+//! Schomaker, 2005).
 
 use super::keys::KeySet;
 use super::{Owners, Place, Placement, Spot};
@@ -15,7 +10,6 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::{Family, mix};
 
-/// For so many keys a node draws in a row, where many are placed.
 const AT_ONCE: usize = 64;
 
 /// The series of the inverse hyperbolic tangent, the smallest term first.
@@ -31,8 +25,8 @@ const TERMS: [f64; 9] = [
     1.0,
 ];
 
-/// The natural logarithm of a variate from 0 to 1, made of 64 bits, by additions, products and one
-/// division: the same bits on every machine.
+/// Computes `ln(bits / 2^64)` with basic arithmetic only, so the result is identical on every
+/// platform.
 #[must_use]
 pub fn log_of(bits: u64) -> f64 {
     let bits = bits | 1;
@@ -58,8 +52,8 @@ pub fn score(bits: u64, weight: u32) -> f64 {
     -f64::from(weight) / log_of(bits)
 }
 
-/// False if a score is certainly below another, which is told without a logarithm: -ln(u) is at least
-/// 1 - u. Among many nodes few are left for a closer look. The bound leaves room for what rounding does.
+/// Cheap upper-bound test using -ln(u) ≥ 1 - u, with slack for rounding. False means `score` cannot
+/// be reached.
 fn may_reach(bits: u64, weight: u32, score: f64) -> bool {
     let below_one = (!bits >> 1) as i64 as f64 / (1_u64 << 63) as f64;
     f64::from(weight) * 1.000_001 >= score * below_one
@@ -72,7 +66,6 @@ struct Drawer {
     weight: u32,
 }
 
-/// Nodes that draw.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rendezvous {
     nodes: Vec<Drawer>,
@@ -80,7 +73,7 @@ pub struct Rendezvous {
 }
 
 impl Rendezvous {
-    /// Calls for the nodes in the order of their scores; equal scores by number.
+    /// The `count` highest-scoring nodes, best first.
     fn best(&self, position: u64, count: usize) -> Owners {
         let mut best: [(f64, u64, NodeId); Owners::MAX] = [(-1.0, 0, NodeId::WORLD); Owners::MAX];
         let wanted = count.min(self.nodes.len()).min(Owners::MAX);
@@ -119,7 +112,7 @@ impl Placement for Rendezvous {
         if self.uneven {
             return self.best(spot.position, 1).as_slice().first().copied();
         }
-        // Who draws the highest is chosen without a jump: it would be a guess for every node.
+        // Branch-free maximum, since the comparison is unpredictable.
         let (mut best, mut highest) = (NodeId::WORLD, 0);
         for drawer in self.nodes.as_slice() {
             let drawn = mix(spot.position ^ drawer.seed);
@@ -129,7 +122,7 @@ impl Placement for Rendezvous {
         (!self.nodes.is_empty()).then_some(best)
     }
 
-    /// Every node draws for many keys before the next one does: no draw waits for another.
+    /// Hashes a batch of keys per node for instruction-level parallelism.
     fn place(&self, keys: &KeySet, range: core::ops::Range<usize>, held: &mut Vec<NodeId>) {
         for positions in keys.positions()[range].chunks(AT_ONCE) {
             if self.uneven {
@@ -194,7 +187,7 @@ mod tests {
     fn what_is_passed_over_would_not_have_reached_the_score() {
         for round in 0..200_000_u64 {
             let (one, other) = (mix(round), mix(round ^ 0x5a5a_0000));
-            // Also places next to one and next to each other, where scores are close.
+            // Include variates near 1 and near each other, where scores are close.
             let one = if round % 3 == 0 { !(one >> (round % 64)) } else { one };
             let other = if round % 5 == 0 { one.wrapping_add(round % 7) } else { other };
             let (light, heavy) = (1 + (round % 300) as u32, 1 + (round % 7_000) as u32);

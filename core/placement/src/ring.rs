@@ -1,19 +1,9 @@
-//! The hash ring: nodes and keys on one circle, and the first node clockwise owns the key.
+//! Consistent hashing (Karger et al., STOC 1997): a key belongs to the next point clockwise.
 //!
-//! ```text
-//!            n1
-//!        ╭───●───╮          a key at ○ belongs to n2, the next point clockwise;
-//!     n4 ●   ○→  ● n2       a new node takes the arc before its own point,
-//!        ╰───●───╯          and nothing else moves
-//!            n3
-//! ```
+//! With V virtual nodes per node, load deviation falls as 1/√V. Point counts scale with weight.
 //!
-//! One point a node leaves arcs of very different lengths; many points a node ("vnodes") even them
-//! out, the spread falling like 1/√V. A heavier node has more points. Karger et al., STOC 1997.
-//!
-//! Points lie sorted in one row. An index by the top bits of a position says where in the row to
-//! begin, so that a lookup is two reads and a step or two instead of a binary search. A node that
-//! joins is merged in, and the index is moved along with it: nothing is sorted again.
+//! Points are stored sorted and indexed by their top bits, so a lookup takes expected constant
+//! time. A join merges its points in without sorting again.
 
 use super::{Owners, Place, Placement, Spot};
 use alloc::collections::BTreeMap;
@@ -23,16 +13,16 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_base::hash::{Family, md5, random_token};
 
-/// How keys and points come to lie on the circle.
+/// How keys and virtual nodes are hashed onto the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Circle {
-    /// 2^64 places, by a hash; a node's points are `n1#0`, `n1#1` …
+    /// 64-bit hashes; points are named `n1#0`, `n1#1`, …
     Wide(Family),
-    /// 2^32 places, by the upper half of a hash.
+    /// The upper 32 bits of the hash.
     Short(Family),
     /// `md5(key) % 2^32`; a node's points are `n1:0`, `n1:1` …
     Md5,
-    /// The first four bytes of an MD5, the last one first; points as memcached clients lay them.
+    /// The first four MD5 bytes, little-endian, as in libketama.
     Ketama,
     /// Cassandra's Murmur3 tokens; nodes lie at even distances.
     Cassandra,
@@ -50,7 +40,7 @@ tagged!(Circle {
 });
 
 impl Circle {
-    /// Where a key lies; narrow circles are stretched to 2^64 places.
+    /// The key's ring position, scaled to 64 bits.
     #[must_use]
     pub fn of(self, spot: Spot<'_>) -> u64 {
         match self {
@@ -79,40 +69,36 @@ impl Circle {
     }
 }
 
-/// Points on the circle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     circle: Circle,
     vnodes: u32,
-    /// The points by position, and behind them the first one again, at the end of the circle.
+    /// Sorted points, then a sentinel at `u64::MAX` owned by the first point's node.
     row: Vec<(u64, NodeId)>,
-    /// For each stretch of the circle, the first point that does not lie before it.
+    /// For each bucket of positions, the first entry at or after its start.
     index: Vec<u32>,
     shift: u32,
-    /// The index has two to so many stretches at least.
     bits: u32,
     nodes: Vec<NodeId>,
 }
 
 impl Ring {
-    /// How many nodes have come and not gone.
     #[must_use]
     pub fn count(&self) -> usize {
         self.nodes.len()
     }
 
-    /// True if the points of so many usual nodes are laid in less than a frame.
+    /// Whether a ring of `count` default-weight nodes can be built within one UI frame.
     pub(super) fn is_small_with(&self, count: usize) -> bool {
         count as u64 * u64::from(self.vnodes) <= 10_000
     }
 
-    /// An empty ring with so many points for a node of weight 100, on a wide circle.
+    /// An empty XXH3 ring with `vnodes` points per node of weight 100.
     #[must_use]
     pub fn new(vnodes: u32) -> Self {
         Self::on(Circle::Wide(Family::Xxh3), vnodes)
     }
 
-    /// An empty ring on a circle.
     #[must_use]
     pub fn on(circle: Circle, vnodes: u32) -> Self {
         let mut ring = Self {
@@ -128,8 +114,7 @@ impl Ring {
         ring
     }
 
-    /// The same ring with an index of two to so many stretches at least: where points are few and
-    /// lookups very many, nearly all begin at the very point.
+    /// Uses at least `2^bits` index buckets, which speeds up lookups on rings with few points.
     #[must_use]
     pub fn indexed(mut self, bits: u32) -> Self {
         self.bits = bits;
@@ -138,7 +123,6 @@ impl Ring {
         self
     }
 
-    /// A ring of points that somebody else has laid.
     #[must_use]
     pub fn of(circle: Circle, mut points: Vec<(u64, NodeId)>) -> Self {
         points.sort_unstable();
@@ -151,7 +135,6 @@ impl Ring {
         ring
     }
 
-    /// How keys come to lie on it.
     #[must_use]
     pub fn circle(&self) -> Circle {
         self.circle
@@ -163,13 +146,12 @@ impl Ring {
         &self.row[..self.len()]
     }
 
-    /// How many points it has.
     #[must_use]
     fn len(&self) -> usize {
         self.row.len().saturating_sub(1)
     }
 
-    /// The first point that does not lie before a position; the number of points if there is none.
+    /// Index of the first point at or after `position`, or of the sentinel.
     #[must_use]
     #[inline(always)]
     pub(super) fn first(&self, position: u64) -> usize {
@@ -181,7 +163,7 @@ impl Ring {
         at
     }
 
-    /// The node of the point that lies at a very position.
+    /// The node with a point exactly at `position`.
     #[must_use]
     pub fn exactly(&self, position: u64) -> Option<NodeId> {
         let at = self.first(position);
@@ -189,11 +171,10 @@ impl Ring {
         (*point == position).then_some(*node)
     }
 
-    /// The node that owns a position on the circle.
     #[must_use]
     #[inline(always)]
     pub fn at(&self, position: u64) -> Option<NodeId> {
-        // The last entry of the row is the first point again, so the end needs no case of its own.
+        // The sentinel handles wraparound.
         let node = self.row.as_slice()[self.first(position)].1;
         (node != NodeId::WORLD).then_some(node)
     }
@@ -204,11 +185,10 @@ impl Ring {
     pub fn distance(&self, position: u64) -> u64 {
         let at = self.first(position);
         let row = self.row.as_slice();
-        // Behind the last point comes the first one.
         row[if at + 1 == row.len() { 0 } else { at }].0.wrapping_sub(position)
     }
 
-    /// The nodes from a position on, clockwise, each once, until there are so many.
+    /// Up to `count` distinct nodes clockwise from `position`.
     #[must_use]
     pub fn from(&self, position: u64, count: usize) -> Owners {
         let mut owners = Owners::NONE;
@@ -224,7 +204,7 @@ impl Ring {
         owners
     }
 
-    /// Lets nodes in that come first, all at once: one by one, each would move the points of those before it.
+    /// Adds nodes. On an empty ring this sorts once instead of merging per node.
     pub fn join_all(&mut self, places: &[Place<'_>]) {
         let is_known = |at: usize| places[..at].iter().any(|other| other.node == places[at].node);
         if !self.nodes.is_empty() || (0..places.len()).any(is_known) {
@@ -241,10 +221,10 @@ impl Ring {
         self.build();
     }
 
-    /// Lays the closing point and the index anew, for a row of points without the closing one.
+    /// Rebuilds the index and appends the sentinel, which must be absent.
     fn build(&mut self) {
         let len = self.row.len();
-        // Between two and four stretches a point: most lookups begin at the very point.
+        // Two to four buckets per point, so most lookups need no scan.
         let bits = (usize::BITS - len.leading_zeros() + 1).clamp(self.bits, 24);
         self.shift = 64 - bits;
         self.index = Vec::with_capacity(1 << bits);
@@ -259,7 +239,7 @@ impl Ring {
         self.row.push((u64::MAX, closing));
     }
 
-    /// Merges sorted points of one node in, from behind, moving whole stretches at once.
+    /// Merges one node's sorted points in place, back to front.
     fn merge(&mut self, points: &[(u64, NodeId)]) {
         let old = self.len();
         if points.is_empty() {
@@ -294,7 +274,7 @@ impl Ring {
             self.row[from + number] = *point;
             end = from;
         }
-        // Stretches behind a new point begin later by the number of new points before them.
+        // Shift each bucket by the number of new points before it.
         for (number, point) in points.iter().enumerate() {
             let from = (point.0 >> self.shift) as usize + 1;
             let next = points.get(number + 1);
@@ -308,13 +288,12 @@ impl Ring {
     }
 }
 
-/// How many points a node has.
 #[must_use]
 pub fn points_of(vnodes: u32, weight: u32) -> u32 {
     ((u64::from(vnodes) * u64::from(weight) + 50) / 100).clamp(1, 100_000) as u32
 }
 
-/// What share of the circle each of these nodes has, in millionths, in one walk.
+/// Each node's share of the ring, in millionths.
 #[must_use]
 pub fn shares(points: &[(u64, NodeId)], nodes: &[NodeId]) -> Vec<u32> {
     let mut places: BTreeMap<NodeId, u128> = BTreeMap::new();

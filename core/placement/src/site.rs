@@ -1,25 +1,17 @@
-//! Where nodes stand: in which region, in which rack. Copies go to as many places as there are.
-//!
-//! ```text
-//! walk from the key: n1 (eu, r1)  n2 (eu, r1)  n5 (us, r3)  n3 (eu, r2) …
-//! three copies:      n1           ·            n5           n3          a rack or a region can burn
-//! ```
+//! Region- and rack-aware replica placement.
 
 use super::{Owners, Placed, Spot};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Where one node stands; places are numbered, and nought is nowhere in particular.
+/// A node's location; 0 means unspecified.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Site {
-    /// The region.
     pub region: u16,
-    /// The rack.
     pub rack: u16,
 }
 
-/// Chooses the owners of a key so that they stand in as many regions, and then racks, as can be, in
-/// the order of the strategy's own walk over all the nodes that may hold copies.
+/// Picks replicas from the key's preference list, maximizing distinct regions, then racks.
 #[must_use]
 pub fn spread(
     placed: &Placed,
@@ -52,7 +44,7 @@ pub fn spread(
     owners
 }
 
-/// What a further copy asks of its place; the strictest first.
+/// Constraint on the next replica, strictest first.
 #[derive(Clone, Copy)]
 enum Rule {
     NewRegion,

@@ -1,16 +1,8 @@
-//! Rendezvous on a skeleton: nodes are leaves of a tree, and a key draws scores from the root down.
+//! Skeleton-based (hierarchical) rendezvous hashing, with O(log N) lookups.
 //!
-//! ```text
-//!            ○ 7 nodes
-//!        ╱       ╲            at each branch the children draw, weighted by the nodes below them
-//!     ○ 4         ○ 3
-//!    ╱ ╲         ╱ ╲
-//!  n1…n2 n3…n4  n5…n6 n7
-//! ```
-//!
-//! A lookup draws a few scores a level instead of one a node. A new node is hung behind the others:
-//! its branch grows heavier, so keys go to that branch and, inside it, mostly to the new node. A node
-//! that leaves from the middle hands its place to the last one.
+//! Nodes are the leaves of a virtual tree. At each level the children compete, weighted by their
+//! subtrees. A new node is appended, and most keys drawn to its branch reach it. The last node
+//! takes the position of one that leaves.
 
 use super::rendezvous::score;
 use super::{Owners, Place, Placement, Spot};
@@ -18,17 +10,15 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::{Family, mix};
 
-/// Nodes on a tree whose branches have so many children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skeleton {
     fan: usize,
     nodes: Vec<(NodeId, u64, u32)>,
-    /// The sum of all weights before each node, and of all behind the last one.
+    /// Prefix sums of node weights, ending with the total.
     sums: Vec<u64>,
 }
 
 impl Skeleton {
-    /// An empty tree.
     #[must_use]
     pub fn new(fan: u32) -> Self {
         Self { fan: fan.clamp(2, 64) as usize, nodes: Vec::new(), sums: alloc::vec![0] }
@@ -43,7 +33,6 @@ impl Skeleton {
         }
     }
 
-    /// The node at which a key's way down ends.
     fn descend(&self, key: u64) -> Option<NodeId> {
         let (nodes, sums) = (self.nodes.as_slice(), self.sums.as_slice());
         let len = nodes.len();
@@ -57,7 +46,7 @@ impl Skeleton {
         let mut first = 0;
         while width > 1 {
             width /= self.fan;
-            // The draw, the weight and the place of the best child so far.
+            // Hash, weight and first leaf of the best child so far.
             let mut best: Option<(u64, u32, usize)> = None;
             for child in 0..self.fan {
                 let from = first + child * width;
@@ -66,13 +55,13 @@ impl Skeleton {
                 }
                 let to = (from + width).min(len);
                 let weight = (sums[to] - sums[from]).min(u64::from(u32::MAX)) as u32;
-                // A branch is known by its place, a node by its name.
+                // Branches are seeded by position, leaves by node name.
                 let seed = match width {
                     1 => nodes[from].1,
                     _ => mix((from as u64) << 32 | width as u64),
                 };
                 let drawn = mix(key ^ seed);
-                // No logarithm is needed where the higher draw has no less weight.
+                // Skip the logarithm when one child dominates in both hash and weight.
                 let wins = best.is_none_or(|(highest, heaviest, _)| {
                     if drawn > highest && weight >= heaviest {
                         true

@@ -1,30 +1,24 @@
-//! Fixed slots: a key's slot never changes, only the map from slots to nodes does.
+//! Fixed hash slots (logical shards): a key's slot never changes, only the slot's owner.
 //!
-//! ```text
-//! key ─hash─▶ slot 7,186 of 16,384 ─map─▶ n2          routing is two steps; only the second moves
-//! ```
-//!
-//! Redis Cluster has 16,384 slots by CRC16, and a `{tag}` inside a key decides alone, so that keys
-//! can be kept together. Others keep 100 to 10,000 logical shards on a few servers in the same way.
-//! A router remembers two bytes a slot; slots move one at a time.
+//! Redis Cluster uses 16,384 slots and CRC16, with `{tag}` to co-locate keys. Routers store two
+//! bytes per slot.
 
 use super::table::Table;
 use super::{Owners, Place, Placement, Spot};
 use shardlab_base::NodeId;
 use shardlab_base::hash::crc16;
 
-/// How a key comes to its slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Slotting {
     /// CRC16 of the key, or of its `{tag}`.
     Redis = 0,
-    /// The position, in even stretches.
+    /// Equal ranges of the hash space.
     Even = 1,
 }
 
-/// The part of a key that decides where it goes in Redis Cluster: what stands between the first
-/// `{` and the first `}` behind it, unless that is empty.
+/// Redis Cluster's hash tag: the bytes between the first `{` and the next `}` if non-empty, else
+/// the whole key.
 #[must_use]
 pub fn tag(key: &[u8]) -> &[u8] {
     let Some(open) = key.iter().position(|byte| *byte == b'{') else { return key };
@@ -40,7 +34,6 @@ pub fn redis_slot(key: &[u8]) -> u16 {
     crc16(tag(key)) % 16_384
 }
 
-/// Slots on nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slots {
     slotting: Slotting,
@@ -48,13 +41,11 @@ pub struct Slots {
 }
 
 impl Slots {
-    /// So many slots, on no node yet.
     #[must_use]
     pub fn new(count: u32, slotting: Slotting) -> Self {
         Self { slotting, table: Table::new(count) }
     }
 
-    /// The slot of a key.
     #[must_use]
     pub fn slot(&self, spot: Spot<'_>) -> usize {
         let count = self.table.pieces().len();
@@ -64,13 +55,11 @@ impl Slots {
         }
     }
 
-    /// The node of each slot.
     #[must_use]
     pub fn pieces(&self) -> &[NodeId] {
         self.table.pieces()
     }
 
-    /// Lays a slot on a node.
     pub fn give(&mut self, slot: usize, node: NodeId) {
         self.table.give(slot, node);
     }

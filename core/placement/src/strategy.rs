@@ -1,4 +1,4 @@
-//! The strategies by name, each with what it needs to be told.
+//! Configuration and cost estimates of placement strategies.
 
 use super::layered::Level;
 use super::ring::Circle;
@@ -7,66 +7,48 @@ use alloc::rc::Rc;
 use shardlab_base::hash::Family;
 use shardlab_base::hash::tagged;
 
-/// How keys are placed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Strategy {
     /// Hash modulo the number of nodes.
     Modulo,
-    /// A hash ring with so many points for a node of weight 100.
+    /// Consistent hashing with `vnodes` points per node of weight 100.
     Ring {
-        /// The points.
         vnodes: u32,
-        /// How keys and points come to lie on it.
         circle: Circle,
     },
-    /// A ring whose points are laid by hand.
     Laid {
-        /// Nodes by name, each with a place of 2^64.
+        /// Node names and ring positions.
         points: Rc<[(Rc<str>, u64)]>,
     },
-    /// The node with the highest score.
     Rendezvous,
-    /// The highest score at each branch of a tree.
+    /// Hierarchical rendezvous hashing.
     Skeleton {
-        /// Children a branch.
         fan: u32,
     },
-    /// Jump hash.
     Jump,
-    /// A table filled by turns.
     Maglev {
-        /// Its slots.
         size: u32,
     },
-    /// A ring of single points that a key probes several times.
     MultiProbe {
-        /// How many times.
         probes: u32,
     },
-    /// A ring on which full nodes send keys on.
+    /// Consistent hashing with bounded loads.
     Bounded {
-        /// Points a node.
         vnodes: u32,
-        /// By how many hundredths a node may be above the mean.
+        /// How far a node may exceed the mean load.
         over: u32,
     },
-    /// Working buckets among a fixed set.
     Anchor {
-        /// The set.
         capacity: u32,
     },
-    /// Fixed slots and a map.
     Slots {
-        /// How many.
         count: u32,
-        /// How a key comes to its slot.
         slotting: Slotting,
     },
-    /// Ranges of keys in order.
     Range {
-        /// Where they are cut at the start.
+        /// Initial split points.
         splits: Rc<[Rc<str>]>,
-        /// Or how many a node, cut by the keys that there are.
+        /// Without `splits`, the keys are divided into this many ranges per node.
         each: u32,
         /// A range with more keys than this is split.
         most: Option<u32>,
@@ -76,7 +58,7 @@ pub enum Strategy {
         /// Values, each with the name of its node.
         values: Rc<[(Rc<str>, Rc<str>)]>,
     },
-    /// Partitions of partitions.
+    /// Composite partitioning.
     Layered {
         /// The levels, the outermost first.
         levels: Rc<[Level]>,
@@ -103,26 +85,22 @@ tagged!(Strategy {
     14 Directory,
 });
 
-/// About how much work placing is: a look at a node, a point or a slot is one. It is told before
-/// anything is placed, so that too much of it can be refused.
+/// Estimated work in visits to a node, point or slot, used to reject oversized placements up front.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Work {
-    /// To let all nodes in.
+    /// Joining all initial nodes.
     pub start: u64,
-    /// To let one in or go.
+    /// One join or leave.
     pub change: u64,
-    /// To look one key up.
     pub lookup: u64,
 }
 
 impl Work {
-    /// To place so many keys for the first time.
     #[must_use]
     pub fn first(&self, keys: u64) -> u64 {
         self.start.saturating_add(keys.saturating_mul(self.lookup))
     }
 
-    /// To place so many keys again after a change.
     #[must_use]
     pub fn again(&self, keys: u64) -> u64 {
         self.change.saturating_add(keys.saturating_mul(self.lookup))
@@ -143,18 +121,17 @@ impl Strategy {
         )
     }
 
-    /// About how much work it is to place keys on so many nodes.
     #[must_use]
     pub fn work(&self, nodes: u64) -> Work {
         let one_by_one = |change: u64, lookup| Work { start: nodes * change / 2, change, lookup };
         match self {
-            // A slot is looked at about as often as the logarithm of their number, here and there.
+            // Populating takes about log(size) random probes per slot.
             Self::Maglev { size } => {
                 let fill = 40 * u64::from(*size) + nodes;
                 Work { start: fill, change: fill, lookup: 16 }
             }
             Self::Ring { vnodes, .. } => one_by_one(nodes * u64::from(*vnodes) + 64, 16),
-            // The less room there is, the more full nodes a key passes by.
+            // Less slack means more full nodes to skip.
             Self::Bounded { vnodes, over } => {
                 let passed = 1_000 / u64::from(*over).pow(2).max(1);
                 one_by_one(nodes * u64::from(*vnodes) + 64, 16 + passed)
@@ -172,13 +149,13 @@ impl Strategy {
         }
     }
 
-    /// A ring on a wide circle.
+    /// A 64-bit XXH3 ring.
     #[must_use]
     pub fn ring(vnodes: u32) -> Self {
         Self::Ring { vnodes, circle: Circle::Wide(Family::Xxh3) }
     }
 
-    /// Its word in the language.
+    /// The strategy's name in scenarios.
     #[must_use]
     pub fn word(&self) -> &'static str {
         match self {
@@ -201,7 +178,6 @@ impl Strategy {
         }
     }
 
-    /// True if keys in order lie together, so that a range of them is on few nodes.
     #[must_use]
     pub fn keeps_order(&self) -> bool {
         matches!(self, Self::Range { .. })

@@ -1,10 +1,9 @@
-//! A table of pieces and the nodes that they lie on, which changes as little as it can.
+//! Maps fixed partitions to weighted nodes with minimal movement.
 
 use super::Owners;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Which node each piece lies on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Table {
     pieces: Vec<NodeId>,
@@ -12,25 +11,23 @@ pub struct Table {
 }
 
 impl Table {
-    /// So many pieces that lie nowhere yet.
     #[must_use]
     pub fn new(pieces: u32) -> Self {
         Self { pieces: alloc::vec![NodeId::WORLD; pieces.max(1) as usize], nodes: Vec::new() }
     }
 
-    /// The node of each piece.
+    /// The owner of each partition.
     #[must_use]
     pub fn pieces(&self) -> &[NodeId] {
         &self.pieces
     }
 
-    /// The node of a piece.
     #[must_use]
     pub fn node(&self, piece: usize) -> Option<NodeId> {
         self.pieces.get(piece).copied().filter(|node| *node != NodeId::WORLD)
     }
 
-    /// The node of a piece, and the ones behind it in the row of nodes as its copies.
+    /// The partition's owner, followed by the next nodes in join order as replicas.
     #[must_use]
     pub fn owners(&self, piece: usize, count: usize) -> Owners {
         let mut owners = Owners::NONE;
@@ -47,27 +44,24 @@ impl Table {
         owners
     }
 
-    /// What share of all pieces a node has, in millionths.
+    /// The node's share of partitions, in millionths.
     #[must_use]
     pub fn share(&self, node: NodeId) -> u32 {
         let own = self.pieces.iter().filter(|owner| **owner == node).count() as u64;
         (own * 1_000_000 / self.pieces.len() as u64) as u32
     }
 
-    /// How many bytes it takes: two for each piece, and the nodes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         2 * self.pieces.len() as u64 + 8 * self.nodes.len() as u64
     }
 
-    /// Lays a piece on a node.
     pub fn give(&mut self, piece: usize, node: NodeId) {
         if let Some(place) = self.pieces.get_mut(piece) {
             *place = node;
         }
     }
 
-    /// Lets a node in with a weight, and gives it its part.
     pub fn join(&mut self, node: NodeId, weight: u32) {
         match self.nodes.iter_mut().find(|(other, _)| *other == node) {
             Some(known) => known.1 = weight.max(1),
@@ -76,13 +70,12 @@ impl Table {
         self.settle();
     }
 
-    /// Lets a node go, and gives its part to the others.
     pub fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|(other, _)| *other != node);
         self.settle();
     }
 
-    /// Gives every node as many pieces as its weight asks for, moving only what must move.
+    /// Brings each node to its weighted quota, moving only surplus partitions.
     fn settle(&mut self) {
         let len = self.pieces.len() as u64;
         let all: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
@@ -90,7 +83,7 @@ impl Table {
             self.pieces.fill(NodeId::WORLD);
             return;
         }
-        // Whole parts first; what is left over goes to the largest rests, in the order of the row.
+        // Largest remainder method; ties go to the earlier node.
         let part = |weight: u32| len * u64::from(weight) / all;
         let mut room: Vec<u64> = self.nodes.iter().map(|(_, weight)| part(*weight)).collect();
         let mut order: Vec<usize> = (0..room.len()).collect();
@@ -100,7 +93,7 @@ impl Table {
         for at in order.into_iter().take(over as usize) {
             room[at] += 1;
         }
-        // Where each node stands in the row: a table of many pieces asks for every one of them.
+        // Sorted for binary search, since every partition needs a lookup.
         let mut rows: Vec<(NodeId, usize)> =
             self.nodes.iter().enumerate().map(|(at, (node, _))| (*node, at)).collect();
         rows.sort();

@@ -1,4 +1,4 @@
-//! The way from a key to its place, for one who wants to follow it.
+//! Explains a key lookup step by step, for display.
 
 use super::ring::Circle;
 use super::slots::tag;
@@ -8,7 +8,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// The circle on which keys lie, if the strategy has one.
 #[must_use]
 pub fn circle(placed: &Placed) -> Option<Circle> {
     match placed {
@@ -19,7 +18,7 @@ pub fn circle(placed: &Placed) -> Option<Circle> {
     }
 }
 
-/// The place on the circle, the piece or the range that a key goes to.
+/// The key's ring position, or its slot, range or partition index.
 #[must_use]
 pub fn place(placed: &Placed, spot: Spot<'_>) -> u64 {
     match placed {
@@ -31,7 +30,6 @@ pub fn place(placed: &Placed, spot: Spot<'_>) -> u64 {
     }
 }
 
-/// The way from a place on the circle to the next of these points.
 #[must_use]
 pub fn on_circle(position: u64, points: &[(u64, NodeId)]) -> Vec<(&'static str, String)> {
     let hash = ("hash", format!("{position:016x}"));
@@ -43,13 +41,12 @@ pub fn on_circle(position: u64, points: &[(u64, NodeId)]) -> Vec<(&'static str, 
     steps
 }
 
-/// A place on the circle, as a part of it.
 fn percent(position: u64) -> String {
     let thousandths = (u128::from(position) * 100_000) >> 64;
     format!("{}.{:03} %", thousandths / 1_000, thousandths % 1_000)
 }
 
-/// The way from a key to its place.
+/// The lookup as (label, value) pairs.
 #[must_use]
 pub fn steps(placed: &Placed, spot: Spot<'_>) -> Vec<(&'static str, String)> {
     let mut steps = Vec::new();

@@ -1,31 +1,26 @@
-//! A coordinator's wait for answers: whether there are enough, what they say together, who is behind.
+//! Coordinator-side tracking of replica responses.
 
 use super::version::Siblings;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// How an operation stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Standing {
-    /// There may yet be enough answers.
     Open = 0,
-    /// There are enough.
     Enough = 1,
-    /// There cannot be enough any more.
+    /// Too many replicas have failed.
     Hopeless = 2,
 }
 
-/// The answers to one operation. It stays of use when there are enough: late answers show who is behind.
+/// Collects the responses to one request. Responses after the quorum still count for read repair.
 #[derive(Clone, Debug)]
 pub struct Gather<V> {
     needed: usize,
-    /// Who was asked, and what each has said.
     asked: BTreeMap<NodeId, Word<V>>,
 }
 
-/// What a node has said.
 #[derive(Clone, Debug)]
 enum Word<V> {
     Nothing,
@@ -34,20 +29,19 @@ enum Word<V> {
 }
 
 impl<V: Clone> Gather<V> {
-    /// Nobody has answered yet. Only answers of these nodes count, each once, and so many are needed.
+    /// Waits for `required` of `replicas`.
     #[must_use]
     pub fn new(asked: impl IntoIterator<Item = NodeId>, needed: usize) -> Self {
         let asked = asked.into_iter().map(|node| (node, Word::Nothing)).collect();
         Self { needed, asked }
     }
 
-    /// A node answers that it holds this. A second answer of the same node changes nothing, and one of a node
-    /// that was not asked counts for nothing.
+    /// Ignores duplicates and responses from nodes that were not contacted.
     pub fn answer(&mut self, node: NodeId, holds: Siblings<V>) -> Standing {
         self.say(node, Word::Holds(holds))
     }
 
-    /// A node refuses, or is known not to answer.
+    /// Records that a node rejected the request or is known to be down.
     pub fn refuse(&mut self, node: NodeId) -> Standing {
         self.say(node, Word::Refuses)
     }
@@ -59,7 +53,6 @@ impl<V: Clone> Gather<V> {
         self.standing()
     }
 
-    /// How it stands.
     #[must_use]
     pub fn standing(&self) -> Standing {
         let held = self.held().count();
@@ -73,14 +66,14 @@ impl<V: Clone> Gather<V> {
         }
     }
 
-    /// Who has not answered.
+    /// Replicas that have not responded.
     #[must_use]
     pub fn silent(&self) -> Vec<NodeId> {
         let silent = self.asked.iter().filter(|(_, word)| matches!(word, Word::Nothing));
         silent.map(|(node, _)| *node).collect()
     }
 
-    /// What all answers say together.
+    /// The merge of all responses.
     #[must_use]
     pub fn merged(&self) -> Siblings<V> {
         let mut all = Siblings::default();
@@ -90,7 +83,7 @@ impl<V: Clone> Gather<V> {
         all
     }
 
-    /// Who has answered and lacks something that another one has, to be repaired with [`Gather::merged`].
+    /// Responders that need read repair with `merged()`.
     #[must_use]
     pub fn behind(&self) -> Vec<NodeId> {
         let all = self.merged();
@@ -98,7 +91,7 @@ impl<V: Clone> Gather<V> {
         self.held().filter(|(_, holds)| lacks(holds)).map(|(node, _)| node).collect()
     }
 
-    /// Who has answered, with what each holds.
+    /// The successful responses.
     pub fn held(&self) -> impl Iterator<Item = (NodeId, &Siblings<V>)> {
         self.asked.iter().filter_map(|(node, word)| match word {
             Word::Holds(holds) => Some((*node, holds)),

@@ -1,46 +1,42 @@
-//! What is kept for a node that is away, to be handed over when it is back.
+//! Hinted handoff: buffers writes for a replica that is down.
 //!
-//! A hint is a promise with an end: there is room for so many, and one that is too old is given up. What is
-//! given up is counted, as only anti-entropy will bring it home then.
+//! Hints are bounded by capacity and TTL. Dropped hints are counted, because only anti-entropy can
+//! repair those writes.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 
-/// Something kept for another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hint<T> {
-    /// For whom.
     pub home: NodeId,
-    /// Since when, by a clock of the keeper's that a restart does not set back.
+    /// Start of the TTL, on a local clock that is monotonic across restarts.
     pub since: Time,
-    /// What.
     pub what: T,
-    /// Its number with this keeper.
+    /// Unique within the store.
     pub number: u64,
 }
 
-/// What one node keeps for others, the oldest first.
+/// One node's hints, oldest first.
 #[derive(Clone, Debug)]
 pub struct Hints<T> {
     limit: usize,
     lasts: Span,
     kept: VecDeque<Hint<T>>,
     next: u64,
-    /// How many found no room.
+    /// Hints rejected because the store was full.
     pub refused: u64,
-    /// How many were given up for their age.
+    /// Hints dropped after their TTL.
     pub expired: u64,
 }
 
 impl<T> Hints<T> {
-    /// None yet. There is room for so many, and each lasts so long.
     #[must_use]
     pub fn new(limit: usize, lasts: Span) -> Self {
         Self { limit, lasts, kept: VecDeque::new(), next: 0, refused: 0, expired: 0 }
     }
 
-    /// What a disk kept through a restart, with numbers and ages; new numbers come behind all of them.
+    /// Restores persisted hints with their IDs and ages. New IDs continue after the highest.
     #[must_use]
     pub fn restored(limit: usize, lasts: Span, kept: impl IntoIterator<Item = Hint<T>>) -> Self {
         let mut kept: Vec<Hint<T>> = kept.into_iter().collect();
@@ -49,13 +45,14 @@ impl<T> Hints<T> {
         Self { kept: kept.into(), next, ..Self::new(limit, lasts) }
     }
 
-    /// All that is kept, the oldest first.
+    /// Oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Hint<T>> {
         self.kept.iter()
     }
 
-    /// Keeps something for a node, and gives its number; nothing if there is no room. A caller that is refused must
-    /// not count this as a copy. The age counts from a time that may be ahead: what counts as a copy has no end.
+    /// Returns the hint's ID, or `None` if the store is full; a rejected hint must not count
+    /// towards a quorum. `since` may lie in the future, so that a hint that does count never
+    /// expires.
     pub fn keep(&mut self, home: NodeId, what: T, (since, now): (Time, Time)) -> Option<u64> {
         self.expire(now);
         if self.kept.len() >= self.limit {
@@ -68,13 +65,13 @@ impl<T> Hints<T> {
         Some(number)
     }
 
-    /// The oldest hints for a node, at most so many. They stay until they are [`Hints::done`].
+    /// The oldest hints for `target`. They remain stored until `acknowledge`.
     pub fn due(&mut self, home: NodeId, most: usize, now: Time) -> impl Iterator<Item = &Hint<T>> {
         self.expire(now);
         self.kept.iter().filter(move |hint| hint.home == home).take(most)
     }
 
-    /// Puts something else in place of a hint, which keeps its number and age.
+    /// Replaces a hint's payload, preserving its ID and age.
     pub fn replace(&mut self, number: u64, what: T) {
         let at = self.kept.binary_search_by(|hint| hint.number.cmp(&number));
         if let Some(hint) = at.ok().and_then(|at| self.kept.get_mut(at)) {
@@ -82,19 +79,17 @@ impl<T> Hints<T> {
         }
     }
 
-    /// The node has what was kept for it; true if it was still kept.
+    /// Removes a delivered hint. Returns whether it was still stored.
     pub fn done(&mut self, number: u64) -> bool {
         let at = self.kept.binary_search_by(|hint| hint.number.cmp(&number));
         at.is_ok_and(|at| self.kept.remove(at).is_some())
     }
 
-    /// How many are kept.
     #[must_use]
     pub fn len(&self) -> usize {
         self.kept.len()
     }
 
-    /// True if none are kept.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.kept.is_empty()

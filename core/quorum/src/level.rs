@@ -1,27 +1,22 @@
-//! How many answers are enough, in Cassandra's words.
+//! Cassandra's consistency levels.
 
-/// How many copies must answer before an operation has succeeded.
+/// The number of replicas that must respond for an operation to succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Level {
-    /// For a write: anybody, even if it only keeps a hint.
+    /// Writes only: any node, even one that just stores a hint.
     Any = 0,
-    /// One copy.
     One = 1,
-    /// Two copies.
     Two = 2,
-    /// Three copies.
     Three = 3,
-    /// More than half of all copies.
+    /// A majority of all replicas.
     Quorum = 4,
-    /// More than half of the copies in the coordinator's own region.
+    /// A majority of the replicas in the coordinator's region.
     LocalQuorum = 5,
-    /// Every copy.
     All = 6,
 }
 
 impl Level {
-    /// Every level, with its word.
     pub const WORDS: [(&'static str, Self); 7] = [
         ("ANY", Self::Any),
         ("ONE", Self::One),
@@ -32,20 +27,18 @@ impl Level {
         ("ALL", Self::All),
     ];
 
-    /// Its word.
     #[must_use]
     pub fn word(self) -> &'static str {
         Self::WORDS[self as usize].0
     }
 
-    /// The level of that word.
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
         Self::WORDS.iter().find(|(known, _)| *known == word).map(|(_, level)| *level)
     }
 
-    /// How many of a key's copies must answer, of which so many are in the coordinator's region. It may be
-    /// more than there are: then nothing succeeds.
+    /// `local` counts the replicas in the coordinator's region. The result may exceed `replicas`,
+    /// in which case every operation fails.
     #[must_use]
     pub fn needs(self, copies: usize, local: usize) -> usize {
         match self {
@@ -58,15 +51,15 @@ impl Level {
         }
     }
 
-    /// True if only copies of the coordinator's own region count.
+    /// Whether only replicas in the coordinator's region count.
     #[must_use]
     pub fn is_local(self) -> bool {
         self == Self::LocalQuorum
     }
 }
 
-/// True if every read of `read` copies meets every write of `write` copies, of so many in all. It says nothing
-/// about hints: a copy that somebody keeps for another node is no copy that a reader asks.
+/// Whether R + W > N, so that read and write quorums intersect. Does not apply to sloppy quorums:
+/// reads do not see hints.
 #[must_use]
 pub fn overlaps(read: usize, write: usize, copies: usize) -> bool {
     read.saturating_add(write) > copies

@@ -1,30 +1,19 @@
-//! The parts of a quorum store after Dynamo: no leader; each key has N homes, a write waits for W of them,
-//! a read for R.
+//! Building blocks for leaderless replication after Dynamo (DeCandia et al., 2007).
 //!
-//! The problem: a store that takes writes while nodes are away cannot order them first. Copies differ for a
-//! time, and somebody must find out which value is newer, which are concurrent, and who lacks what.
+//! Each key has N replicas; a write waits for W and a read for R. If R + W > N, every read contacts
+//! a replica that acknowledged the write. Writes are not ordered up front, so replicas diverge and
+//! must be reconciled.
 //!
-//! ```text
-//!      put k          get k            N = 3, W = 2, R = 2
-//!        │              │
-//!     ┌──┴──┐        ┌──┴──┐           R + W > N: every read asks at least one node
-//!    n1 ✓  n2 ✓  n3 ✗     n2 ✓  n3 ✓   that took the write
-//! ```
+//! - `version`: causality and siblings, with dotted version vectors.
+//! - `level`: consistency levels.
+//! - `tracker`: quorum responses and read repair.
+//! - `merkle`: anti-entropy.
+//! - `preference`: replica placement and sloppy quorums.
+//! - `hint`: hinted handoff.
 //!
-//! | part | answers |
-//! | --- | --- |
-//! | [`version`] | which of two values saw the other, and which are siblings |
-//! | [`level`] | how many answers are enough |
-//! | [`gather`] | whether there are enough yet, what they say together, and who is behind |
-//! | [`merkle`] | where two copies differ, without sending them |
-//! | [`preference`] | who the homes of a key are, and who stands in |
-//! | [`hint`] | what is kept for a node that is away |
+//! Messaging, tombstones and their grace period belong to the lab.
 //!
-//! The machines that send all this to each other, and tombstones with their grace period, are a tenant's.
-//!
-//! DeCandia et al.: *Dynamo* (SOSP 2007). Preguiça et al.: *Dotted Version Vectors* (2010).
-//!
-//! **Invariant:** no messages, no clock, no chance. The caller tells a part the time.
+//! Invariant: no I/O, clock or RNG. Callers pass in the time.
 #![no_std]
 
 extern crate alloc;

@@ -1,13 +1,12 @@
-//! Where two copies differ, without sending them: a tree of hashes over stretches of the 2^64 places.
+//! Merkle trees over the 64-bit token space, for anti-entropy.
 //!
-//! A leaf is the sum of the hashes of what lies in its stretch, so that it is kept up to date entry by entry in
-//! any order; a node is a hash of its two children. Two trees are compared from the top: what is equal is not
-//! looked into, so d different stretches cost at most 2·d·depth comparisons and one.
+//! A leaf is the sum of the entry hashes in its range, so it can be updated incrementally in any
+//! order. An inner node hashes its children. Comparison skips equal subtrees: d differing leaves
+//! cost at most 2·d·depth + 1 comparisons.
 
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-/// A tree has at most two to so many leaves.
 pub const DEPTH_MAX: u32 = 16;
 
 /// A tree of hashes. The root is at 1, the children of `i` at `2i` and `2i + 1`.
@@ -17,17 +16,16 @@ pub struct Tree {
     nodes: Vec<u64>,
 }
 
-/// Where two trees differ.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// The stretches, as numbers of leaves.
+    /// Indexes of the differing leaves.
     pub leaves: Vec<u32>,
-    /// How many hashes were compared.
+    /// Number of hashes compared.
     pub compared: u32,
 }
 
 impl Tree {
-    /// The tree of no entries with two to the power of `depth` leaves.
+    /// An empty tree with 2^`depth` leaves; `depth` is capped at `MAX_DEPTH`.
     #[must_use]
     pub fn new(depth: u32) -> Self {
         let depth = depth.min(DEPTH_MAX);
@@ -39,36 +37,35 @@ impl Tree {
         tree
     }
 
-    /// The leaf of a place.
+    /// Index of the leaf that covers `position`.
     #[must_use]
     pub fn leaf(&self, position: u64) -> u32 {
-        // A shift by all 64 bits, for a tree of one leaf, leaves nothing.
+        // At depth 0 the shift would overflow.
         position.checked_shr(64 - self.depth).unwrap_or(0) as u32
     }
 
-    /// An entry is there now; the digest says what it holds.
+    /// Adds an entry; `digest` is the hash of its contents.
     pub fn add(&mut self, position: u64, digest: u64) {
         self.change(position, |leaf| leaf.wrapping_add(weigh(position, digest)));
     }
 
-    /// An entry that was added is not there any more.
+    /// The entry must have been added with the same digest.
     pub fn remove(&mut self, position: u64, digest: u64) {
         self.change(position, |leaf| leaf.wrapping_sub(weigh(position, digest)));
     }
 
-    /// The hash of everything.
     #[must_use]
     pub fn root(&self) -> u64 {
         self.nodes[1]
     }
 
-    /// How many bytes it takes to send it.
+    /// Size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         8 * self.nodes.len() as u64
     }
 
-    /// Where another tree differs; nothing can be said of one of another depth.
+    /// Returns `None` if the depths differ.
     #[must_use]
     pub fn difference(&self, other: &Self) -> Option<Difference> {
         if self.depth != other.depth {

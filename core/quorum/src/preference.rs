@@ -1,34 +1,29 @@
-//! The homes of a key: the first nodes of a walk around the ring, spread over regions and racks.
+//! Preference lists: region- and rack-aware replica placement on a hash ring.
 //!
-//! The caller walks the ring from the key on; here it is decided which of the nodes met is a home. Each region
-//! gets its number of copies. Within a region a rack that has none comes first; when every rack has one, those
-//! that were passed over come in the order in which they were met. A node that is met and is no home may stand in
-//! for one that is away (a *sloppy* quorum): that is a hint, and no copy.
+//! Each region has its own replication factor. Within a region, nodes on unused racks come first,
+//! then skipped nodes in ring order. In a sloppy quorum, the remaining nodes store hints for
+//! replicas that are down.
 
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Where a node stands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Site {
-    /// Its region.
     pub region: u32,
-    /// Its rack in the region.
     pub rack: u32,
 }
 
-/// Who holds a key, and who may stand in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Preference {
-    /// The homes, in the order in which they are preferred.
+    /// In order of preference.
     pub homes: Vec<NodeId>,
-    /// All others, in the order of the walk.
+    /// All other nodes, in ring order.
     pub others: Vec<NodeId>,
 }
 
 impl Preference {
-    /// From a walk around the ring, on which each node may come several times. `copies` says how many homes a
-    /// region has, none where it is not named.
+    /// `walk` follows the ring from the key and may repeat nodes. Regions missing from
+    /// `replication_factors` get no replicas.
     #[must_use]
     pub fn of(
         walk: impl IntoIterator<Item = NodeId>,
@@ -66,8 +61,8 @@ impl Preference {
         Self { homes: pick(true), others: pick(false) }
     }
 
-    /// Whom to ask while some are away: the homes, each with who stands in for it if it is away; nobody stands
-    /// in for two.
+    /// Lists the replicas, pairing each one that is down with a distinct live fallback, if any is
+    /// left.
     #[must_use]
     pub fn sloppy(&self, is_up: impl Fn(NodeId) -> bool) -> Vec<(NodeId, Option<NodeId>)> {
         let mut spare = self.others.iter().copied().filter(|node| is_up(*node));
@@ -95,8 +90,8 @@ mod tests {
             let walk: Vec<NodeId> = (0..40).map(|_| NodeId(rng.below(nodes) as u32)).collect();
             let copies = [(0, rng.below(4) as usize), (1, rng.below(4) as usize)];
             let preference = Preference::of(walk.iter().copied(), site, &copies);
-            // The naive way: take the best that is left, again and again: an unused rack before a used one,
-            // and what the walk meets first before what it meets later.
+            // Model: repeatedly pick the best remaining node, preferring unused racks, then ring
+            // order.
             let mut expected = BTreeSet::new();
             for (region, wanted) in copies {
                 let mut used = BTreeSet::new();

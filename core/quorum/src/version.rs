@@ -1,62 +1,55 @@
-//! Which of two values saw the other: dotted version vectors.
+//! Dotted version vectors (Preguiça et al., 2010).
 //!
-//! Each write is a *dot*: who writes, and the number that it has there. A *context* says for each actor up to
-//! which number all of its dots are known. Who reads gets the values and the context; who writes hands that context
-//! back, and the new value replaces just those that its writer had seen. Values that did not see each other
-//! stay side by side as *siblings*.
+//! A *dot* (actor, counter) identifies a write. A read returns the values and a causal context; a
+//! write passes that context back and supersedes exactly the values it covers. Concurrent values
+//! remain as *siblings*. Plain per-node version vectors either lose concurrent writes through one
+//! coordinator or accumulate siblings; with dots, there are never more siblings than concurrent
+//! writes.
 //!
-//! With a plain version vector a write takes its coordinator's whole vector, so that two clients who write
-//! through one node without having seen each other either lose a write or multiply siblings without end. The
-//! dot tells the two writes apart, and there are never more siblings than concurrent writes.
+//! Our actors are clients, not nodes. A retry at another coordinator therefore keeps its dot, and
+//! added nodes or wiped disks do not matter. The cost is a context that grows with the number of
+//! writers; stores that count per node avoid that but create a sibling per retry.
 //!
-//! Who writes is the client, as in the first papers, and not the node that takes the write: a write that is
-//! tried again at another node is the same dot there, and one node more or an emptied disk changes nothing.
-//! The price is a context that grows with the clients that have ever written the key; stores with many clients
-//! number by node for that reason, and have a second sibling for each second try.
-//!
-//! What knows a dot knows all before it of the same actor: a write replaces what its actor has written before,
-//! be it seen or not, and be it that this comes later. So an actor must never give a number out twice; a client
-//! that has forgotten its numbers must be another actor from then on.
+//! Invariant: a dot supersedes all earlier dots of its actor, seen or not, in any arrival order. An
+//! actor must never reuse a counter, so a client that loses its counter must become a new actor.
 
 use alloc::vec::Vec;
 
-/// Who writes: a client from one start to the next.
+/// One incarnation of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Actor(pub u64);
 
-/// One write: whose it is, and its number there, from 1 on.
+/// Identifies a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Dot {
-    /// Who writes.
     pub actor: Actor,
-    /// Its number there.
+    /// Per-actor counter, starting at 1.
     pub count: u64,
 }
 
-/// What is known: of each actor all dots up to a number.
+/// A causal context: covers each actor's dots up to a counter.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Context(Vec<Dot>);
 
 impl Context {
-    /// Up to which number an actor's dots are known.
+    /// The actor's highest known counter, or 0.
     #[must_use]
     pub fn of(&self, actor: Actor) -> u64 {
         self.find(actor).map_or(0, |at| self.0[at].count)
     }
 
-    /// True if the dot is known.
     #[must_use]
     pub fn covers(&self, dot: Dot) -> bool {
         dot.count <= self.of(dot.actor)
     }
 
-    /// True if all that the other one knows is known.
+    /// Whether every dot covered by `other` is covered by `self`.
     #[must_use]
     pub fn includes(&self, other: &Self) -> bool {
         other.0.iter().all(|dot| self.covers(*dot))
     }
 
-    /// Learns all of an actor's dots up to this one.
+    /// Advances the actor's counter to cover `dot`.
     pub fn learn(&mut self, dot: Dot) {
         match self.find(dot.actor) {
             Ok(at) => self.0[at].count = self.0[at].count.max(dot.count),
@@ -64,7 +57,7 @@ impl Context {
         }
     }
 
-    /// Learns what another one knows.
+    /// Pointwise maximum.
     pub fn join(&mut self, other: &Self) {
         for dot in &other.0 {
             self.learn(*dot);
@@ -82,11 +75,11 @@ impl Context {
     }
 }
 
-/// What a copy of a key holds: values that did not see each other, and all that is known of the key.
+/// One replica's state for a key: concurrent values and their causal context.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Siblings<V> {
     context: Context,
-    /// By dot.
+    /// Sorted by dot.
     values: Vec<(Dot, V)>,
 }
 
@@ -97,7 +90,7 @@ impl<V> Default for Siblings<V> {
 }
 
 impl<V: Clone> Siblings<V> {
-    /// What is known; a reader hands it back when it writes.
+    /// The context that a reader passes back with its next write.
     #[must_use]
     pub fn context(&self) -> &Context {
         &self.context
@@ -109,14 +102,12 @@ impl<V: Clone> Siblings<V> {
         &self.values
     }
 
-    /// True if nobody has written here.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.values.is_empty()
     }
 
-    /// Takes a write from somebody who has seen so much, by the actor's next number that is known here; nothing
-    /// if the actor's numbers are used up.
+    /// Applies a write with the actor's next locally known counter. Returns `None` on overflow.
     pub fn write(&mut self, seen: &Context, actor: Actor, value: V) -> Option<Dot> {
         let known = self.context.of(actor).max(seen.of(actor));
         let dot = Dot { actor, count: known.checked_add(1)? };
@@ -124,8 +115,8 @@ impl<V: Clone> Siblings<V> {
         Some(dot)
     }
 
-    /// Takes a write that has its number, from somebody who has seen so much. False if it is known, or a later
-    /// one of the same actor: then nothing changes.
+    /// Applies a write with causal context `seen`. Returns false, changing nothing, if `dot` is
+    /// already covered.
     pub fn take(&mut self, seen: &Context, dot: Dot, value: V) -> bool {
         if self.context.covers(dot) {
             return false;
@@ -138,10 +129,10 @@ impl<V: Clone> Siblings<V> {
         self.merge(&write)
     }
 
-    /// Takes in what another copy holds; true if anything is new.
+    /// Merges another replica's state. Returns whether anything changed.
     pub fn merge(&mut self, other: &Self) -> bool {
-        // Copies that know the same may hold different values: a delete replaces what its coordinator holds, and
-        // may be tried again at another one.
+        // Equal contexts do not imply equal values: a delete supersedes its coordinator's values
+        // and may be retried at another coordinator.
         let before = self.values.len();
         self.values.retain(|(dot, _)| other.holds(*dot) || !other.context.covers(*dot));
         let mut is_new = self.values.len() < before || !self.context.includes(&other.context);
@@ -155,19 +146,18 @@ impl<V: Clone> Siblings<V> {
         is_new
     }
 
-    /// Keeps the one value that is greatest by an order that everybody has, such as the writer's wall clock:
-    /// last write wins. The others are gone for good, and their writers are not told.
+    /// Last write wins: silently discards all but the highest-ranked value. All replicas must use
+    /// the same `rank`.
     ///
-    /// Where this is done, it is done after each write and merge, and writes come with an empty context. If what
-    /// a writer had seen counted too, a value could be replaced by one of a lower rank, and copies that know
-    /// the same would hold different values, according to which rule came first.
+    /// Call this after every write and merge, and write with an empty context. Otherwise a
+    /// lower-ranked value could causally supersede a higher one, and replicas with equal contexts
+    /// would diverge.
     pub fn settle<K: Ord>(&mut self, rank: impl Fn(&V) -> K) {
         let ranked = self.values.iter().map(|(dot, value)| (rank(value), *dot));
         let Some((_, last)) = ranked.max() else { return };
         self.values.retain(|(dot, _)| *dot == last);
     }
 
-    /// True if the value of that write is here.
     #[must_use]
     pub fn holds(&self, dot: Dot) -> bool {
         self.values.binary_search_by(|(known, _)| known.cmp(&dot)).is_ok()
@@ -179,7 +169,7 @@ impl<V: Clone> Siblings<V> {
         }
     }
 
-    /// The values alone, in their own order, to compare copies by.
+    /// The sorted values without dots, for comparing replicas.
     #[must_use]
     pub fn sorted(&self) -> Vec<V>
     where
@@ -197,10 +187,10 @@ mod tests {
     use alloc::collections::{BTreeMap, BTreeSet};
     use shardlab_base::Rng;
 
-    /// The plain model: each write knows by name all the writes that it has seen.
+    /// Reference model: the explicit causal history of each write.
     type Histories = BTreeMap<u32, BTreeSet<u32>>;
 
-    /// Of these writes, those that no other one of them has seen.
+    /// The writes that are in no other write's causal history.
     fn unseen(writes: &BTreeSet<u32>, histories: &Histories) -> BTreeSet<u32> {
         let seen = |write: &u32| writes.iter().any(|other| histories[other].contains(write));
         writes.iter().copied().filter(|write| !seen(write)).collect()
@@ -217,7 +207,7 @@ mod tests {
     #[test]
     fn copies_hold_what_explicit_causal_histories_say() {
         let (mut most, mut superseded) = (0, 0);
-        // Who writes is the client: it has seen what it has written itself.
+        // Actors are clients, so each has seen its own writes.
         for seed in 0..2_000 {
             let mut rng = Rng::derive(seed, 1);
             let mut histories = Histories::new();
@@ -247,7 +237,7 @@ mod tests {
                         model[at] = unseen(&both, &histories);
                     }
                     _ => {
-                        // A client reads: it has seen these besides what it had seen before.
+                        // A read extends the client's context.
                         clients[who].0.join(copies[at].context());
                         clients[who].1.extend(past(&model[at], &histories));
                     }
@@ -297,11 +287,11 @@ mod tests {
         let other = copies[1].clone();
         assert!(!copies[0].merge(&other));
         assert_eq!(copies[0].sorted(), [1]);
-        // Somebody has seen it and writes over it; then it is tried once more.
+        // The write is superseded, then retried.
         let seen = copies[0].context().clone();
         assert!(copies[0].take(&seen, Dot { actor: Actor(2), count: 1 }, 2));
         assert!(!copies[0].take(&nothing, dot, 1));
-        // Its actor's next write comes before it elsewhere.
+        // At another replica, the actor's next write arrives first.
         let mut late = Siblings::default();
         assert!(late.take(&nothing, Dot { actor: Actor(1), count: 2 }, 3));
         assert!(!late.take(&nothing, dot, 1));
@@ -315,7 +305,7 @@ mod tests {
         let mut one = Siblings::default();
         one.write(&nothing, Actor(1), 1);
         let (seen, mut two) = (one.context().clone(), one.clone());
-        // Tried at two nodes, of which one holds what is to be replaced.
+        // The delete is tried at two coordinators; only one has seen the value.
         assert!(one.take(&seen, delete, 0) && two.take(&nothing, delete, 0));
         assert_eq!(one.context(), two.context());
         assert!(!one.clone().merge(&two) && two.merge(&one));
@@ -365,7 +355,7 @@ mod tests {
             for write in 0..30 {
                 let (at, from) = (rng.below(3) as usize, rng.below(3) as usize);
                 if rng.chance(500_000) {
-                    // Ranks as of skewed clocks, often equal; those of one actor grow.
+                    // Skewed timestamps with frequent ties, monotonic per actor.
                     last[at] += rng.below(3);
                     let value = (last[at], write);
                     let dot = copies[at].write(&Context::default(), Actor(at as u64), value);
@@ -393,7 +383,7 @@ mod tests {
         let mut one = origin.clone();
         one.merge(&concurrent);
         one.settle(rank);
-        // Whose clock is behind writes over what it saw.
+        // A causally later write has a lower timestamp.
         let seen = origin.context().clone();
         origin.write(&seen, first, (5, 3));
         let mut two = origin.clone();

@@ -1,47 +1,44 @@
-//! Known mistakes of Raft implementations that a scenario can switch on.
+//! Planted bugs: known Raft implementation errors that a scenario can enable.
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Bug {
-    /// An entry of an older term is committed because a majority holds it (figure 8 of the paper).
+    /// Commits an entry from an earlier term by counting replicas (Figure 8 of the paper).
     CommitOldTerms = 0,
-    /// A vote is given without a look at the candidate's log.
+    /// Skips the check that the candidate's log is up to date.
     VoteBlindly = 1,
-    /// The vote is not kept on the disk.
+    /// Does not persist the vote.
     ForgetVote = 2,
-    /// An append is acknowledged before it is on the disk.
+    /// Acknowledges an append before it is durable.
     AckUnsynced = 3,
-    /// A read is confirmed before the leader has committed an entry of its own term.
+    /// Serves reads before committing an entry in the current term.
     EarlyRead = 4,
-    /// What confirms a read is named by its caller, so an old answer confirms a new read.
+    /// Uses the client's id as the ReadIndex context, so a stale reply can confirm a new read.
     ReusedRead = 5,
-    /// An append cuts off what stands behind it, even if it matches.
+    /// Truncates the log on append even without a conflict.
     TruncateMatching = 6,
-    /// A snapshot carries the first members, not those of its place.
+    /// Stores the initial membership in snapshots instead of the one at the snapshot index.
     ForgetMembers = 7,
-    /// Members are exchanged in one step, however many.
+    /// Changes several voters at once without joint consensus.
     OneStep = 8,
-    /// An append of an older term is taken.
+    /// Accepts appends from an earlier term.
     StaleAppend = 9,
-    /// Learners count when a majority is counted.
+    /// Counts learners toward the commit quorum.
     LearnerCounts = 10,
-    /// A node whose disk lost what it had acknowledged votes and counts as if nothing had happened.
+    /// Keeps voting and counting toward quorums after losing acknowledged data.
     Amnesia = 11,
 }
 
-/// A set of mistakes.
+/// Bit set of enabled bugs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bugs(u16);
 
 impl Bugs {
-    /// The same set with one more.
     #[must_use]
     pub fn with(self, bug: Bug) -> Self {
         Self(self.0 | 1 << bug as u16)
     }
 
-    /// True if the mistake is made.
     #[must_use]
     pub fn has(self, bug: Bug) -> bool {
         self.0 & 1 << bug as u16 != 0

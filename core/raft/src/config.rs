@@ -1,38 +1,36 @@
-//! How a node is set up, and which set-ups make no sense.
+//! Node configuration.
 
 use super::bug::Bugs;
 use super::membership::Membership;
 use alloc::rc::Rc;
 use shardlab_base::Span;
 
-/// How a node is set up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// The members at the very start; empty for a node that is told later.
+    /// Initial membership; empty for a node that joins later.
     pub members: Rc<Membership>,
-    /// How long a follower waits for a leader: somewhere in this range, drawn for each wait.
+    /// Range from which each election timeout is drawn.
     pub election: (Span, Span),
-    /// How often a leader says that it is there.
     pub heartbeat: Span,
-    /// Before it stands for election, a node asks whether it would win.
+    /// Runs a pre-vote before incrementing the term (dissertation §9.6).
     pub pre_vote: bool,
-    /// A leader that hears no majority steps down, and nobody votes while they hear a leader.
+    /// A leader without an active quorum steps down, and nodes that recently heard from a leader do
+    /// not vote.
     pub check_quorum: bool,
-    /// For how long a leader that a majority has just confirmed may answer reads on its own.
+    /// How long a leader may serve reads locally after sending a heartbeat that a quorum
+    /// acknowledged.
     pub lease: Option<Span>,
-    /// Appends in flight to one node at most.
+    /// Limit per follower.
     pub window: u32,
-    /// Bytes in flight to one node at most.
+    /// Limit per follower.
     pub window_bytes: u64,
-    /// Bytes of entries in one append at most, unless a single entry is larger.
+    /// A single entry may exceed this limit.
     pub append_bytes: u64,
-    /// Bytes of entries that wait to be committed at most; one entry always may.
+    /// Proposals are rejected once this is exceeded, so one is always admitted.
     pub uncommitted_bytes: u64,
-    /// Bytes of one piece of a snapshot.
     pub piece_bytes: u64,
-    /// Entries that stay in the log when what is before them becomes a snapshot.
+    /// Entries kept before the snapshot index on compaction, for slow followers.
     pub kept: u64,
-    /// Mistakes that the node makes.
     pub bugs: Bugs,
 }
 
@@ -56,23 +54,19 @@ impl Default for Config {
     }
 }
 
-/// What is wrong with a set-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// The shortest wait is zero, or longer than the longest.
+    /// The minimum is zero or exceeds the maximum.
     Election,
     /// A follower would time out between two heartbeats.
     Heartbeat,
-    /// A lease without check-quorum: the others might elect somebody while it holds.
     LeaseAlone,
-    /// The lease is longer than the others are sure to wait.
     LeaseLong,
-    /// A window or a piece of size zero.
+    /// An in-flight limit or the snapshot chunk size is zero.
     Window,
 }
 
 impl Flaw {
-    /// What is wrong, in words.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -88,12 +82,11 @@ impl Flaw {
 }
 
 impl Config {
-    /// What is wrong with it, if anything. What a lease leaves of the shortest election wait is the
-    /// margin for clocks that do not run alike.
+    /// The minimum election timeout minus the lease is the margin for clock drift.
     ///
     /// # Errors
     ///
-    /// The first flaw that was found.
+    /// Returns the first invalid setting.
     pub fn check(&self) -> Result<(), Flaw> {
         let (low, high) = self.election;
         if low == Span::ZERO || low > high {

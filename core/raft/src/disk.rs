@@ -1,14 +1,12 @@
-//! What a node keeps on its disk, the writes that change it, and how it is read at a start.
+//! Persistent state, writes and crash recovery.
 //!
-//! Every record has a checksum, and where the log ends is kept apart from the records and written after
-//! them. So damage can be told from a write that a crash cut short: the first was acknowledged and is
-//! missing, the second never was.
+//! The model assumes checksummed records and a separate end-of-log marker written after them. That
+//! distinguishes corruption, which may lose acknowledged data, from a torn write, which was never
+//! acknowledged.
 //!
-//! **What was lost decides who the node is.** A node whose disk lost its vote, or entries that it may
-//! have acknowledged, must not vote or count: a majority that relied on it would shrink without anybody
-//! knowing. It comes back as another replica, with an id of its own, gets the log like a learner, and
-//! counts again once the members list it under that id (`readmit`). Damage that a snapshot
-//! covers loses nothing, and the node stays who it was.
+//! A node that lost its vote or possibly acknowledged entries must not count toward a quorum. It
+//! restarts under a new `ReplicaId` and rejoins as a learner (see `readmit`). Corrupt entries
+//! covered by a snapshot are not a loss.
 
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
@@ -18,38 +16,30 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Rng};
 
-/// What must not be forgotten: the term, and whom the node voted for in it.
+/// The paper's `currentTerm` and `votedFor`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Hard {
-    /// The term.
     pub term: Term,
-    /// The vote.
     pub vote: Option<NodeId>,
 }
 
-/// What survives a crash. The default is a disk that was formatted for a member of the first hour.
+/// Persistent state. The default is a disk formatted for an initial member.
 #[derive(Clone, Debug)]
 pub struct Durable<P: Payload> {
-    /// Which replica the disk belongs to; nothing on a disk that was never formatted.
+    /// `None` on an unformatted disk.
     pub replica: Option<ReplicaId>,
-    /// Term and vote.
     pub hard: Hard,
-    /// The snapshot that the log begins behind.
     pub snapshot: Option<Rc<Snapshot<P>>>,
-    /// The log.
     pub log: Log<P>,
-    /// What of this cannot be read.
     pub damage: Damage,
 }
 
-/// What fails its checksum.
+/// Records that fail their checksum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Damage {
-    /// Term and vote.
     pub hard: bool,
-    /// The snapshot.
     pub snapshot: bool,
-    /// The entries at these places, in order.
+    /// Sorted.
     pub entries: Vec<Index>,
 }
 
@@ -65,25 +55,24 @@ impl<P: Payload> Default for Durable<P> {
     }
 }
 
-/// What a node finds on its disk when it starts.
+/// The result of crash recovery.
 #[derive(Clone, Debug)]
 pub struct Recovered<P: Payload> {
-    /// The disk as the node goes on with it.
     pub durable: Durable<P>,
-    /// Something may be missing that the node had acknowledged.
+    /// Acknowledged data may be missing.
     pub lost: bool,
-    /// The disk says something else and has to be written anew.
+    /// The recovered state differs from what is on disk.
     pub changed: bool,
 }
 
 impl<P: Payload> Durable<P> {
-    /// A disk with nothing on it, not even the name of its replica.
+    /// An unformatted disk.
     #[must_use]
     pub fn blank() -> Self {
         Self { replica: None, ..Self::default() }
     }
 
-    /// What can be read, and whether something is missing.
+    /// Discards corrupt records and reports whether acknowledged data may be lost.
     #[must_use]
     pub fn recover(&self) -> Recovered<P> {
         let mut disk = self.clone();
@@ -97,7 +86,7 @@ impl<P: Payload> Durable<P> {
         if snapshot {
             disk.snapshot = None;
             if disk.log.base().index > Index(0) {
-                // The entries that the snapshot stood for are gone, and those behind them of no use.
+                // The compacted prefix is gone, so the remaining entries are unusable.
                 disk.log.restart(EntryId::default());
                 lost = true;
             }
@@ -111,11 +100,11 @@ impl<P: Payload> Durable<P> {
             disk.log.truncate(at.before());
         }
         if !disk.log.holds(covered) {
-            // What is left of the log does not reach the snapshot.
+            // The remaining log does not reach the snapshot.
             disk.log.restart(covered);
             changed = true;
         }
-        // A vote may have been lost with a write that a crash took, but nobody was told of it.
+        // A vote in this term may have been lost in the crash, but then it was never sent.
         let last = disk.log.last().term;
         if last > disk.hard.term {
             disk.hard = Hard { term: last, vote: None };
@@ -124,27 +113,24 @@ impl<P: Payload> Durable<P> {
         Recovered { durable: disk, lost, changed }
     }
 
-    /// How many bytes of the disk are in use.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let snapshot = self.snapshot.as_ref().map_or(0, |kept| kept.bytes());
         8 + snapshot + self.log.bytes()
     }
 
-    /// True if the disk has that entry, or a snapshot that stands for it, whatever a start will find
-    /// damaged.
+    /// Whether the log or the snapshot includes the entry, ignoring corruption.
     #[must_use]
     pub fn keeps(&self, mark: EntryId) -> bool {
         self.log.holds(mark)
             || self.snapshot.as_ref().is_some_and(|kept| mark.index <= kept.mark.index)
     }
 
-    /// Damages something: term and vote, the snapshot, or an entry. False if there is nothing.
+    /// Corrupts a uniformly chosen record. Returns false if there is none.
     pub fn damage(&mut self, rng: &mut Rng) -> bool {
         let entries = self.log.len() as u64;
         let snapshots = u64::from(self.snapshot.is_some());
         let hard = u64::from(self.hard.term > Term(0));
-        // Every record is as likely to be hit as any other.
         let records = entries + snapshots + hard;
         if records == 0 {
             return false;
@@ -163,49 +149,40 @@ impl<P: Payload> Durable<P> {
     }
 }
 
-/// A write to the disk.
 #[derive(Clone, Debug)]
 pub enum Write<P: Payload> {
-    /// Term and vote.
     Hard(Hard),
-    /// Replaces what stands behind an entry.
+    /// Replaces the entries after `prev`.
     Append {
-        /// Term and vote, if they changed too.
         hard: Option<Hard>,
-        /// The entry that must stand before them: the record names it, so that a log from which an
-        /// earlier write is missing is not continued with entries of another.
+        /// Checked on apply, so that a lost earlier write cannot splice two different logs.
         prev: EntryId,
-        /// The entries.
         entries: Rc<[Entry<P>]>,
     },
-    /// Replaces everything by a snapshot from the leader.
+    /// Installs a snapshot from the leader.
     Install(Option<Hard>, Rc<Snapshot<P>>),
-    /// Replaces the log up to a place by a snapshot of one's own.
+    /// Stores a local snapshot and discards entries up to the index.
     Compact(Rc<Snapshot<P>>, Index),
-    /// Replaces everything by what a start has made of it.
+    /// Replaces everything with the recovered state.
     Reset(Rc<Durable<P>>),
-    /// Gives the disk to another replica.
     Rename(ReplicaId),
-    /// All of these, in order.
     All(Vec<Self>),
 }
 
 impl<P: Payload> Write<P> {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
             Self::Hard(_) | Self::Rename(_) => 8,
             Self::Append { entries, .. } => 8 + entries.iter().map(Entry::bytes).sum::<u64>(),
             Self::Install(_, snapshot) | Self::Compact(snapshot, _) => 8 + snapshot.bytes(),
-            // The snapshot stands where it is.
+            // The snapshot is not rewritten.
             Self::Reset(disk) => 8 + disk.log.bytes(),
             Self::All(writes) => writes.iter().map(Self::bytes).sum(),
         }
     }
 
-    /// The first place of the log from which on it may change what the disk holds, if it does. A
-    /// snapshot of one's own says what the entries said before.
+    /// First log index whose contents this write may change. Compaction changes none.
     #[must_use]
     pub fn changes_log_from(&self) -> Option<Index> {
         match self {
@@ -216,14 +193,13 @@ impl<P: Payload> Write<P> {
         }
     }
 
-    /// Applies it.
     pub fn settle(self, durable: &mut Durable<P>) {
         match self {
             Self::Hard(hard) => durable.set_hard(Some(hard)),
             Self::Append { hard, prev, entries } => {
                 durable.set_hard(hard);
-                // A crash may keep this write and lose the one before it, which was not acknowledged
-                // then, and neither was this one.
+                // A crash may keep this write and lose its predecessor. Neither was acknowledged
+                // then.
                 if durable.log.holds(prev) {
                     durable.log.truncate(prev.index);
                     durable.log.append(&entries);
@@ -256,9 +232,8 @@ impl<P: Payload> Write<P> {
         }
     }
 
-    /// What is left of it when the power goes in the middle: of an append some entries are whole and
-    /// the rest is cut off; everything else is written beside the old and then takes its place, so
-    /// there is nothing of it.
+    /// The part that survives a power failure mid-write. Appends and batches keep a prefix; other
+    /// writes are atomic.
     pub fn torn(self, rng: &mut Rng) -> Option<Self> {
         match self {
             Self::Append { hard, prev, entries } => {

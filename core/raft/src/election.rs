@@ -1,4 +1,4 @@
-//! How a leader is found: asking first, standing, voting.
+//! Leader election (paper §5.2, §5.4.1) with pre-vote (dissertation §9.6).
 
 use super::bug::Bug;
 use super::entry::{Payload, What};
@@ -9,7 +9,7 @@ use super::quorum::Tally;
 use shardlab_base::{NodeId, Span};
 
 impl<P: Payload> Node<P> {
-    /// The wait may be over; if a leader was heard meanwhile, it goes on for what is left of it.
+    /// Leader contact moves the deadline without resetting the timer, so this may only re-arm it.
     #[cold]
     pub(super) fn on_election(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Leader {
@@ -18,8 +18,8 @@ impl<P: Payload> Node<P> {
         let (since, span) = self.waits;
         let waited = turn.now.since(since);
         if waited < span {
-            // A clock that runs fast shows a little less than was asked for when the alarm rings;
-            // asking for that little might take no time at all.
+            // With clock drift the timer can fire slightly early. A tiny remainder could round to
+            // zero and spin.
             let rest = Span(span.0 - waited.0).max(Span::millis(1));
             turn.arm(Timer::Election, rest);
             return;
@@ -32,9 +32,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Stands for election at once, as if the wait were over. Where there are leases, a node that has
-    /// answered a leader has promised it not to vote for a while, not even for itself: it stands when
-    /// that time is over, unless it has heard a leader again.
+    /// Starts an election now. With leases, a node that recently answered a leader may not vote,
+    /// even for itself, so the election is deferred to the minimum election timeout.
     pub fn campaign(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Leader || !self.may_stand() {
             return;
@@ -51,14 +50,13 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// A voter, whole, and with no change of members that is committed but not applied.
+    /// Whether the node is promotable and has applied all committed membership changes.
     fn may_stand(&self) -> bool {
         let unapplied =
             self.memberships.iter().any(|(from, _)| *from > self.applied && *from <= self.commit);
         self.is_promotable() && !unapplied
     }
 
-    /// The leader wants this node to lead.
     #[cold]
     pub(super) fn on_timeout_now(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Follower && self.may_stand() {
@@ -82,7 +80,7 @@ impl<P: Payload> Node<P> {
             self.fresh = None;
             self.bind();
             turn.note(Note::Became { role: self.role, term: self.term, last });
-            // A vote is given once it is on the disk: a fall before that takes it back.
+            // The node's own vote counts only once it is durable.
             let (to, term, replica) = (self.id, self.term, self.replica);
             self.disk.vows.push(Note::Voted { to, term, replica });
             self.disk.candidacy = Some(self.disk.issued.wrapping_add(1));
@@ -117,7 +115,7 @@ impl<P: Payload> Node<P> {
         forced: bool,
         turn: &mut NodeTurn<'_, P>,
     ) {
-        // Nobody is elected while a leader is heard, unless the leader itself wants it.
+        // Leader stickiness: only a leadership transfer may depose an active leader.
         let peaceful = forced || !self.hears_leader(turn.now);
         let newer = last >= self.log.last() || self.makes(Bug::VoteBlindly);
         let free = match pre {
@@ -129,7 +127,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         if pre {
-            // An opinion binds nobody; it carries the term that it is about.
+            // A pre-vote changes no state, and its reply carries the prospective term.
             let body = Body::Vote { pre, granted: true };
             turn.send(from, Message { term, ..self.message(from, body) });
             return;
@@ -179,7 +177,7 @@ impl<P: Payload> Node<P> {
         turn.disarm(Timer::Election);
         turn.note(Note::Became { role: self.role, term: self.term, last: self.log.last() });
         self.begin_reign(turn);
-        // The first entry of its own term commits everything before it.
+        // Committing a no-op in the new term commits all earlier entries (§5.4.2).
         self.append_own(alloc::vec![What::Nothing], turn);
         self.beat(turn);
     }

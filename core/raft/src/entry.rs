@@ -1,4 +1,4 @@
-//! What a log holds, and what a snapshot stands for.
+//! Log entries and snapshots.
 
 use super::entry_id::{EntryId, Term};
 use super::membership::Membership;
@@ -10,22 +10,17 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use shardlab_base::hash::Fold;
 use shardlab_base::hash::tagged;
 
-/// What a log is about: its commands, and the state that they lead to.
+/// The application's command and state types.
 pub trait Payload: Clone + Debug + PartialEq + Eq + Hash + Default {
-    /// One command.
     type Command: Clone + Debug + PartialEq + Hash;
-    /// What all commands up to a place have led to.
     type State: Clone + Debug;
 
-    /// How many bytes a command takes.
     fn command_bytes(command: &Self::Command) -> u64;
-    /// How many bytes a state takes.
     fn state_bytes(state: &Self::State) -> u64;
-    /// A number that tells two states apart.
+    /// Hash used to compare states.
     fn state_digest(state: &Self::State) -> u64;
 }
 
-/// A payload whose commands and states can be serialized.
 pub trait Portable:
     Payload<Command: Serialize + DeserializeOwned, State: Serialize + DeserializeOwned>
 {
@@ -36,15 +31,13 @@ impl<P: Payload<Command: Serialize + DeserializeOwned, State: Serialize + Deseri
 {
 }
 
-/// What an entry says.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "P: Portable")]
 pub enum What<P: Payload> {
-    /// Nothing: a new leader's first entry, which lets it commit what it found.
+    /// A new leader's first entry, which lets it commit entries from earlier terms.
     Nothing,
-    /// A command.
     Command(P::Command),
-    /// From here on these are the members.
+    /// A membership change; takes effect when appended.
     Members(Rc<Membership>),
 }
 
@@ -54,18 +47,16 @@ tagged!(What<P> where P: Payload {
     2 Members(a),
 });
 
-/// One entry of a log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry<P: Payload> {
-    /// The term of the leader that made it.
     pub term: Term,
-    /// What it says.
     pub what: What<P>,
     bytes: u64,
     digest: u64,
 }
 
-/// The size does not travel: sizes are added up, and a damaged message could name any.
+/// The size is recomputed rather than serialized: sizes are summed, and a corrupt message could
+/// claim any value.
 impl<P: Portable> Serialize for Entry<P> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (self.term, &self.what, self.digest).serialize(serializer)
@@ -79,11 +70,9 @@ impl<'de, P: Portable> Deserialize<'de> for Entry<P> {
     }
 }
 
-/// What an entry takes beside its command.
 const OVERHEAD: u64 = 16;
 
 impl<P: Payload> Entry<P> {
-    /// An entry of that term.
     #[must_use]
     pub fn new(term: Term, what: What<P>) -> Self {
         let digest = Fold::of(&(term, &what));
@@ -95,13 +84,12 @@ impl<P: Payload> Entry<P> {
         Self { term, what, bytes: OVERHEAD + bytes, digest }
     }
 
-    /// A number that tells two entries apart.
     #[must_use]
     pub fn digest(&self) -> u64 {
         self.digest
     }
 
-    /// How many bytes it takes on a disk or on the wire.
+    /// Simulated size on disk and on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
@@ -114,22 +102,18 @@ impl<P: Payload> Hash for Entry<P> {
     }
 }
 
-/// What stands for a log up to a place.
+/// The application state and membership as of `last_included`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "P: Portable")]
 pub struct Snapshot<P: Payload> {
-    /// The last entry that it stands for.
     pub mark: EntryId,
-    /// The members at that place.
     pub members: Rc<Membership>,
-    /// What the commands have led to.
     pub state: P::State,
     bytes: u64,
     digest: u64,
 }
 
 impl<P: Payload> Snapshot<P> {
-    /// The snapshot of a state at a mark.
     #[must_use]
     pub fn new(mark: EntryId, members: Rc<Membership>, state: P::State) -> Self {
         let bytes = OVERHEAD + P::state_bytes(&state);
@@ -137,13 +121,11 @@ impl<P: Payload> Snapshot<P> {
         Self { mark, members, state, bytes, digest }
     }
 
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// A number that tells two snapshots apart.
     #[must_use]
     pub fn digest(&self) -> u64 {
         self.digest

@@ -1,4 +1,4 @@
-//! What a follower does with entries and heartbeats.
+//! Follower handling of appends and heartbeats (paper §5.3).
 
 use super::bug::{Bug, Bugs};
 use super::disk::Write;
@@ -21,7 +21,7 @@ impl<P: Payload> Node<P> {
         turn: &mut NodeTurn<'_, P>,
     ) {
         if prev.index < self.commit && self.log.term(prev.index).is_none() {
-            // It is in the snapshot already.
+            // `prev` is already compacted.
             self.acknowledge(from, self.commit, turn);
             return;
         }
@@ -31,7 +31,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         let upto = Index(prev.index.0 + entries.len() as u64);
-        // What is there already stays: an old append must not cut off what came after it.
+        // Skip matching entries: a delayed append must not truncate later ones.
         let mut known = 0;
         if !self.makes(Bug::TruncateMatching) {
             for entry in entries.iter() {
@@ -44,8 +44,9 @@ impl<P: Payload> Node<P> {
         }
         let after = Index(prev.index.0 + known as u64);
         let fresh = known < entries.len();
-        // What is committed is never another entry. Somebody's disk has lied, or this is no leader: to go
-        // on would hide it. Where a mistake is made on purpose, the laws say what comes of it.
+        // A conflict with a committed entry means that safety is already violated, for example by a
+        // lying disk. Halt rather than hide it. With planted bugs, continue so that the checker
+        // reports the result.
         if fresh && after < self.commit && self.config.bugs == Bugs::default() {
             turn.note(Note::AtOdds { after });
             turn.halt();
@@ -57,7 +58,7 @@ impl<P: Payload> Node<P> {
             self.truncate(after, turn);
             self.take_entries(&fresh);
             turn.note(Note::Appended { after, entries: fresh.clone() });
-            // Told before the write is ordered, so that what is seen of a node is in order.
+            // Commit before queuing the write to keep trace events in order.
             self.commit_to(commit.min(upto), None, turn);
             let hard = self.hard_if_dirty();
             let prev = EntryId::new(after, self.log.term(after).unwrap_or(prev.term));
@@ -74,7 +75,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Everything up to a place that this log surely shares with the leader's is committed.
+    /// Advances the commit index. The log must be known to match the leader's up to `upto`.
     pub(super) fn commit_to(
         &mut self,
         upto: Index,
@@ -103,8 +104,8 @@ impl<P: Payload> Node<P> {
         self.answer_beat(from, round, turn);
     }
 
-    /// A heartbeat is answered also by another replica than the one that is meant: so the leader learns
-    /// of it.
+    /// Also called for heartbeats addressed to a previous replica id, so that the leader learns the
+    /// new one.
     pub(super) fn answer_beat(&mut self, from: NodeId, round: u64, turn: &mut NodeTurn<'_, P>) {
         if round > 0 {
             self.say(from, Body::HeartbeatReply { round }, turn);

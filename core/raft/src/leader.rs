@@ -1,4 +1,4 @@
-//! What a leader does: it appends, sends, counts, and steps down when nobody hears it.
+//! Log replication, commitment (paper §5.3, §5.4.2) and check-quorum on the leader.
 
 use super::bug::Bug;
 use super::disk::Write;
@@ -19,8 +19,7 @@ impl<P: Payload> Node<P> {
         let stored = self.leading.stored;
         let uncommitted = self.log.from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();
         self.leading = LeaderState { start: next, uncommitted, ..LeaderState::default() };
-        // What was on the disk when it began, as far as it has heard from the disk; after a start
-        // everything in the log came from there.
+        // With no append in flight, the whole log is durable.
         self.leading.stored = match self.disk.appends.is_empty() {
             true => self.log.last().index,
             false => stored,
@@ -32,7 +31,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Knows of everybody among the members, and of nobody else; newcomers are tried from a place on.
+    /// Makes the progress list match the membership. New peers are probed from `next`.
     pub(super) fn reach_out(&mut self, next: Index) {
         let members = self.members().clone();
         self.leading.progress.retain(|(node, _)| members.contains(*node));
@@ -49,13 +48,12 @@ impl<P: Payload> Node<P> {
         self.leading.progress.iter_mut().find(|(id, _)| *id == node).map(|(_, progress)| progress)
     }
 
-    // --- Appending -------------------------------------------------------------------------------
-
-    /// Appends commands, all or none, and sends them on; the mark of the last one.
+    /// Appends and replicates all of `commands`, or none. Returns the id of the last entry.
     ///
     /// # Errors
     ///
-    /// If the node does not lead, is handing over, or too much waits to be committed already.
+    /// Fails if the node is not the leader, is transferring leadership, or exceeds
+    /// `max_uncommitted_bytes`.
     pub fn propose(
         &mut self,
         commands: Vec<P::Command>,
@@ -84,12 +82,12 @@ impl<P: Payload> Node<P> {
         if self.members_since() > after {
             self.note_members(turn);
             self.reach_out(after.next());
-            // Fewer may be needed now than reads have waited for.
+            // The new quorum may already confirm pending reads.
             self.confirm(turn);
         }
         turn.note(Note::Appended { after, entries: entries.clone() });
         self.leading.slice = Some((after.next(), entries.clone()));
-        // The others' disks work while this one's does.
+        // Replicate in parallel with the local write (dissertation §10.2.1).
         self.send_all(turn);
         let hard = self.hard_if_dirty();
         let number = self.save(Write::Append { hard, prev, entries });
@@ -101,8 +99,6 @@ impl<P: Payload> Node<P> {
             self.disk.appends.push_back((number, last));
         }
     }
-
-    // --- Sending ---------------------------------------------------------------------------------
 
     pub(super) fn send_all(&mut self, turn: &mut NodeTurn<'_, P>) {
         for at in 0..self.leading.progress.len() {
@@ -116,7 +112,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Sends a node what it lacks, as far as its window is open.
+    /// Sends missing entries until flow control pauses the peer.
     fn send_more(&mut self, at: usize, turn: &mut NodeTurn<'_, P>) {
         let last = self.log.last().index;
         loop {
@@ -143,7 +139,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// The entries from a place on; nodes that stand at the same place share one copy.
+    /// The next batch to send. Followers at the same index share one allocation.
     fn slice(&mut self, from: Index) -> Rc<[Entry<P>]> {
         let last = self.log.last().index;
         if let Some((start, entries)) = &self.leading.slice
@@ -159,12 +155,10 @@ impl<P: Payload> Node<P> {
         entries
     }
 
-    /// Says to everybody that the leader is there, in a new round.
     pub(super) fn beat(&mut self, turn: &mut NodeTurn<'_, P>) {
         self.leading.round += 1;
         let round = self.leading.round;
         self.leading.rounds.push_back((round, turn.now));
-        // Rounds that nobody answers must not pile up.
         while self.leading.rounds.len() > ROUNDS_MAX {
             self.leading.rounds.pop_front();
         }
@@ -183,16 +177,15 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// The last entry that is committed and that a node has acknowledged; nothing if it is in the
-    /// snapshot already, which the node is sent then.
+    /// The last committed entry that the peer has acknowledged, or the zero id if it is compacted.
     fn commit_of(&self, at: usize) -> EntryId {
         let matched = self.leading.progress.get(at).map_or(Index(0), |(_, it)| it.matched);
         let index = self.commit.min(matched);
         self.log.term(index).map_or(EntryId::default(), |term| EntryId::new(index, term))
     }
 
-    /// Up to when a node has everything: since the leader surely led, if the node lacks nothing that is
-    /// committed; else nothing new is said.
+    /// The last time leadership was confirmed, if the peer has all committed entries; otherwise
+    /// zero.
     fn vouches(&self, at: usize) -> Time {
         let holds = self.leading.progress.get(at).is_some_and(|(_, p)| p.matched >= self.commit);
         let led_at = self.leading.led_at.filter(|_| holds && self.has_committed_own());
@@ -207,8 +200,6 @@ impl<P: Payload> Node<P> {
             self.tend_wanted(turn);
         }
     }
-
-    // --- Answers ---------------------------------------------------------------------------------
 
     pub(super) fn on_appended(&mut self, from: NodeId, upto: Index, turn: &mut NodeTurn<'_, P>) {
         let last = self.log.last().index;
@@ -247,7 +238,7 @@ impl<P: Payload> Node<P> {
             self.found_out(from, turn);
             return;
         }
-        // The other's hint, shortened by what this log knows of that term.
+        // Skip local entries with terms above the hint's, which cannot match.
         let agreed = self.log.last_not_after(hint.index, hint.term);
         let Some(progress) = self.progress_of(from) else { return };
         progress.is_there(turn.now);
@@ -278,10 +269,11 @@ impl<P: Payload> Node<P> {
         if round <= progress.round && self.makes(Bug::ReusedRead) {
             self.confirm_by_name(from, round, turn);
         }
-        // A round that has not begun cannot be answered; who takes names for rounds does not see that.
+        // Ignore replies to rounds that have not started. `ReusedRead` uses client ids as rounds
+        // and cannot tell.
         let begun = round <= self.leading.round || self.makes(Bug::ReusedRead);
         let Some(progress) = self.progress_of(from) else { return };
-        // As after most heartbeats, there is nothing to send.
+        // Common case: nothing to send.
         let has_all = progress.matched >= last && matches!(progress.stage, Stage::Replicate);
         if begun && round > progress.round {
             progress.round = round;
@@ -296,8 +288,7 @@ impl<P: Payload> Node<P> {
         self.remind(from, turn);
     }
 
-    /// An empty append behind everything that was sent: if something of it was lost, the answer says
-    /// so.
+    /// Sends an empty append at the end of the log; a rejection reveals lost appends.
     fn feel(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
         let last = self.log.last();
         let commit = self.commit;
@@ -309,9 +300,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    // --- Counting --------------------------------------------------------------------------------
-
-    /// Up to where a majority holds the log.
+    /// The highest index that is durable on a quorum.
     fn held(&self) -> Index {
         let members = self.members();
         let leading = &self.leading;
@@ -330,7 +319,7 @@ impl<P: Payload> Node<P> {
         quorum::joint_reached(&members.voters, &members.outgoing, matched)
     }
 
-    /// The mistake: as many nodes as a majority of the voters, voters or not.
+    /// Implements `Bug::LearnerCounts`.
     #[cold]
     fn held_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();
@@ -340,7 +329,7 @@ impl<P: Payload> Node<P> {
         Index(numbers.get(needed.saturating_sub(1)).copied().unwrap_or(0))
     }
 
-    /// Commits what a majority holds: an entry of this term, and with it all before it.
+    /// Commits the quorum index if its entry is from the current term.
     pub(super) fn advance(&mut self, turn: &mut NodeTurn<'_, P>) {
         let held = self.held();
         let own = self.log.term(held) == Some(self.term) || self.makes(Bug::CommitOldTerms);
@@ -360,14 +349,14 @@ impl<P: Payload> Node<P> {
         self.end_change(turn);
     }
 
-    /// Tells everybody at once what is committed of what they hold; an append may have said it.
+    /// Sends the commit index to peers that lack it, without waiting for the next heartbeat.
     fn tell_commit(&mut self, turn: &mut NodeTurn<'_, P>) {
         for at in 0..self.leading.progress.len() {
             self.tell_commit_at(at, turn);
         }
     }
 
-    /// A node whose answer came after the others' had decided still has to hear of it.
+    /// For a follower whose acknowledgement arrived after the commit.
     fn tell_commit_to(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
         if let Ok(at) = self.leading.progress.binary_search_by_key(&node, |(id, _)| *id) {
             self.tell_commit_at(at, turn);
@@ -385,7 +374,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Counts who was heard since the last time; without a majority the leader steps down.
+    /// Steps down unless a quorum was active since the last check.
     pub(super) fn on_quorum(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.role != Role::Leader {
             return;
@@ -409,5 +398,4 @@ impl<P: Payload> Node<P> {
     }
 }
 
-/// So many rounds of heartbeats are remembered while nobody answers.
 const ROUNDS_MAX: usize = 64;

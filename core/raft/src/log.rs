@@ -1,27 +1,27 @@
-//! The list of entries behind a snapshot.
+//! The Raft log.
 
 use super::entry::{Entry, Payload};
 use super::entry_id::{EntryId, Index, Term};
 use alloc::rc::Rc;
 use shardlab_base::shelf::Shelf;
 
-/// The entries behind a mark. What was appended together is shared with the message that brought it and
-/// the write that keeps it, so that a log, its disk and their copies hold one entry once.
+/// The entries after `base`. Batches are shared with messages, writes and clones, so each entry is
+/// stored once.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Log<P: Payload> {
     base: EntryId,
     entries: Shelf<Slot<P>>,
-    /// The term of the last entry, or of the base: every heartbeat asks for it.
+    /// Term of the last entry or of the base; cached for heartbeats.
     last_term: Term,
     bytes: u64,
 }
 
-/// One entry, among those that were appended together.
+/// An entry within a shared batch.
 #[derive(Clone, Debug)]
 struct Slot<P: Payload> {
     among: Rc<[Entry<P>]>,
     at: u32,
-    /// The entry's, so that it is known without a look at the entry.
+    /// Cached to avoid dereferencing `batch`.
     term: Term,
 }
 
@@ -52,32 +52,29 @@ impl<P: Payload> Log<P> {
         Self { base, entries: Shelf::default(), last_term: base.term, bytes: 0 }
     }
 
-    /// What is before the first entry.
+    /// The id preceding the first entry.
     #[must_use]
     pub fn base(&self) -> EntryId {
         self.base
     }
 
-    /// The last entry, or what is before the first.
+    /// The last entry's id, or the base if the log is empty.
     #[must_use]
     pub fn last(&self) -> EntryId {
         let index = Index(self.base.index.0 + self.entries.len() as u64);
         EntryId::new(index, self.last_term)
     }
 
-    /// How many bytes the entries take.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// How many entries there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// True if there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
@@ -87,13 +84,12 @@ impl<P: Payload> Log<P> {
         index.0.checked_sub(self.base.index.0 + 1).map(|place| place as usize)
     }
 
-    /// The entry at a place.
     #[must_use]
     pub fn get(&self, index: Index) -> Option<&Entry<P>> {
         self.entries.get(self.place(index)?).map(Slot::entry)
     }
 
-    /// The term at a place; nothing if the place is cut off or not there yet.
+    /// `None` if `index` is before the base or past the end.
     #[must_use]
     pub fn term(&self, index: Index) -> Option<Term> {
         if index == self.base.index {
@@ -105,21 +101,18 @@ impl<P: Payload> Log<P> {
         self.entries.get(self.place(index)?).map(|slot| slot.term)
     }
 
-    /// True if the log holds that very entry.
     #[must_use]
     pub fn holds(&self, mark: EntryId) -> bool {
         self.term(mark.index) == Some(mark.term)
     }
 
-    /// The entries from a place on, with their places.
     pub fn from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry<P>)> {
         let start = index.max(self.base.index.next());
         let place = self.place(start).unwrap_or(0).min(self.entries.len());
         (start.0..).map(Index).zip(self.entries.from(place).map(Slot::entry))
     }
 
-    /// The entries from a place on: at least one if there is any, then as many as fit. They are not copied
-    /// if they were appended together.
+    /// Entries starting at `from`, up to `max_bytes` but at least one if any exists.
     #[must_use]
     pub fn slice(&self, from: Index, bytes_max: u64) -> Rc<[Entry<P>]> {
         let Some(place) = self.place(from) else { return Rc::new([]) };
@@ -133,7 +126,7 @@ impl<P: Payload> Log<P> {
             count += 1;
         }
         match (self.entries.get(place), self.entries.get(place + count.max(1) - 1)) {
-            // Those that were appended together stand side by side, from the first of them on.
+            // The range is exactly one batch: share it.
             (Some(first), Some(last))
                 if (first.at, first.among.len()) == (0, count)
                     && Rc::ptr_eq(&first.among, &last.among) =>
@@ -144,7 +137,6 @@ impl<P: Payload> Log<P> {
         }
     }
 
-    /// Adds entries at the end.
     pub fn append(&mut self, entries: &Rc<[Entry<P>]>) {
         self.bytes += entries.iter().map(Entry::bytes).sum::<u64>();
         for (at, entry) in (0..).zip(entries.iter()) {
@@ -153,7 +145,6 @@ impl<P: Payload> Log<P> {
         }
     }
 
-    /// Cuts off what stands behind a place.
     pub fn truncate(&mut self, after: Index) {
         let kept = after.0.saturating_sub(self.base.index.0) as usize;
         if kept < self.entries.len() {
@@ -163,7 +154,7 @@ impl<P: Payload> Log<P> {
         }
     }
 
-    /// Lets go of what stands up to a place that the log has.
+    /// Discards entries through `upto`. Does nothing if `upto` is out of range.
     pub fn compact(&mut self, upto: Index) {
         let Some(term) = self.term(upto) else { return };
         let gone = (upto.0 - self.base.index.0) as usize;
@@ -172,13 +163,12 @@ impl<P: Payload> Log<P> {
         self.base = EntryId::new(upto, term);
     }
 
-    /// Begins anew behind a mark.
     pub fn restart(&mut self, base: EntryId) {
         *self = Self::behind(base);
     }
 
-    /// The last entry at or before a place whose term is not greater than one: where two logs could
-    /// still agree when one of them has that term there.
+    /// The last entry at or before `index` whose term is at most `term`: the latest point where
+    /// this log could match one with `term` at `index`.
     #[must_use]
     pub fn last_not_after(&self, index: Index, term: Term) -> EntryId {
         let mut at = index.min(self.last().index);

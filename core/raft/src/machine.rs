@@ -1,4 +1,4 @@
-//! A Raft node as a machine of its own, for tests and measurements without a store.
+//! `Machine` implementation for a bare Raft node, for tests and benchmarks.
 
 use super::config::Config;
 use super::disk::{Durable, Write};
@@ -12,21 +12,19 @@ use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Input, Machine, RequestId, Turn};
 use shardlab_base::{NodeId, Rng};
 
-/// What comes from outside.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request<P: Payload> {
-    /// Stand for election now.
+    /// Starts an election.
     Campaign,
-    /// Append commands.
     Propose(Vec<P::Command>),
-    /// Up to where must be applied to answer a read of now? On a lease if there is one.
+    /// Requests the read index for a linearizable read.
     Read {
-        /// A lease will do.
+        /// Skip the heartbeat round if the leader holds a lease.
         lease: bool,
     },
-    /// Have these voters and learners.
+    /// Sets the voters and learners.
     Members(Vec<NodeId>, Vec<NodeId>),
-    /// Hand leadership over.
+    /// Transfers leadership.
     Transfer(NodeId),
 }
 
@@ -38,16 +36,14 @@ tagged!(Request<P> where P: Payload {
     4 Transfer(a),
 });
 
-/// The answer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
-    /// It is in the leader's log, and will be committed or not.
+    /// Appended to the leader's log; may or may not commit.
     Proposed(EntryId),
-    /// It was understood.
     Noted,
-    /// It was refused, and will not happen.
+    /// Definitely not executed.
     Refused(Refusal),
-    /// A read may be answered once this is applied.
+    /// The read may be served once this index is applied.
     ReadAt(Index),
 }
 
@@ -59,7 +55,7 @@ tagged!(Reply {
 });
 
 impl<P: Payload> Node<P> {
-    /// Does what is wanted from outside. What comes of a read comes later, under the number of the request.
+    /// Read results arrive later through `next_read`, keyed by `id`.
     pub(super) fn asked(
         &mut self,
         id: RequestId,
@@ -107,7 +103,7 @@ impl<P: Payload> Machine for Node<P> {
         match input {
             Input::Message { from, message } => self.receive(from, &message, turn),
             Input::Timer(timer) => self.ring(timer, turn),
-            // What the disk holds is unknown now; a start finds it out.
+            // The disk state is unknown until recovery runs.
             Input::WriteFailed(_) => return turn.halt(),
             Input::Request { id, request } => {
                 let reply = self.asked(id, request, turn);

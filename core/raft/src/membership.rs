@@ -1,74 +1,60 @@
-//! Who belongs to the cluster, and how that changes: simple steps of one voter, or a joint
-//! membership in which the old and the new voters must both agree.
+//! Cluster membership: single-server changes and joint consensus (dissertation, chapter 4).
 
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 
-/// Which replica a node is. A node that lost its disk comes back under another id, so that the promises
-/// of the old one are neither broken by it nor kept for it.
+/// Identifies a node's persistent state. A node that loses data takes a new id, so that it is not
+/// credited with the old one's votes and acknowledgements.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct ReplicaId(pub u32);
 
 impl ReplicaId {
-    /// The replica that a node is as long as its disk never lost anything.
+    /// The id of a node that has never lost data.
     pub const FIRST: Self = Self(0);
 }
 
-/// A member that has come back as another replica.
+/// A member that rejoined under a new replica id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Returned {
-    /// The node.
     pub node: NodeId,
-    /// The replica that it is now.
     pub replica: ReplicaId,
-    /// It was a voter, and will be one again once it has caught up.
+    /// A former voter, to be promoted once it has caught up.
     pub voter: bool,
 }
 
-/// Who is to belong once the newcomers among the voters have caught up.
+/// The membership to adopt once all new voters have caught up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Wanted {
-    /// Those who are to be voters.
     pub voters: Vec<NodeId>,
-    /// Those who are to be learners.
     pub learners: Vec<NodeId>,
 }
 
-/// The members of a cluster. Lists are in order and without doubles.
+/// A Raft configuration. All lists are sorted and free of duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Membership {
-    /// Those whose majority decides.
     pub voters: Vec<NodeId>,
-    /// While members change: those whose majority must decide too.
+    /// The old voters during joint consensus; otherwise empty.
     pub outgoing: Vec<NodeId>,
-    /// Those who get everything and decide nothing.
     pub learners: Vec<NodeId>,
-    /// Voters of before who will be learners once the change is through.
+    /// Outgoing voters that become learners on leaving joint consensus.
     pub learners_next: Vec<NodeId>,
-    /// The leader ends the change by itself once it is committed.
+    /// The leader leaves joint consensus as soon as this membership commits.
     pub auto_leave: bool,
-    /// Those who are not the first replica of their node any more.
     pub returned: Vec<Returned>,
-    /// The members that these prepare: their new voters learn until each of them has caught up. It stands
-    /// in the log, so that the next leader goes on with it.
+    /// Stored in the log so that the next leader can complete the change.
     pub wanted: Option<Wanted>,
 }
 
-/// One wish about one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Be a voter.
     Voter(NodeId),
-    /// Be a learner.
     Learner(NodeId),
-    /// Be gone.
     Remove(NodeId),
-    /// Go on as another replica, which holds nothing yet: a voter becomes a learner until it has caught
-    /// up.
+    /// Assigns a new replica id. A voter is demoted to learner until it has caught up.
     Readmit(NodeId, ReplicaId),
 }
 
@@ -79,22 +65,16 @@ tagged!(Change {
     3 Readmit(a, b),
 });
 
-/// Why members cannot be changed so.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Invalid {
-    /// A change is under way already.
     Joint = 0,
-    /// No change is under way that could end.
     NotJoint = 1,
-    /// Nobody would be left to decide.
     NoVoters = 2,
-    /// More than one voter at once needs a joint step.
     TooMany = 3,
 }
 
 impl Invalid {
-    /// Why, in words.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -117,7 +97,6 @@ fn take(list: &mut Vec<NodeId>, node: NodeId) {
 }
 
 impl Membership {
-    /// A membership of these voters.
     #[must_use]
     pub fn of(voters: impl IntoIterator<Item = NodeId>) -> Self {
         let mut members = Self::default();
@@ -127,25 +106,23 @@ impl Membership {
         members
     }
 
-    /// True while old and new voters must both agree.
     #[must_use]
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// True if the node's vote counts.
+    /// Includes outgoing voters.
     #[must_use]
     pub fn votes(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.outgoing.contains(&node)
     }
 
-    /// True if the node is sent the log.
     #[must_use]
     pub fn contains(&self, node: NodeId) -> bool {
         self.votes(node) || self.learners.contains(&node) || self.learners_next.contains(&node)
     }
 
-    /// Everybody who is sent the log, each once, in order.
+    /// All voters and learners, sorted and deduplicated.
     pub fn everybody(&self) -> impl Iterator<Item = NodeId> {
         let mut all: Vec<NodeId> = Vec::new();
         for list in [&self.voters, &self.outgoing, &self.learners, &self.learners_next] {
@@ -171,7 +148,7 @@ impl Membership {
                 Change::Learner(node) => {
                     self.settle_returned(node);
                     take(&mut self.voters, node);
-                    // A voter of before goes on voting in the old half until the change is through.
+                    // A demoted voter stays in the outgoing quorum until joint consensus ends.
                     let still = self.outgoing.contains(&node);
                     add(if still { &mut self.learners_next } else { &mut self.learners }, node);
                 }
@@ -179,8 +156,8 @@ impl Membership {
                     take(&mut self.voters, node);
                     take(&mut self.learners, node);
                     take(&mut self.learners_next, node);
-                    // Which replica it is stays known: it may vote in the old half for a while, and may be
-                    // a member again one day.
+                    // Keep the replica id: the node may still be an outgoing voter, or rejoin
+                    // later.
                     self.settle_returned(node);
                 }
                 Change::Readmit(node, replica) => {
@@ -197,13 +174,12 @@ impl Membership {
         if self.voters.is_empty() { Err(Invalid::NoVoters) } else { Ok(()) }
     }
 
-    /// The members with which a change to these voters and learners begins: a node that is no voter yet gets the
-    /// log first. A group whose majority needs somebody who is away, or lacks a disk, could not even take
-    /// the change back.
+    /// Records the target and adds its new voters as learners. A quorum that depended on an
+    /// unavailable new voter could not even revert the change.
     ///
     /// # Errors
     ///
-    /// If a change is under way, or nobody would be left.
+    /// Fails if the membership is joint or `voters` is empty.
     pub fn prepare(&self, voters: &[NodeId], learners: &[NodeId]) -> Result<Self, Invalid> {
         if self.is_joint() {
             return Err(Invalid::Joint);
@@ -219,15 +195,15 @@ impl Membership {
         if voters.is_empty() { Err(Invalid::NoVoters) } else { Ok(next) }
     }
 
-    /// True if a node is no voter, and is to be one.
     #[must_use]
     pub fn awaits(&self, node: NodeId) -> bool {
         let wanted = self.wanted.as_ref();
         !self.voters.contains(&node) && wanted.is_some_and(|it| it.voters.contains(&node))
     }
 
-    /// The same members with another replica of a voter that has only just come: it was in no majority of
-    /// the old half, and every majority needs one of those. Nothing if that is not so.
+    /// Replaces the replica id of a voter that is only in the incoming half of a joint membership;
+    /// otherwise `None`. Safe because every quorum also needs an outgoing majority, which excludes
+    /// that node.
     #[must_use]
     pub fn renamed(&self, node: NodeId, replica: ReplicaId) -> Option<Self> {
         let fresh = self.voters.contains(&node) && !self.outgoing.contains(&node);
@@ -241,25 +217,24 @@ impl Membership {
         Some(next)
     }
 
-    /// Somebody has said what the node is to be: it does not wait to be a voter again.
+    /// An explicit change overrides automatic promotion.
     fn settle_returned(&mut self, node: NodeId) {
         for returned in self.returned.iter_mut().filter(|returned| returned.node == node) {
             returned.voter = false;
         }
     }
 
-    /// Which replica counts as that node.
     #[must_use]
     pub fn replica_of(&self, node: NodeId) -> ReplicaId {
         let returned = self.returned.iter().find(|returned| returned.node == node);
         returned.map_or(ReplicaId::FIRST, |returned| returned.replica)
     }
 
-    /// The members after a simple step, in which at most one voter comes or goes.
+    /// Applies a change that adds or removes at most one voter.
     ///
     /// # Errors
     ///
-    /// If a joint change is under way, too much would change, or nobody would be left.
+    /// Fails if the membership is joint, several voters change, or none would remain.
     pub fn simple(&self, changes: &[Change]) -> Result<Self, Invalid> {
         if self.is_joint() {
             return Err(Invalid::Joint);
@@ -271,11 +246,11 @@ impl Membership {
         if gone + come > 1 { Err(Invalid::TooMany) } else { Ok(next) }
     }
 
-    /// The joint members with which a change of any size begins.
+    /// Applies a change of any size through joint consensus.
     ///
     /// # Errors
     ///
-    /// If a change is under way already, or nobody would be left.
+    /// Fails if the membership is already joint or either half would be empty.
     pub fn enter(&self, changes: &[Change], auto_leave: bool) -> Result<Self, Invalid> {
         if self.is_joint() {
             return Err(Invalid::Joint);
@@ -290,11 +265,11 @@ impl Membership {
         Ok(next)
     }
 
-    /// The members once a joint change is through.
+    /// Drops the outgoing voters.
     ///
     /// # Errors
     ///
-    /// If none is under way.
+    /// Fails if the membership is not joint.
     pub fn leave(&self) -> Result<Self, Invalid> {
         if !self.is_joint() {
             return Err(Invalid::NotJoint);
@@ -324,7 +299,7 @@ impl Membership {
                 changes.push(Change::Voter(node));
             }
         }
-        // One that has come back would be a voter again otherwise.
+        // A readmitted learner needs an explicit change to cancel its promotion.
         let again =
             |node: &NodeId| self.returned.iter().any(|back| back.node == *node && back.voter);
         for node in learners {

@@ -1,4 +1,4 @@
-//! What nodes say to each other, wait for, and their trace annotations.
+//! Messages, timers, errors and trace events of a node.
 
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
@@ -11,119 +11,100 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{Form, NodeId, Time};
 
-/// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 #[serde(bound = "P: Portable")]
 pub struct Message<P: Payload> {
-    /// The sender's term; of a pre-vote, the term that it would stand in.
+    /// The sender's term, or the prospective term in a pre-vote.
     pub term: Term,
-    /// Which replica the sender is. A node that lost its disk comes back as another one, and what the
-    /// old one said does not bind it.
+    /// The sender's replica id.
     pub replica: ReplicaId,
-    /// Which replica of the receiver is meant: the one that the sender knows of. What a leader says of
-    /// a log holds for the log of that replica, and no vote is asked of another. One that has lost its
-    /// disk may not know from its own log whether it has been let in again.
+    /// The receiver's replica id as known to the sender. Claims about a log and vote requests apply
+    /// only to that replica; a node that lost data cannot tell from its own log whether it was
+    /// readmitted.
     pub to: ReplicaId,
-    /// What it says.
     pub body: Body<P>,
 }
 
-/// What a message says.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "P: Portable")]
 #[repr(u32)]
 pub enum Body<P: Payload> {
-    /// Vote for me; or, before that: would you?
     RequestVote {
-        /// It is only a question.
+        /// This is a pre-vote.
         pre: bool,
-        /// My last entry.
+        /// The candidate's last entry.
         last: EntryId,
-        /// The leader itself wants it so.
+        /// Part of a leadership transfer; overrides leader stickiness.
         forced: bool,
     },
-    /// Yes or no.
     Vote {
-        /// It is only an opinion.
+        /// This answers a pre-vote.
         pre: bool,
-        /// Yes.
         granted: bool,
     },
-    /// Append these behind that.
+    /// The paper's `AppendEntries`.
     Append {
-        /// What must stand before them.
         prev: EntryId,
-        /// The entries.
         entries: Rc<[Entry<P>]>,
-        /// Up to here everything is committed.
+        /// The leader's commit index.
         commit: Index,
-        /// The follower has acknowledged `prev` to this leader: if it does not hold it, it lost it.
+        /// The follower has acknowledged `prev` to this leader, so a rejection proves data loss.
         acked: bool,
     },
     /// Append succeeded; the follower's durable match index.
     Appended {
-        /// Up to where.
         upto: Index,
     },
-    /// I do not hold what should stand before it.
+    /// The append failed the consistency check, or the sender's term was stale.
     Rejected {
-        /// The place where it should stand.
         prev: Index,
-        /// Up to here we may agree.
+        /// The last entry at which the logs may match.
         hint: EntryId,
-        /// The append that is refused said that I had acknowledged what should stand before it.
+        /// Echoed from the append.
         acked: bool,
     },
-    /// You do not hold what you have acknowledged to me: you lost what you promised.
+    /// Tells a follower that it has lost entries that it acknowledged.
     Forgotten,
-    /// I am the leader.
     Heartbeat {
-        /// The last entry that is committed and that you have acknowledged: if you hold it, everything
-        /// up to it is committed. A disk may have lied.
+        /// The last committed entry that the follower has acknowledged. Includes the term because
+        /// its disk may have lied.
         commit: EntryId,
-        /// The number of the round that wants an answer; 0 if none is wanted.
+        /// Round number; zero requests no reply.
         round: u64,
-        /// If you hold that entry: up to then, on my clock, you have everything; the beginning of time
-        /// if I do not know.
+        /// A follower that has `commit` is up to date as of this time on the leader's clock. Zero
+        /// if unknown.
         stamp: Time,
     },
-    /// You are.
     HeartbeatReply {
-        /// The round.
         round: u64,
     },
-    /// A piece of a snapshot.
+    /// One chunk of a snapshot.
     InstallSnapshot {
-        /// What it stands for.
+        /// The snapshot's last included entry.
         mark: EntryId,
-        /// Where the piece begins.
         offset: u64,
-        /// How long it is.
         bytes: u64,
-        /// With the last piece it is whole.
+        /// The snapshot itself, attached to the final chunk.
         whole: Option<Rc<Snapshot<P>>>,
     },
-    /// I have so much of it.
     SnapshotTaken {
-        /// Of which.
+        /// The snapshot's last included index.
         index: Index,
-        /// How many bytes.
+        /// Bytes received so far.
         offset: u64,
-        /// Where the piece begins that is answered, so that the answer to a late double is known.
+        /// Offset of the acknowledged chunk; identifies replies to delayed duplicates.
         piece: u64,
     },
-    /// Stand for election now.
+    /// Tells the target of a leadership transfer to start an election.
     TimeoutNow,
-    /// Follower to leader: up to where must I have applied to answer a read?
+    /// A follower's request for a read index.
     ReadIndex {
-        /// The follower's number for it, never used twice.
+        /// Chosen by the follower and never reused.
         id: u64,
     },
-    /// Up to there; nothing if I cannot say.
     ReadIndexReply {
-        /// The follower's number for it.
         id: u64,
-        /// Up to where.
+        /// `None` if the sender is not the leader.
         index: Option<Index>,
     },
 }
@@ -144,11 +125,9 @@ tagged!(Body<P> where P: Payload {
     12 ReadIndexReply { id, index },
 });
 
-/// What a message takes beside what it carries.
 const HEADER: u64 = 32;
 
 impl<P: Payload> Message<P> {
-    /// How many entries of the log it carries.
     #[must_use]
     pub fn entries(&self) -> u64 {
         match &self.body {
@@ -157,13 +136,12 @@ impl<P: Payload> Message<P> {
         }
     }
 
-    /// How many bytes it takes on the wire.
+    /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         HEADER + self.carries()
     }
 
-    /// How many bytes it takes without what every message has.
     #[must_use]
     pub fn carries(&self) -> u64 {
         match &self.body {
@@ -173,31 +151,26 @@ impl<P: Payload> Message<P> {
         }
     }
 
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         Subject::of(&self.body).word()
     }
 
-    /// How it is drawn.
+    /// How the UI draws the message.
     #[must_use]
     pub fn form(&self) -> Form {
         Subject::of(&self.body).form()
     }
 }
 
-/// Alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// No leader was heard for a while.
     Election,
-    /// The leader says that it is there.
     Heartbeat,
-    /// The leader counts who it has heard.
     Quorum,
-    /// A transfer has taken too long.
+    /// Leadership transfer timeout.
     Transfer,
-    /// The write of that number is on the disk.
+    /// The write with this sequence number is durable.
     Stored(u32),
 }
 
@@ -209,20 +182,18 @@ tagged!(Timer {
     4 Stored(a),
 });
 
-/// Why a node does not do what it is asked to.
+/// Why a request was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// Another node leads, or nobody.
+    /// Carries the leader, if known.
     NotLeader(Option<NodeId>),
-    /// Leadership is being handed over.
     Transferring,
-    /// Too much waits to be committed.
+    /// Too many uncommitted bytes or forwarded reads.
     Full,
-    /// A change of members is under way, or the leader is too new to begin one.
+    /// A membership change is pending, or the leader has not yet committed in its term.
     Busy,
-    /// Members cannot be changed so.
     Members(super::membership::Invalid),
-    /// That node cannot lead.
+    /// The transfer target cannot become leader.
     NotVoter,
 }
 
@@ -235,106 +206,76 @@ tagged!(Refusal {
     5 NotVoter,
 });
 
-/// Trace annotations of a node.
+/// Trace events of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Note<P: Payload> {
-    /// It has another role, or another term.
+    /// The role or the term changed.
     Became {
-        /// The role.
         role: Role,
-        /// The term.
         term: Term,
-        /// Its last entry.
         last: EntryId,
     },
-    /// It gave its vote.
     Voted {
-        /// To whom.
         to: NodeId,
-        /// In which term.
         term: Term,
-        /// In the name of which replica.
         replica: ReplicaId,
     },
-    /// Entries stand in its log, though not yet on its disk.
+    /// Appended in memory; not yet durable.
     Appended {
-        /// Behind which place.
         after: Index,
-        /// The entries.
         entries: Rc<[Entry<P>]>,
     },
-    /// It cut off what stood behind a place.
     Truncated {
-        /// The place.
         after: Index,
     },
-    /// It knows that everything up to a place is committed.
     Committed {
-        /// The place.
         upto: Index,
-        /// The members among whom a leader has counted a majority; nothing if the node was told.
+        /// The membership in which the leader counted a quorum; `None` on followers.
         counted: Option<Rc<Membership>>,
     },
-    /// It compacted the log up to a place into a snapshot.
     Compacted {
-        /// What the snapshot stands for.
+        /// The snapshot's last included entry.
         mark: EntryId,
-        /// Its size.
         bytes: u64,
     },
-    /// It started without all that it had acknowledged, or learned of it from its leader. It neither
-    /// votes nor counts until the members list it under its new name.
+    /// The node lost acknowledged data and is excluded from quorums until readmitted.
     DiskLost {
-        /// The replica that it is from now on.
+        /// The new replica id.
         replica: ReplicaId,
-        /// What is left of its log.
+        /// The last surviving entry.
         last: EntryId,
     },
-    /// As leader it has learned that a node does not hold what it had acknowledged.
     Forgot {
-        /// Which.
         node: NodeId,
-        /// Up to where it had acknowledged in this term.
+        /// The follower's match index before the loss.
         upto: Index,
     },
-    /// It took a snapshot from the leader.
     Installed {
-        /// What the snapshot stands for.
+        /// The snapshot's last included entry.
         mark: EntryId,
-        /// What it says.
         digest: u64,
     },
-    /// These are its members from a place on.
+    /// A membership took effect at `index`.
     Members {
-        /// The place.
         index: Index,
-        /// The members.
         members: Rc<Membership>,
     },
-    /// It hands leadership over.
     Transferring {
-        /// To whom.
         to: NodeId,
     },
-    /// The hand-over came to nothing.
     TransferEnded,
-    /// It led, and heard no majority.
     QuorumLost {
-        /// In which term.
         term: Term,
     },
-    /// It sends a snapshot to a node whose log ends before its own begins.
     SnapshotSent {
-        /// To whom.
         to: NodeId,
-        /// What it stands for.
+        /// The snapshot's last included entry.
         mark: EntryId,
-        /// Its size.
         bytes: u64,
     },
-    /// Its leader holds another entry than the one that it knows to be committed: it stops.
+    /// The leader's log conflicts with a committed entry; the node halts.
     AtOdds {
-        /// The last place up to which they agree.
+        /// The last matching index.
         after: Index,
     },
 }

@@ -1,4 +1,4 @@
-//! One node of a Raft cluster: what it knows, and who handles what comes in.
+//! Raft node state and message dispatch.
 
 mod known;
 mod role;
@@ -24,22 +24,16 @@ use shardlab_base::machine::Turn;
 use shardlab_base::{NodeId, Span, Time};
 use smallvec::SmallVec;
 
-/// What a node is at the moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum Role {
-    /// It follows a leader, or waits for one.
     Follower = 0,
-    /// It asks whether it would win.
     PreCandidate = 1,
-    /// It stands for election.
     Candidate = 2,
-    /// It leads.
     Leader = 3,
 }
 
 impl Role {
-    /// Its word.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -57,22 +51,21 @@ impl Role {
 #[repr(C)]
 pub struct Node<P: Payload> {
     pub(super) id: NodeId,
-    /// Which replica this node is, by its disk.
     pub(super) replica: ReplicaId,
     pub(super) term: Term,
     pub(super) role: Role,
     pub(super) leader: Option<NodeId>,
     pub(super) config: Rc<Config>,
-    /// When it last heard a leader, on its own clock.
+    /// On the local clock.
     pub(super) heard_at: Option<Time>,
-    /// Since when it waits to stand for election, and for how long.
+    /// Start and duration of the current election timeout.
     pub(super) waits: (Time, Span),
-    /// A moment on the leader's clock up to which this node has everything, as the leader vouches.
+    /// Time on the leader's clock as of which this node has every committed entry.
     pub(super) fresh: Option<Time>,
     pub(super) commit: Index,
     pub(super) applied: Index,
     pub(super) installed: Option<Rc<Snapshot<P>>>,
-    /// The members from a place on, oldest first; the last ones are in force.
+    /// Memberships by log index, oldest first. The last one is in effect.
     pub(super) memberships: SmallVec<[(Index, Rc<Membership>); 1]>,
     pub(super) log: Log<P>,
     pub(super) disk: Disk<P>,
@@ -84,26 +77,23 @@ pub struct Node<P: Payload> {
     pub(super) incoming: Option<Incoming>,
 }
 
-/// What only a leader knows.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<P: Payload> {
     pub progress: Vec<(NodeId, Progress<P>)>,
-    /// The leader's own disk holds its log up to here.
     pub stored: Index,
-    /// Its first entry.
     pub start: Index,
-    /// Bytes of its entries that are not committed.
     pub uncommitted: u64,
-    /// Rounds of heartbeats that are not confirmed, and when they left.
+    /// Unconfirmed heartbeat rounds and their send times.
     pub rounds: VecDeque<(u64, Time)>,
     pub round: u64,
     pub lease_until: Option<Time>,
-    /// When the last round left that a majority has answered: then it surely led.
+    /// Send time of the latest round acknowledged by a quorum.
     pub led_at: Option<Time>,
-    /// Somebody was told to stand for election: no lease is safe any more.
+    /// Set once `TimeoutNow` is sent; leases are unsafe for the rest of the term.
     pub lease_void: bool,
+    /// The transfer target, and whether it was sent `TimeoutNow`.
     pub transfer: Option<(NodeId, bool)>,
-    /// The last slice that was sent, for the next node that needs the same.
+    /// The last batch sent, reused for followers at the same index.
     pub slice: Option<(Index, Rc<[Entry<P>]>)>,
 }
 
@@ -128,7 +118,7 @@ impl<P: Payload> Default for LeaderState<P> {
 pub(super) type NodeTurn<'a, P> = Turn<'a, Node<P>>;
 
 impl<P: Payload> Node<P> {
-    /// Starts from what survived.
+    /// Recovers from `durable` and starts as a follower.
     pub fn start(config: &Rc<Config>, durable: &Durable<P>, turn: &mut NodeTurn<'_, P>) -> Self {
         let Recovered { mut durable, mut lost, changed } = durable.recover();
         if config.bugs.has(Bug::Amnesia) {
@@ -167,7 +157,7 @@ impl<P: Payload> Node<P> {
         };
         let changes: Vec<_> = node.log.from(base.0.next()).filter_map(membership_at).collect();
         node.memberships.extend(changes);
-        // Before the fall it may have confirmed a lease, which holds for a while.
+        // A lease granted before the crash may still be valid.
         node.heard_at = (config.lease.is_some() && node.term > Term(0)).then_some(turn.now);
         node.wait_again(turn);
         turn.note(Note::Became { role: node.role, term: node.term, last: node.log.last() });
@@ -175,22 +165,20 @@ impl<P: Payload> Node<P> {
             turn.note(Note::DiskLost { replica, last: node.log.last() });
         }
         if changed || renamed {
-            // The disk must say what memory says before anything is added to either.
+            // Persist the recovered state before any other write.
             node.seal(Write::Reset(Rc::new(durable)));
             node.finish(turn);
         }
         node
     }
 
-    // --- What its owner takes --------------------------------------------------------------------
-
-    /// True if there are committed entries or a snapshot that the owner has not taken.
+    /// Whether committed entries or a snapshot are waiting to be applied.
     #[must_use]
     pub fn has_committed(&self) -> bool {
         self.applied < self.commit || self.installed.is_some()
     }
 
-    /// The next committed entry that the owner has not taken, if any.
+    /// Returns the next committed entry and marks it applied.
     pub fn next_committed(&mut self) -> Option<(Index, &Entry<P>)> {
         if self.applied >= self.commit || self.installed.is_some() {
             return None;
@@ -201,12 +189,12 @@ impl<P: Payload> Node<P> {
         Some((index, entry))
     }
 
-    /// A snapshot that the owner must begin anew from before it takes more entries.
+    /// Takes a snapshot that the owner must restore before applying more entries.
     pub fn next_installed(&mut self) -> Option<Rc<Snapshot<P>>> {
         self.installed.take()
     }
 
-    /// The next read that is decided.
+    /// Pops a completed read: its id and read index.
     pub fn next_read(&mut self) -> Option<(u64, Result<Index, Refusal>)> {
         self.reading.answers.pop_front()
     }
@@ -223,7 +211,7 @@ impl<P: Payload> Node<P> {
             false => self.members_at(upto),
         };
         let snapshot = Rc::new(Snapshot::new(mark, members, state));
-        // What a slow node may still need stays in the log for a while.
+        // Retain some entries for slow followers.
         let cut = Index(upto.0.saturating_sub(self.config.kept)).max(self.log.base().index);
         turn.note(Note::Compacted { mark, bytes: snapshot.bytes() });
         self.log.compact(cut);
@@ -236,19 +224,17 @@ impl<P: Payload> Node<P> {
         self.finish(turn);
     }
 
-    /// Keeps the members at a place and those behind it.
+    /// Drops the memberships superseded as of `upto`.
     pub(super) fn forget_memberships(&mut self, upto: Index) {
         let kept = self.memberships.partition_point(|(from, _)| *from <= upto).saturating_sub(1);
         self.memberships.drain(..kept);
     }
 
-    // --- What comes in ---------------------------------------------------------------------------
-
-    /// Takes a message.
     pub fn receive(&mut self, from: NodeId, message: &Message<P>, turn: &mut NodeTurn<'_, P>) {
         let Message { term, replica, to, ref body } = *message;
         let known = self.is_from_known(from, replica, body);
-        // Also the term of one that nobody knows counts: it takes nothing from a leader of an older one.
+        // Adopt a higher term even from an unknown replica, which would otherwise reject this
+        // leader forever.
         if term > self.term {
             if !self.meet_newer(from, term, body, turn) {
                 return;
@@ -259,7 +245,7 @@ impl<P: Payload> Node<P> {
         let meant = to == self.replica;
         match *body {
             _ if !known => {}
-            // The replica that is asked has lost its disk since; this one does not vote in its name.
+            // Never vote on behalf of a previous replica id.
             Body::RequestVote { pre, .. } if !meant => {
                 self.say(from, Body::Vote { pre, granted: false }, turn);
             }
@@ -299,7 +285,6 @@ impl<P: Payload> Node<P> {
         self.finish(turn);
     }
 
-    /// An alarm went off.
     pub fn ring(&mut self, timer: Timer, turn: &mut NodeTurn<'_, P>) {
         match timer {
             Timer::Election => self.on_election(turn),
@@ -311,7 +296,7 @@ impl<P: Payload> Node<P> {
         self.finish(turn);
     }
 
-    /// A message of a newer term: false if it is to be left alone.
+    /// Returns whether to process the message further.
     #[cold]
     fn meet_newer(
         &mut self,
@@ -334,14 +319,14 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// A message of an older term: false if that is all.
+    /// Returns whether to process the message further.
     #[cold]
     fn meet_older(&mut self, from: NodeId, body: &Body<P>, turn: &mut NodeTurn<'_, P>) -> bool {
         match body {
             Body::Append { .. } if self.makes(Bug::StaleAppend) && self.role != Role::Leader => {
                 true
             }
-            // A node that thinks that it leads, or cannot win for its low term, must hear of this one.
+            // Reply so that a stale leader or candidate learns the current term.
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
                 let hint = self.log.last();
                 self.say(from, Body::Rejected { prev: Index(u64::MAX), hint, acked: false }, turn);
@@ -355,19 +340,16 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// True if a leader was heard so lately that nobody should be elected in its stead.
+    /// Whether leader stickiness currently forbids voting (dissertation §4.2.3).
     pub(super) fn hears_leader(&self, now: Time) -> bool {
         if !self.config.check_quorum {
             return false;
         }
-        // A leader hears itself, until it has counted and stepped down.
+        // A leader counts as active until check-quorum deposes it.
         self.role == Role::Leader
             || self.heard_at.is_some_and(|heard| now.since(heard) < self.config.election.0)
     }
 
-    // --- Log -------------------------------------------------------------------------------------
-
-    /// Adds entries at the end, in the node's own memory.
     pub(super) fn take_entries(&mut self, entries: &Rc<[Entry<P>]>) {
         let before = self.log.last().index;
         self.log.append(entries);
@@ -377,15 +359,14 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Cuts off what stands behind a place.
     pub(super) fn truncate(&mut self, after: Index, turn: &mut NodeTurn<'_, P>) {
         if self.log.last().index <= after {
             return;
         }
         self.log.truncate(after);
         self.leading.stored = self.leading.stored.min(after);
-        // What was on its way to the disk is not in the log any more, even if the same entry
-        // should come again.
+        // In-flight writes of truncated entries must not count as durable, even if the same entries
+        // are appended again.
         self.disk.appends.retain(|(_, mark)| mark.index <= after);
         while self.memberships.len() > 1 && self.members_since() > after {
             self.memberships.pop();
@@ -393,13 +374,11 @@ impl<P: Payload> Node<P> {
         turn.note(Note::Truncated { after });
     }
 
-    /// How a vote of the members in force stands.
     pub(super) fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> quorum::Tally {
         let members = self.members();
         quorum::joint_tally(&members.voters, &members.outgoing, vote)
     }
 
-    /// Why the node does not lead, or nothing if it does.
     pub(super) fn must_lead(&self) -> Result<(), Refusal> {
         if self.role == Role::Leader { Ok(()) } else { Err(Refusal::NotLeader(self.leader)) }
     }

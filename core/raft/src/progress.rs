@@ -1,4 +1,4 @@
-//! What a leader knows of one other node: how far it has come, and what is on its way there.
+//! Per-follower replication progress and flow control, like etcd's `tracker.Progress`.
 
 use super::entry::{Payload, Snapshot};
 use super::entry_id::Index;
@@ -7,65 +7,58 @@ use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use shardlab_base::{Span, Time};
 
-/// How a leader sends to a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Stage<P: Payload> {
-    /// It does not know where the logs part: one append at a time.
+    /// The match point is unknown: one append at a time.
     Probe {
-        /// One is on its way.
+        /// A probe is in flight.
         waits: bool,
     },
-    /// It knows: appends follow each other without waiting.
+    /// Appends are pipelined.
     Replicate,
-    /// The log no longer reaches back so far: a snapshot goes over, piece by piece.
+    /// The needed entries are compacted: a snapshot is sent in chunks.
     Snapshot {
-        /// What goes over.
         snapshot: Rc<Snapshot<P>>,
-        /// How many bytes are there.
+        /// Bytes acknowledged.
         offset: u64,
-        /// When the node was last heard on it.
+        /// Start of the retransmission timeout.
         since: Time,
     },
 }
 
-/// What a leader knows of one other node.
 #[derive(Clone, Debug)]
 pub struct Progress<P: Payload> {
-    /// Up to here it holds what the leader holds, on its disk.
+    /// The paper's `matchIndex`; durable on the follower.
     pub matched: Index,
-    /// What it is sent next.
+    /// The paper's `nextIndex`.
     pub next: Index,
-    /// How it is sent to.
     pub stage: Stage<P>,
-    /// It was heard since the leader last counted.
+    /// Responded since the last quorum check.
     pub active: bool,
-    /// When it was last heard, on the leader's clock.
+    /// On the leader's clock.
     pub heard_at: Option<Time>,
-    /// The lap that it runs: the place that ends it, and when it began.
+    /// Target index and start time.
     lap: Option<(Index, Time)>,
-    /// Its last lap took no longer than a leader may be away.
+    /// The last catch-up round finished within an election timeout.
     in_time: bool,
-    /// The last round of heartbeats that it answered.
+    /// The last heartbeat round acknowledged.
     pub round: u64,
-    /// The commit index that it was last told.
     pub told: Index,
-    /// Which replica all this is known of.
     pub replica: ReplicaId,
-    /// The round of heartbeats that was the last when that replica was first heard.
+    /// The leader's heartbeat round when `replica` was first seen.
     pub since_round: u64,
-    /// It has lost what it acknowledged: it is sent nothing until another replica answers for the node.
+    /// The replica lost acknowledged entries. Replication pauses until a new replica id responds.
     pub forgot: bool,
-    /// A snapshot has set out for it since the log was last cut.
+    /// A snapshot was sent since the last compaction.
     pub(super) catches_up: bool,
     flights: VecDeque<(Index, u64)>,
     flight_bytes: u64,
 }
 
-/// Few are so many entries.
+/// In entries.
 const NEAR: u64 = 64;
 
 impl<P: Payload> Progress<P> {
-    /// A node of which nothing is known; it is tried from a place on.
     #[must_use]
     pub fn new(replica: ReplicaId, next: Index) -> Self {
         Self {
@@ -87,19 +80,17 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    /// Another replica answers for the node: nothing is known of it yet.
     pub fn begin_again(&mut self, replica: ReplicaId, next: Index, round: u64) {
         *self = Self { since_round: round, active: true, ..Self::new(replica, next) };
     }
 
-    /// It was heard.
     pub fn is_there(&mut self, now: Time) {
         self.active = true;
         self.heard_at = Some(now);
     }
 
-    /// Counts its laps: each begins where the one before has ended, and ends when the node holds what the
-    /// log held then. `timeout` is how long a lap of one that keeps up may take.
+    /// Tracks catch-up rounds (dissertation §4.2.1). A round ends when the follower has everything
+    /// that the log held at its start.
     pub fn run(&mut self, last: Index, now: Time, timeout: Span) {
         if self.lap.is_none_or(|(end, _)| self.matched >= end) {
             self.in_time = self.lap.is_some_and(|(_, since)| now.since(since) <= timeout);
@@ -107,8 +98,8 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    /// True if it is heard and keeps up: it lacks few entries that are committed, or what it lacks comes
-    /// within `timeout` however much is written meanwhile. A group that counts on it will not wait long.
+    /// Whether promotion would not stall commits: the follower is responsive, and either lags by
+    /// few entries or finishes catch-up rounds within `timeout`.
     #[must_use]
     pub fn keeps_up(&self, commit: Index, now: Time, timeout: Span) -> bool {
         let lately = |moment: Option<Time>| moment.is_some_and(|it| now.since(it) <= timeout);
@@ -117,19 +108,16 @@ impl<P: Payload> Progress<P> {
         !self.forgot && lately(self.heard_at) && (near || runs)
     }
 
-    /// The replica has lost what it acknowledged.
     pub fn forget(&mut self) {
         let (replica, next, round) = (self.replica, self.next, self.since_round);
         *self = Self { forgot: true, since_round: round, ..Self::new(replica, next) };
     }
 
-    /// How many appends are on their way.
     #[must_use]
     pub fn flights(&self) -> usize {
         self.flights.len()
     }
 
-    /// True if nothing more may be sent for now.
     #[must_use]
     pub fn is_full(&self, window: u32, window_bytes: u64) -> bool {
         match self.stage {
@@ -141,7 +129,6 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    /// An append up to a place has left.
     pub fn sent(&mut self, upto: Index, bytes: u64) {
         match &mut self.stage {
             Stage::Probe { waits } => *waits = true,
@@ -154,20 +141,18 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    /// Nothing is known to be on its way any more.
     fn land(&mut self) {
         self.flights.clear();
         self.flight_bytes = 0;
     }
 
-    /// Go on carefully, from behind what is known.
     pub fn probe(&mut self, next: Index) {
         self.land();
         self.stage = Stage::Probe { waits: false };
         self.next = next.max(self.matched.next());
     }
 
-    /// The node holds everything up to a place: true if that is news.
+    /// Returns whether the match index advanced.
     pub fn took(&mut self, upto: Index) -> bool {
         if self.forgot {
             return false;
@@ -186,7 +171,7 @@ impl<P: Payload> Progress<P> {
                 self.next = self.matched.next();
                 self.stage = Stage::Replicate;
             }
-            // The log has caught up with what goes over, from whatever leader it came.
+            // The follower no longer needs the snapshot, whichever leader supplied the entries.
             Stage::Snapshot { snapshot, .. } if self.matched >= snapshot.mark.index => {
                 self.land();
                 self.next = self.matched.next();
@@ -197,8 +182,8 @@ impl<P: Payload> Progress<P> {
         news
     }
 
-    /// An append behind a place was refused; the logs may agree up to `hint`. True if that is news,
-    /// so that an old refusal that comes late changes nothing.
+    /// Backs off after a rejected append; the logs may match up to `hint`. Returns false for a
+    /// stale rejection.
     pub fn refused(&mut self, prev: Index, hint: Index) -> bool {
         match self.stage {
             Stage::Replicate => {
@@ -220,8 +205,8 @@ impl<P: Payload> Progress<P> {
         }
     }
 
-    /// The node answered a heartbeat: an append may have been lost, so one more may go. One that is
-    /// known to hold the whole log up to `last` needs no care any more.
+    /// Allows one more append, in case one was lost. A follower that matches `last` stops being
+    /// probed.
     pub fn heard(&mut self, window: u32, window_bytes: u64, last: Index) {
         let full = self.is_full(window, window_bytes);
         match &mut self.stage {

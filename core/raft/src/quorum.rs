@@ -1,26 +1,21 @@
-//! The arithmetic of majorities, alone: who has won, and up to where everybody may rely on it.
+//! Majority and joint quorum arithmetic.
 
 use super::entry_id::Index;
 use shardlab_base::NodeId;
 
-/// How a vote stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tally {
-    /// A majority is for it.
     Won,
-    /// No majority can be for it any more.
     Lost,
-    /// Not yet clear.
     Open,
 }
 
-/// How many of so many are a majority.
 #[must_use]
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// How the vote of these voters stands; nobody at all is always for it.
+/// An empty voter set always wins.
 pub fn tally(voters: &[NodeId], vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
     if voters.is_empty() {
         return Tally::Won;
@@ -43,8 +38,8 @@ pub fn tally(voters: &[NodeId], vote: impl Fn(NodeId) -> Option<bool>) -> Tally 
     }
 }
 
-/// The greatest number that a majority of these voters has reached; nobody at all is no bound, so
-/// that an empty half of a joint membership leaves the other half to decide.
+/// The highest value reached by a majority. An empty set yields `u64::MAX`, leaving the other half
+/// of a joint quorum to decide.
 pub fn reached(voters: &[NodeId], number: impl Fn(NodeId) -> u64) -> u64 {
     if voters.is_empty() {
         return u64::MAX;
@@ -67,7 +62,7 @@ pub fn reached(voters: &[NodeId], number: impl Fn(NodeId) -> u64) -> u64 {
     best
 }
 
-/// How a vote stands that both halves must win.
+/// Both halves must win.
 pub fn joint_tally(
     incoming: &[NodeId],
     outgoing: &[NodeId],
@@ -80,7 +75,7 @@ pub fn joint_tally(
     }
 }
 
-/// Up to where both halves have reached; zero if there is nobody at all.
+/// The highest index reached by a majority of both halves; zero if both are empty.
 pub fn joint_reached(
     incoming: &[NodeId],
     outgoing: &[NodeId],
@@ -99,7 +94,6 @@ mod tests {
     use alloc::vec::Vec;
     use shardlab_base::Rng;
 
-    /// The same question by sorting.
     fn reached_by_sorting(voters: &[NodeId], number: impl Fn(NodeId) -> u64) -> u64 {
         let mut numbers: Vec<u64> = voters.iter().map(|voter| number(*voter)).collect();
         numbers.sort_unstable();

@@ -1,5 +1,7 @@
-//! Reads that cost no entry: a leader makes sure that it still leads, then answers from what it has
-//! applied; a follower asks the leader up to where it must have applied.
+//! Linearizable reads without log entries: ReadIndex and leases (dissertation §6.4).
+//!
+//! The leader records its commit index and confirms its leadership with a later heartbeat round.
+//! The read may be served once that index is applied. Followers request the index from the leader.
 
 use super::bug::Bug;
 use super::entry::Payload;
@@ -11,38 +13,32 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Rng};
 
-/// A read that is decided: it may be answered once this place is applied, or not at all.
+/// A read id and the index to apply before serving the read.
 pub(super) type Answer = (u64, Result<Index, Refusal>);
 
-/// Who wants to know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Asker {
-    /// The node's own owner, under its own number.
     Own(u64),
-    /// Another node, under its number.
     Node(NodeId, u64),
 }
 
-/// A read that waits at the leader.
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
     asker: Asker,
-    /// The round that confirms it; nothing as long as the leader has committed nothing of its own.
+    /// The confirming heartbeat round; `None` until the leader has committed in its term.
     round: Option<u64>,
     index: Index,
-    /// What its caller calls it; only the mistake looks at it.
+    /// Used only by `Bug::ReusedRead`.
     name: u64,
 }
 
-/// Reads under way.
 #[derive(Clone, Debug)]
 pub(super) struct PendingReads {
     waiting: VecDeque<Waiting>,
-    /// Reads that the leader was asked about: its number for them, and the owner's.
+    /// Reads forwarded to the leader: message id and read id.
     asked: Vec<(u64, u64)>,
     pub answers: VecDeque<Answer>,
-    /// Tells this start of the node from any other, so that an answer to an earlier one is not
-    /// taken for its own.
+    /// Random high bits of message ids, so that replies from before a restart are ignored.
     life: u64,
     count: u64,
     named: Vec<(u64, NodeId)>,
@@ -60,7 +56,6 @@ impl PendingReads {
         }
     }
 
-    /// How many reads are not decided.
     pub(super) fn waits(&self) -> usize {
         self.waiting.len() + self.asked.len()
     }
@@ -82,8 +77,7 @@ impl PendingReads {
 }
 
 impl<P: Payload> Node<P> {
-    /// Asks up to where the owner must have applied to answer a read of now; the answer comes by
-    /// [`Node::next_read`] under the owner's number. `name` is what the reader calls it.
+    /// Requests a read index. `next_read` returns the result under `read_id`.
     pub fn read(&mut self, own: u64, name: u64, lease: bool, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Leader {
             let holds = self.lease_until().is_some_and(|until| turn.now < until);
@@ -123,8 +117,7 @@ impl<P: Payload> Node<P> {
         self.reading.answers.push_back((own, answer));
     }
 
-    /// True once an entry of this leader's own term is committed: before that, it cannot know what
-    /// the one before it has committed.
+    /// Until this holds, the leader's commit index may trail its predecessor's.
     pub(super) fn has_committed_own(&self) -> bool {
         self.commit >= self.leading.start || self.makes(Bug::EarlyRead)
     }
@@ -147,8 +140,8 @@ impl<P: Payload> Node<P> {
         self.confirm(turn);
     }
 
-    /// A read is confirmed by a round that begins after it has come. Reads that come while several
-    /// rounds are under way share the next one.
+    /// Only a round started after a read arrived can confirm it. Reads share the next round if too
+    /// many are in flight.
     fn give_round(&mut self, waiting: &mut Waiting, turn: &mut NodeTurn<'_, P>) {
         waiting.round = Some(self.leading.round + 1);
         if self.leading.rounds.len() < ROUNDS_AT_ONCE {
@@ -156,7 +149,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// An entry of its own is committed: what came too early can be confirmed now.
+    /// Starts the reads that arrived before the first commit of the term.
     pub(super) fn release_early_reads(&mut self, turn: &mut NodeTurn<'_, P>) {
         if !self.has_committed_own() || self.reading.waiting.iter().all(|w| w.round.is_some()) {
             return;
@@ -169,7 +162,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Looks which rounds a majority has answered, renews the lease, and lets reads go.
+    /// Renews the lease and completes reads for the rounds that a quorum has acknowledged.
     pub(super) fn confirm(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.leading.rounds.is_empty() && self.reading.waiting.is_empty() {
             return;
@@ -221,7 +214,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// The mistake: a node that has ever answered to that name counts for every read of that name.
+    /// Implements `Bug::ReusedRead`: any past acknowledgement of a token counts for every read with
+    /// that token.
     #[cold]
     pub(super) fn confirm_by_name(&mut self, from: NodeId, name: u64, turn: &mut NodeTurn<'_, P>) {
         let named = &mut self.reading.named;
@@ -243,8 +237,6 @@ impl<P: Payload> Node<P> {
     }
 }
 
-/// A follower has at most so many questions open at its leader.
 const ASKED_MAX: usize = 1_024;
 
-/// So many rounds of heartbeats are begun for reads before the first of them is answered.
 const ROUNDS_AT_ONCE: usize = 4;

@@ -1,4 +1,4 @@
-//! Changing who belongs, and handing leadership over.
+//! Membership changes (dissertation, chapter 4) and leadership transfer (§3.10).
 
 use super::bug::Bug;
 use super::entry::{Payload, What};
@@ -16,13 +16,12 @@ impl<P: Payload> Node<P> {
         turn.note(Note::Members { index, members });
     }
 
-    /// Makes these the voters and those the learners: in a simple step if at most one voter comes or
-    /// goes, else by a joint membership that ends by itself. A node that is new to the voters is a learner
-    /// first, and the change waits until all of them keep up ([`Membership::prepare`]).
+    /// Sets the voters and learners, using joint consensus if more than one voter changes. New
+    /// voters first catch up as learners.
     ///
     /// # Errors
     ///
-    /// If the node does not lead, another change is under way, or nobody would be left.
+    /// Fails if the node is not the leader, another change is pending, or no voter would remain.
     pub fn reconfigure(
         &mut self,
         voters: &[NodeId],
@@ -42,7 +41,7 @@ impl<P: Payload> Node<P> {
         Ok(self.append_members(next, turn))
     }
 
-    /// Makes these the voters and those the learners, whether they keep up or not.
+    /// Like `reconfigure`, without the catch-up phase.
     fn exchange(
         &mut self,
         voters: &[NodeId],
@@ -54,12 +53,12 @@ impl<P: Payload> Node<P> {
         self.change_from(&now, &changes, true, turn)
     }
 
-    /// Goes on with the change that the members prepare, once all newcomers keep up.
+    /// Proposes the target membership once all new voters have caught up.
     pub(super) fn tend_wanted(&mut self, turn: &mut NodeTurn<'_, P>) {
         let members = self.members();
         let Some(wanted) = &members.wanted else { return };
         let fresh = wanted.voters.iter().filter(|node| members.awaits(**node));
-        // Its word is younger than the wish: what was heard of it before may have been said by a replica
+        // Require an acknowledgement of the preparing entry: older ones may come from a replica
         // that is gone.
         let holds = |node: NodeId| {
             let known = self.leading.progress.iter().find(|(id, _)| *id == node);
@@ -68,13 +67,12 @@ impl<P: Payload> Node<P> {
         let ready = fresh.copied().all(|node| holds(node) && self.keeps_up(node, turn.now));
         if ready && self.may_change().is_ok() {
             let wanted = wanted.clone();
-            // It was possible when it was asked for, and nothing else has been since.
+            // The target was validated when it was requested.
             let _ = self.exchange(&wanted.voters, &wanted.learners, turn);
         }
     }
 
-    /// True if a member would hold nobody up as a voter: the replica that the members list is heard, and
-    /// keeps up with what is written.
+    /// Whether the listed replica of `node` could vote without stalling commits.
     #[must_use]
     pub fn keeps_up(&self, node: NodeId, now: Time) -> bool {
         let (commit, timeout) = (self.commit, self.config.election.0);
@@ -85,11 +83,11 @@ impl<P: Payload> Node<P> {
         })
     }
 
-    /// Changes members.
+    /// Proposes `changes` without a catch-up phase.
     ///
     /// # Errors
     ///
-    /// If the node does not lead, another change is under way, or nobody would be left.
+    /// Fails if the node is not the leader, another change is pending, or no voter would remain.
     pub fn change(
         &mut self,
         changes: &[Change],
@@ -119,19 +117,19 @@ impl<P: Payload> Node<P> {
         Ok(self.append_members(next, turn))
     }
 
-    /// Ends a joint membership that does not end by itself.
+    /// Leaves a joint membership entered without `auto_leave`.
     ///
     /// # Errors
     ///
-    /// If the node does not lead, or no committed joint membership is in force.
+    /// Fails if the node is not the leader or the membership is not joint and committed.
     pub fn leave_joint(&mut self, turn: &mut NodeTurn<'_, P>) -> Result<Index, Refusal> {
         self.may_change()?;
         let next = self.members().leave().map_err(Refusal::Members)?;
         Ok(self.append_members(next, turn))
     }
 
-    /// One change after the other, and none before this leader has committed an entry of its own:
-    /// an older leader's change might still come back otherwise.
+    /// Allows one change at a time, and none before the first commit of the term: an earlier
+    /// leader's uncommitted change could otherwise resurface.
     pub(super) fn may_change(&self) -> Result<(), Refusal> {
         self.must_lead()?;
         if self.leading.transfer.is_some() {
@@ -149,8 +147,8 @@ impl<P: Payload> Node<P> {
         self.log.last().index
     }
 
-    /// What follows once the members in force are committed: a joint membership that ends by itself
-    /// is left, and a leader that no longer belongs steps down.
+    /// Once the membership commits: leaves joint consensus, steps down if removed, or aborts a
+    /// transfer to a removed voter.
     pub(super) fn end_change(&mut self, turn: &mut NodeTurn<'_, P>) {
         if self.members_since() > self.commit {
             return;
@@ -169,11 +167,11 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Hands leadership over to a voter, once that has caught up.
+    /// Transfers leadership to `to` once it has caught up.
     ///
     /// # Errors
     ///
-    /// If the node does not lead, or the other cannot.
+    /// Fails if the node is not the leader or `to` is not an eligible voter.
     pub fn transfer(&mut self, to: NodeId, turn: &mut NodeTurn<'_, P>) -> Result<(), Refusal> {
         self.must_lead()?;
         if to == self.id {
@@ -195,7 +193,6 @@ impl<P: Payload> Node<P> {
         Ok(())
     }
 
-    /// Tells the next leader to stand once it holds everything.
     pub(super) fn hand_over(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
         let last = self.log.last().index;
         let Some((to, false)) = self.leading.transfer else { return };
@@ -204,8 +201,8 @@ impl<P: Payload> Node<P> {
             return;
         }
         self.leading.transfer = Some((to, true));
-        // From now on somebody may lead whenever that message arrives, so no lease is safe in this
-        // term any more, even if the hand-over is given up.
+        // `TimeoutNow` may arrive arbitrarily late, so leases are unsafe for the rest of the term,
+        // even if the transfer aborts.
         self.leading.lease_void = true;
         self.say(to, Body::TimeoutNow, turn);
     }

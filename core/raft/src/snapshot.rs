@@ -1,4 +1,4 @@
-//! How a snapshot goes over to a node that the log no longer reaches, piece by piece.
+//! Chunked snapshot transfer (paper §7), with one chunk in flight at a time.
 
 use super::disk::Write;
 use super::entry::{Payload, Snapshot};
@@ -9,28 +9,24 @@ use super::progress::Stage;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
-/// A snapshot that is arriving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Incoming {
-    /// What it stands for.
     pub mark: EntryId,
-    /// How many bytes are there.
+    /// Bytes received.
     pub offset: u64,
 }
 
 impl<P: Payload> Node<P> {
-    /// The snapshot that is arriving, if any.
     #[must_use]
     pub fn incoming(&self) -> Option<Incoming> {
         self.incoming
     }
 
-    /// Begins to send the snapshot to the node at a place of the list.
     #[cold]
     pub(super) fn send_snapshot(&mut self, at: usize, turn: &mut NodeTurn<'_, P>) {
         let Some(snapshot) = self.snapshot.clone() else { return };
         let Some((node, progress)) = self.leading.progress.get_mut(at) else { return };
-        // A node that was not heard for a while would only pile up pieces.
+        // Chunks for an inactive follower would only pile up.
         if !progress.active {
             return;
         }
@@ -41,12 +37,13 @@ impl<P: Payload> Node<P> {
         self.send_piece(node, turn);
     }
 
-    /// True if a node that was sent a snapshot still needs the log behind it. If that were cut, it would need the next snapshot,
-    /// and under load so on for ever. It is not waited for once it is silent, or the log outweighs the snapshot and a window.
+    /// Whether a follower still needs the entries after the snapshot that it was sent. Compacting
+    /// them would force another snapshot, indefinitely under load. False once the follower is
+    /// silent or the log exceeds the snapshot plus one in-flight window.
     #[cold]
     pub(super) fn is_log_needed(&self, now: Time) -> bool {
         let most = self.config.window_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
-        // On a slow wire one piece holds up all heartbeats for longer than an election's wait.
+        // On a slow link, one chunk can delay heartbeats beyond an election timeout.
         let silence = self.config.election.1.scaled(1_000);
         self.log.bytes() <= most
             && self.leading.progress.iter().any(|(_, it)| {
@@ -66,7 +63,6 @@ impl<P: Payload> Node<P> {
         self.say(node, Body::InstallSnapshot { mark, offset, bytes, whole }, turn);
     }
 
-    /// Sends the piece again that a node has not answered for long.
     pub(super) fn nudge(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
         let timeout = self.config.election.0;
         let now = turn.now;
@@ -94,8 +90,8 @@ impl<P: Payload> Node<P> {
         if let Stage::Snapshot { snapshot, offset, since } = &mut progress.stage
             && snapshot.mark.index == index
         {
-            // Only the answer to the piece that was sent last counts. It may go back: a node that fell
-            // has lost what had arrived. An answer to a late double of an earlier piece says nothing.
+            // Only the reply to the latest chunk counts. The offset may decrease if the follower
+            // restarted.
             if piece == *offset && taken != *offset {
                 *since = now;
                 *offset = taken;
@@ -120,7 +116,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         if self.log.holds(mark) {
-            // Nothing is missing after all; whatever is behind it stays.
+            // The log already covers the snapshot; keep the entries after it.
             self.incoming = None;
             self.commit_to(mark.index, None, turn);
             self.acknowledge(from, mark.index, turn);
@@ -128,7 +124,7 @@ impl<P: Payload> Node<P> {
         }
         let have = self.incoming.filter(|incoming| incoming.mark == mark).map_or(0, |i| i.offset);
         if offset > have {
-            // A piece before this one is missing: the leader goes on from where this node is.
+            // A chunk is missing: tell the leader where to resume.
             self.taken(from, mark, have, offset, turn);
             return;
         }

@@ -1,10 +1,9 @@
-//! What a message is about, without its content.
+//! Classifies messages for display.
 
 use super::entry::Payload;
 use super::message::Body;
 use shardlab_base::Form;
 
-/// The kinds of messages that a reader tells apart.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Subject {
     AskPreVote,

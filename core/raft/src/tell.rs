@@ -1,4 +1,4 @@
-//! What happens in a log, in words.
+//! Human-readable descriptions of messages, timers and trace events.
 
 use super::entry::Payload;
 use super::entry_id::Index;
@@ -16,7 +16,6 @@ fn list(some: &[NodeId], nodes: &NodeTable) -> String {
     if names.is_empty() { String::from("nobody") } else { names.join(" ") }
 }
 
-/// Members as a line.
 #[must_use]
 pub fn members_text(members: &Membership, nodes: &NodeTable) -> String {
     let mut text = list(&members.voters, nodes);
@@ -31,7 +30,6 @@ pub fn members_text(members: &Membership, nodes: &NodeTable) -> String {
     text
 }
 
-/// What a message between replicas says.
 #[must_use]
 pub fn message<P: Payload>(message: &Message<P>) -> String {
     let term = message.term.0;
@@ -86,7 +84,6 @@ pub fn message<P: Payload>(message: &Message<P>) -> String {
     }
 }
 
-/// An alarm of a replica's log.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -98,7 +95,7 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// Trace annotations of a replica's log.
+/// The lane, label and description of a trace event.
 #[must_use]
 pub fn note<P: Payload>(note: &Note<P>, nodes: &NodeTable) -> (Lane, &'static str, String) {
     let name = |node: NodeId| nodes.name(node);
@@ -191,7 +188,7 @@ pub fn note<P: Payload>(note: &Note<P>, nodes: &NodeTable) -> (Lane, &'static st
     }
 }
 
-/// The event of the language that a note of a replica's log is.
+/// The scenario keyword that matches a trace event, if any.
 #[must_use]
 pub fn happening<P: Payload>(note: &Note<P>) -> Option<&'static str> {
     Some(match note {

@@ -1,39 +1,33 @@
-//! A node's two clocks, which may be wrong.
+//! Per-node clocks with drift and skew.
 //!
-//! The *monotonic* clock only drifts: it runs fast or slow and never goes back. Timeouts, alarms and
-//! leases go by it. The *wall* clock is the monotonic one plus whatever it was set ahead or back by;
-//! ids, timestamps and versions go by it.
-//!
-//! Both belong to the machine, not to the process: they run on while a node is off, so a restart
-//! sets neither back. All monotonic clocks start at zero with the run and are apart only by drift.
+//! The monotonic clock starts at zero, may drift and never goes back; timers and leases use it. The
+//! wall clock adds an adjustable offset; IDs and timestamps use it. Both keep running while a node
+//! is down.
 
 use shardlab_base::{Span, Time};
 
-/// How a node's clocks show time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Clock {
-    /// The true moment from which the drift counts.
+    /// True time of the last drift change.
     since: Time,
-    /// What the monotonic clock showed then, less the true time, in microseconds.
+    /// Monotonic minus true time at `since`, in microseconds.
     offset: i64,
-    /// How far the wall clock was set ahead of the monotonic one, in microseconds.
+    /// Wall minus monotonic time, in microseconds.
     set: i64,
-    /// How much faster than true time they run, in millionths; slower if negative.
+    /// Rate error in ppm; positive is fast.
     drift: i32,
 }
 
-/// A clock never runs more than half as fast again, nor less than half as fast.
+/// Maximum absolute drift in ppm.
 pub const DRIFT_MAX: i32 = 500_000;
 
 impl Clock {
-    /// What the monotonic clock shows at a true moment.
     #[must_use]
     #[inline(always)]
     pub fn monotonic(&self, now: Time) -> Time {
         Time(now.0.saturating_add_signed(self.drifted(now)))
     }
 
-    /// What the wall clock shows at a true moment.
     #[must_use]
     #[inline(always)]
     pub fn wall(&self, now: Time) -> Time {
@@ -50,7 +44,7 @@ impl Clock {
     /// How far the monotonic clock is ahead of true time, in microseconds.
     #[inline(always)]
     fn drifted(&self, now: Time) -> i64 {
-        // Most clocks are right, and a division of this width takes as long as the rest of a small turn.
+        // Fast path: avoids a 128-bit division.
         if self.drift == 0 {
             return self.offset;
         }
@@ -63,8 +57,7 @@ impl Clock {
         (i128::from(self.offset) + drifted).clamp(i64::MIN.into(), i64::MAX.into()) as i64
     }
 
-    /// How long a span of this clock takes in true time, rounded up: no alarm rings before the clock
-    /// shows its time.
+    /// Converts a local duration to true time, rounding up so that timers never fire early.
     #[must_use]
     pub fn lasts(&self, span: Span) -> Span {
         if self.drift == 0 {
@@ -74,19 +67,18 @@ impl Clock {
         Span((u128::from(span.0) * 1_000_000).div_ceil(rate).min(u128::from(u64::MAX)) as u64)
     }
 
-    /// Lets both clocks run at another rate from now on.
     pub fn run_at(&mut self, drift: i32, now: Time) {
         self.offset = self.drifted(now);
         self.since = now;
         self.drift = drift.clamp(-DRIFT_MAX, DRIFT_MAX);
     }
 
-    /// Sets the wall clock forward or back; the monotonic one does not notice.
+    /// Steps the wall clock, in microseconds.
     pub fn jump(&mut self, by: i64) {
         self.set = self.set.saturating_add(by);
     }
 
-    /// How much faster than true time it runs, in millionths.
+    /// Rate error in ppm.
     #[must_use]
     pub fn drift(&self) -> i32 {
         self.drift

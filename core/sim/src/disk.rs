@@ -1,31 +1,29 @@
-//! A node's disk: a queue of writes, a queue of syncs, and a power cut that takes what was not yet safe.
+//! Disk timing model.
 //!
-//! Writes move their bytes one after the other. A write is safe once a sync that began after it has
-//! ended. So many syncs as the disk is deep run at once, one unless said otherwise; with *group
-//! commit* a sync covers all that was written before it began, without it each write has its own.
+//! Transfers are serial. A write is durable when a sync that began after its transfer ends. Up to
+//! `depth` syncs run concurrently. Without group commit, each write needs its own sync.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{Rng, Span, Spread, Time};
 
-/// How a disk behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskProfile {
-    /// How long a write takes before its bytes move.
+    /// Access latency per seek.
     pub write: Spread,
-    /// How long a sync takes. Writes go on meanwhile, other syncs wait if the disk is no deeper.
+    /// Sync latency. Transfers proceed during a sync.
     pub sync: Spread,
     /// How many syncs run at once.
     pub depth: u32,
     /// One sync covers all that was written before it began.
     pub grouped: bool,
-    /// Bytes a second; 0 for no limit.
+    /// Bytes per second; 0 is unlimited.
     pub bandwidth: u64,
-    /// If set, the disk lies: it calls a write safe at once and makes it safe only this much later.
+    /// Models a lying fsync: writes are acknowledged on transfer and become durable this long after
+    /// the sync.
     pub lie: Option<Span>,
-    /// Bytes that fit on it; no limit if nothing is set.
+    /// In bytes; `None` is unlimited.
     pub size: Option<u64>,
-    /// Writes that fail with an error, in a million.
     pub fails: u32,
 }
 
@@ -44,37 +42,28 @@ impl Default for DiskProfile {
     }
 }
 
-/// The times of one write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Landing {
-    /// When the node may go on as if it were safe.
     pub answered: Time,
-    /// When it is safe.
     pub safe: Time,
 }
 
-/// Where a disk stands in its work.
 #[derive(Clone, Debug)]
 pub struct Disk {
-    /// How it behaves.
     pub profile: DiskProfile,
     busy_until: Time,
     last: Landing,
     /// When each of the syncs that run at once is done.
     syncs: Vec<Time>,
-    /// The last sync: when it begins and when it is done.
+    /// Start and end time.
     sync: Option<(Time, Time)>,
-    /// When each write that is not answered yet will be.
     line: VecDeque<Time>,
-    /// The most that ever waited.
     queue_most: u32,
 }
 
-/// A disk is at most so deep.
 pub const DEPTH_MAX: u32 = 256;
 
 impl Disk {
-    /// An idle disk.
     #[must_use]
     pub fn new(profile: DiskProfile) -> Self {
         let last = Landing { answered: Time::ZERO, safe: Time::ZERO };
@@ -89,14 +78,12 @@ impl Disk {
         }
     }
 
-    /// The most writes that ever waited for an answer at once.
     #[must_use]
     pub fn queue_most(&self) -> u32 {
         self.queue_most
     }
 
-    /// Moves bytes, behind all that move before, and gives the time at which they have moved. Each place of the disk
-    /// takes its time before that.
+    /// Queues a transfer and returns its completion time.
     fn pass(&mut self, now: Time, (bytes, places): (u64, u32), slow: u32, rng: &mut Rng) -> Time {
         let start = now.max(self.busy_until);
         let moving = Span::moving(bytes, self.profile.bandwidth);
@@ -105,13 +92,12 @@ impl Disk {
         self.busy_until
     }
 
-    /// Takes on a read, which takes as long as a write without its sync, and gives the time at which it is done.
+    /// Queues a read and returns its completion time.
     pub fn read(&mut self, now: Time, bytes: u64, slow: u32, rng: &mut Rng) -> Time {
         self.pass(now, (bytes, 1), slow, rng)
     }
 
-    /// Takes on a write of so many bytes in so many places; later writes never land before earlier ones. All takes so
-    /// many hundredths of its time as `slow` says.
+    /// Queues a write of `(bytes, seeks)`. Writes complete in order. `slowdown` is in percent.
     pub fn write(&mut self, now: Time, size: (u64, u32), slow: u32, rng: &mut Rng) -> Landing {
         let written = self.pass(now, size, slow, rng);
         let synced = self.synced(written, slow, rng);
@@ -131,7 +117,7 @@ impl Disk {
         self.last
     }
 
-    /// When what is written at a time is synced.
+    /// Returns the end time of the sync that covers a transfer ending at `written`.
     fn synced(&mut self, written: Time, slow: u32, rng: &mut Rng) -> Time {
         if let Some((begins, done)) = self.sync
             && self.profile.grouped
@@ -148,13 +134,13 @@ impl Disk {
         *first
     }
 
-    /// When the last write that was taken on is answered.
+    /// Acknowledgement time of the latest write.
     #[must_use]
     pub fn answered(&self) -> Time {
         self.last.answered
     }
 
-    /// Forgets its work: the power is gone.
+    /// Discards queued work on power loss.
     pub fn stop(&mut self, now: Time) {
         self.busy_until = now;
         self.syncs.clear();
@@ -179,7 +165,7 @@ mod tests {
     fn reads_and_writes_share_the_way_and_no_read_waits_for_a_sync() {
         let profile = DiskProfile { bandwidth: 1_000_000, ..DiskProfile::default() };
         let (mut disk, mut rng) = (Disk::new(profile), Rng::derive(1, 1));
-        // Three places of 50 µs each, and a microsecond for each byte.
+        // Three seeks of 50 µs, plus 1 µs per byte.
         assert_eq!(disk.write(Time(0), (100, 3), 100, &mut rng).safe, Time(1_250));
         assert_eq!(disk.read(Time(0), 30, 100, &mut rng), Time(330));
         assert_eq!(disk.read(Time(1_000), 30, 200, &mut rng), Time(1_160));
@@ -192,7 +178,7 @@ mod tests {
             disk.write(Time(at), (1, 1), 100, &mut rng);
             assert_eq!(disk.queue_most(), most, "at {at}");
         }
-        // A power cut takes the line with it.
+        // Power loss clears the queue.
         disk.stop(Time(10_002));
         disk.write(Time(10_003), (1, 1), 100, &mut rng);
         assert_eq!((disk.line.len(), disk.queue_most()), (1, 3));

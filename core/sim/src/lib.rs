@@ -1,25 +1,16 @@
-//! The world that machines live in: time, network, disks, clocks and everything that goes wrong.
+//! Deterministic discrete-event simulator for networks, disks, clocks and faults.
 //!
-//! ```text
-//!            ┌────────── queue of what is due ──────────┐
-//!   deliver ─┤  alarm ─┤  landed ─┤                      │
-//!            ▼         ▼          ▼                      │
-//!         machine.step(input, turn) ──▶ effects ──▶ network, disk, clock
-//!                     │
-//!                     └──▶ events {seq, at, node, cause, kind} ──▶ trace and hash
-//! ```
+//! `World` pops the next message, timer or disk completion, advances virtual time, calls
+//! `Machine::step` and schedules the resulting effects. Every event is recorded with its cause and
+//! folded into the trace hash. Machines observe faults only through their inputs.
 //!
-//! Time jumps from one due thing to the next; a quiet hour costs nothing. Faults are the world's
-//! doing: a machine only ever sees inputs.
+//! Processing is instantaneous unless a node has a CPU cost. Messages then queue and are delivered
+//! when their service time ends. Timers, disk completions and requests bypass that queue, so load
+//! delays replies but not heartbeats. A pause suspends the queue and a crash drops it. An optional
+//! NIC limit serializes all of a node's outgoing messages.
 //!
-//! Work costs no time unless a node has a cost. Then a message that arrives waits in line, is worked on
-//! alone, and reaches the machine at the end of its work. Only messages wait there: an event loop looks
-//! at its timers between two messages, and what the disk and the operator say comes at once, so that a
-//! node under load is late with its answers and not with its heartbeats. A node that stands still does
-//! not work; a crash loses the line. What a node sends goes through its card, if it has one with a limit,
-//! before it is on a link: one behind the other, whichever node it is for.
-//!
-//! **Invariant:** `sim` knows [`shardlab_base::machine`] and no protocol, and no protocol knows `sim`.
+//! **Invariant:** the simulator and the protocols know each other only through
+//! `shardlab_base::machine`.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,5 @@
-//! Links between nodes: how long, how wide, how lossy, and where they are cut.
+//! Network model: directed links with latency, bandwidth, loss, duplication, reordering and
+//! partitions.
 
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
@@ -7,20 +8,18 @@ use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 use shardlab_base::{NodeId, Rng, Span, Spread, Time};
 
-/// How a link behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkProfile {
-    /// How long a message travels.
     pub latency: Spread,
-    /// Bytes a second; 0 for no limit. What does not fit waits behind what is under way.
+    /// Bytes per second; 0 is unlimited. Excess traffic queues.
     pub bandwidth: u64,
-    /// Messages lost, in a million.
+    /// Probability in ppm.
     pub loss: u32,
-    /// Messages that arrive twice, in a million.
+    /// Probability in ppm.
     pub duplicate: u32,
-    /// Messages that may be overtaken, in a million; all others keep their order.
+    /// Probability in ppm that a message is exempt from FIFO order.
     pub reorder: u32,
-    /// How many times as long everything takes, in hundredths.
+    /// Delay multiplier in percent.
     pub slow: u32,
 }
 
@@ -38,7 +37,7 @@ impl Default for LinkProfile {
 }
 
 impl LinkProfile {
-    /// What a message has to bear on the link: the more, the worse.
+    /// Heuristic degradation score; higher is worse.
     #[must_use]
     pub fn burden(&self) -> u32 {
         let mishaps = self.loss.saturating_add(self.duplicate).saturating_add(self.reorder);
@@ -51,17 +50,15 @@ impl LinkProfile {
     }
 }
 
-/// Some of the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// These.
     These(Vec<NodeId>),
-    /// All that are not these, also those still to come.
+    /// Includes nodes added later.
     AllBut(Vec<NodeId>),
 }
 
 impl Side {
-    /// Takes note of a node that bears one of the names by which the side was given.
+    /// Adds a new node to the explicit list.
     fn admit(&mut self, node: NodeId) {
         let (Self::These(nodes) | Self::AllBut(nodes)) = self;
         if !nodes.contains(&node) {
@@ -69,7 +66,6 @@ impl Side {
         }
     }
 
-    /// True if the node is on this side.
     #[must_use]
     pub fn holds(&self, node: NodeId) -> bool {
         match self {
@@ -82,33 +78,23 @@ impl Side {
 /// A change to the behaviour of some links.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
-    /// Where the links begin.
     pub from: Side,
-    /// Where they end.
     pub to: Side,
-    /// What is different.
     pub change: Change,
 }
 
-/// What a rule changes; what is `None` stays.
+/// Overrides for `LinkProfile`; `None` keeps the current value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Change {
-    /// How long a message travels.
     pub latency: Option<Spread>,
-    /// Bytes a second.
     pub bandwidth: Option<u64>,
-    /// Messages lost, in a million.
     pub loss: Option<u32>,
-    /// Messages that arrive twice, in a million.
     pub duplicate: Option<u32>,
-    /// Messages that may be overtaken, in a million.
     pub reorder: Option<u32>,
-    /// How many times as long everything takes, in hundredths.
     pub slow: Option<u32>,
 }
 
 impl Change {
-    /// Applies the change.
     pub fn apply(&self, profile: &mut LinkProfile) {
         profile.latency = self.latency.unwrap_or(profile.latency);
         profile.bandwidth = self.bandwidth.unwrap_or(profile.bandwidth);
@@ -119,14 +105,11 @@ impl Change {
     }
 }
 
-/// A broken network: nothing goes from one side to the other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cut {
-    /// One side.
     pub left: Side,
-    /// The other.
     pub right: Side,
-    /// True if only the way from left to right is broken.
+    /// Blocks only traffic from left to right.
     pub one_way: bool,
 }
 
@@ -137,18 +120,16 @@ impl Cut {
     }
 }
 
-/// The names by which the two sides of a rule or a cut were given.
+/// The scenario names that define both sides of a rule or partition.
 pub type Sides<'n> = (&'n [String], &'n [String]);
 
-/// A rule or a cut by its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Numbered {
     Rule(usize),
     Cut(usize),
 }
 
-/// The names by which the two sides of a rule or a cut were given. A name holds for who enters under it
-/// later, too.
+/// Side names, retained so that they also match nodes added later.
 #[derive(Clone, Debug)]
 struct Named {
     of: Numbered,
@@ -165,45 +146,39 @@ struct Link {
     last_due: Time,
 }
 
-/// The network card of a node: what leaves on all of its links goes through it, one behind the other.
+/// A network interface; serializes a node's traffic across all outgoing links.
 #[derive(Clone, Debug, Default)]
 struct Card {
-    /// Bytes a second; 0 for no limit.
+    /// Bytes per second; 0 is unlimited.
     rate: u64,
     busy_until: Time,
-    /// When each message that has not left yet will have.
     line: VecDeque<Time>,
-    /// The most that ever waited.
     queue_most: u32,
 }
 
-/// What a link does with one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Passage {
-    /// It arrives once.
     Arrives(Time),
-    /// It arrives twice.
     Twice(Time, Time),
-    /// It is lost by chance.
     Lost,
-    /// The link is cut.
     Cut,
 }
 
-/// All links of a world, each made when it is first used.
+/// All links, created lazily.
 #[derive(Clone, Debug)]
 pub struct Network {
     seed: u64,
     base: LinkProfile,
     rules: Vec<Rule>,
     cuts: Vec<Cut>,
-    /// Shared by all copies: most runs say it all at the start.
+    /// Shared between clones; rarely changes after startup.
     named: Rc<Vec<Named>>,
     names: Vec<u64>,
-    /// The place of each link, from one. Copies share the rows: a thousand nodes have a million places.
+    /// One-based index into `links` by sender and receiver; 0 if absent. Rows are shared between
+    /// clones, as the size is quadratic.
     table: Vec<Rc<[u32]>>,
     links: Vec<(NodeId, NodeId, Link)>,
-    /// None as long as no card has a limit.
+    /// Empty until a NIC limit is set.
     cards: Vec<Card>,
 }
 
@@ -211,7 +186,6 @@ pub struct Network {
 const LOOPBACK: Span = Span::micros(20);
 
 impl Network {
-    /// A network without links.
     #[must_use]
     pub fn new(seed: u64, base: LinkProfile) -> Self {
         Self {
@@ -227,13 +201,13 @@ impl Network {
         }
     }
 
-    /// Makes room for one more node; `name` decides the chance on its links.
+    /// Adds a node; `stream_id` seeds the RNGs of its links.
     pub fn add(&mut self, name: u64) {
         self.names.push(name);
         self.table.push(Rc::default());
     }
 
-    /// Changes how some links behave from now on; gives the rule's number.
+    /// Applies a rule and returns its index.
     pub fn add_rule(&mut self, rule: Rule) -> u32 {
         for (from, to, link) in &mut self.links {
             if rule.from.holds(*from) && rule.to.holds(*to) {
@@ -244,7 +218,7 @@ impl Network {
         (self.rules.len() - 1) as u32
     }
 
-    /// Lets a node send at most so many bytes a second, on all its links together.
+    /// Limits a node's total egress, in bytes per second.
     pub fn set_card(&mut self, node: NodeId, rate: u64) {
         if self.cards.len() <= node.index() {
             self.cards.resize(node.index() + 1, Card::default());
@@ -252,21 +226,20 @@ impl Network {
         self.cards[node.index()].rate = rate;
     }
 
-    /// Bytes a second that leave through a node's card; 0 for no limit.
+    /// Bytes per second; 0 is unlimited.
     #[must_use]
     pub fn card(&self, node: NodeId) -> u64 {
         self.cards.get(node.index()).map_or(0, |card| card.rate)
     }
 
-    /// The most messages that were ever in line at a node's card, with the one that leaves; nothing if it
-    /// never had a limit.
+    /// Includes the message being sent. `None` if the NIC was never limited.
     #[must_use]
     pub fn card_queue(&self, node: NodeId) -> Option<u32> {
         let card = self.cards.get(node.index())?;
         (card.rate > 0 || card.queue_most > 0).then_some(card.queue_most)
     }
 
-    /// Cuts; gives the cut's number.
+    /// Applies a partition and returns its index.
     pub fn add_cut(&mut self, cut: Cut) -> u32 {
         for (from, to, link) in &mut self.links {
             link.cut |= cut.stops(*from, *to);
@@ -275,28 +248,28 @@ impl Network {
         (self.cuts.len() - 1) as u32
     }
 
-    /// Remembers by which names the sides of the last rule were given.
+    /// Records the side names of the latest rule.
     pub fn name_rule(&mut self, from: &[String], to: &[String]) {
         if let Some(place) = self.rules.len().checked_sub(1) {
             self.name(Numbered::Rule(place), from, to);
         }
     }
 
-    /// Remembers by which names the sides of the last cut were given.
+    /// Records the side names of the latest partition.
     pub fn name_cut(&mut self, left: &[String], right: &[String]) {
         if let Some(place) = self.cuts.len().checked_sub(1) {
             self.name(Numbered::Cut(place), left, right);
         }
     }
 
-    /// A cut in force, and the names by which its sides were given; none where only nodes are known.
+    /// An active partition with its side names, which may be empty.
     #[must_use]
     pub fn cut(&self, number: u32) -> Option<(&Cut, Sides<'_>)> {
         let at = number as usize;
         Some((self.cuts.get(at)?, self.names_of(&Numbered::Cut(at))))
     }
 
-    /// The same of a rule.
+    /// A rule with its side names, which may be empty.
     #[must_use]
     pub fn rule(&self, number: u32) -> Option<(&Rule, Sides<'_>)> {
         let at = number as usize;
@@ -315,8 +288,8 @@ impl Network {
         }
     }
 
-    /// Lets the rules and cuts in force hold for a node that enters, and that has no link yet: on each side
-    /// that was given by a name of its own.
+    /// Adds a new node to every rule and partition side that names it. The node must have no links
+    /// yet.
     pub fn admit(&mut self, node: NodeId, is_called: impl Fn(&str) -> bool) {
         for named in &*self.named {
             let sides = match named.of {
@@ -337,7 +310,7 @@ impl Network {
         }
     }
 
-    /// Mends every cut; what else was made worse about a link stays so.
+    /// Removes all partitions; link rules stay in effect.
     pub fn heal(&mut self) {
         self.cuts.clear();
         if self.named.iter().any(|named| matches!(named.of, Numbered::Cut(_))) {
@@ -348,25 +321,22 @@ impl Network {
         }
     }
 
-    /// The cuts that are in force.
     #[must_use]
     pub fn cuts(&self) -> &[Cut] {
         &self.cuts
     }
 
-    /// True if nothing goes from one node to the other.
     #[must_use]
     pub fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         self.cuts.iter().any(|cut| cut.stops(from, to))
     }
 
-    /// How the link between two nodes behaves.
     #[must_use]
     pub fn profile(&self, from: NodeId, to: NodeId) -> LinkProfile {
         self.profile_by(u32::MAX, from, to)
     }
 
-    /// How it behaved when there were so many rules.
+    /// The link's profile under only the first `rules` rules.
     #[must_use]
     pub fn profile_by(&self, rules: u32, from: NodeId, to: NodeId) -> LinkProfile {
         let mut profile = self.base;
@@ -378,8 +348,7 @@ impl Network {
         profile
     }
 
-    /// How many times as long everything takes on the links of a node to all others, in hundredths, if that was said of
-    /// it and not of all nodes.
+    /// Slowdown of a node's outgoing links in percent; 100 unless the rule targets specific nodes.
     #[must_use]
     pub fn slowness(&self, node: NodeId) -> u32 {
         let of_all = |rule: &&Rule| rule.from.holds(node) && matches!(rule.to, Side::AllBut(_));
@@ -388,12 +357,11 @@ impl Network {
         last.filter(|(_, from)| matches!(from, Side::These(_))).map_or(100, |(slow, _)| slow)
     }
 
-    /// True if a cut has come between two nodes since a message left.
+    /// Cached partition check, used at delivery time.
     pub fn stops(&mut self, from: NodeId, to: NodeId) -> bool {
         !self.cuts.is_empty() && from != to && self.link(from, to).cut
     }
 
-    /// Decides what becomes of a message.
     pub fn pass(&mut self, now: Time, from: NodeId, to: NodeId, bytes: u64) -> Passage {
         if from == to {
             return Passage::Arrives(now + LOOPBACK);
@@ -498,7 +466,7 @@ mod tests {
         assert_eq!(network.pass(Time(0), a, c, 10_000), Passage::Arrives(Time(21_000)));
         assert_eq!(network.pass(Time(15_000), a, b, 10_000), Passage::Arrives(Time(31_000)));
         assert_eq!((network.card_queue(a), network.card_queue(b)), (Some(2), None));
-        // Another node's card has no limit.
+        // Other NICs are unlimited.
         assert_eq!(network.pass(Time(0), b, c, 10_000), Passage::Arrives(Time(1_000)));
     }
 

@@ -1,12 +1,9 @@
-//! The smallest machine that talks: each node calls the next one, which answers.
-//!
-//! It measures the kernel, and it shows the rules of the world in tests.
+//! A minimal ping-pong machine for simulator tests and benchmarks.
 
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Input, Machine, Turn};
 use shardlab_base::{NodeId, Rng, Span};
 
-/// A node that calls its neighbour, over and over.
 #[derive(Clone, Debug)]
 pub struct Ping {
     neighbour: NodeId,
@@ -14,21 +11,16 @@ pub struct Ping {
     heard: u32,
 }
 
-/// Whom to call, and how often.
 #[derive(Clone, Copy, Debug)]
 pub struct PingConfig {
-    /// The node to call.
     pub neighbour: NodeId,
-    /// How long between calls; zero for "as soon as the answer is there".
+    /// Zero sends the next ping as soon as the pong arrives.
     pub every: Span,
 }
 
-/// What goes between two ping nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
-    /// Are you there?
     Ping(u32),
-    /// I am.
     Pong(u32),
 }
 
@@ -74,7 +66,7 @@ impl Machine for Ping {
                 turn.send(self.neighbour, Call::Ping(self.heard));
                 turn.arm((), self.every);
             }
-            // A zero writes nothing; it is answered once all that was written before is safe.
+            // Request 0 writes nothing and replies once earlier writes complete.
             Input::Request { id, request: 0 } => {
                 turn.fence();
                 turn.reply(id, turn.landed);

@@ -1,20 +1,20 @@
-//! What is due, soonest first: a heap of small keys over a slab of things.
+//! The event queue: a 4-ary heap of packed `(time, sequence, slot)` keys over a slab.
 //!
-//! Most of what is put in is due at once or after one passage, and most of what waits is timeouts. So the former stands in a
-//! short sorted row, and does not have to pass the latter.
+//! Most insertions are due within one network hop, while most queued items are distant timeouts.
+//! The former bypass the heap through a short sorted vector.
 //!
-//! Hot paths index slices: compiled for size, indexing a `Vec` is a call.
+//! Hot paths index slices because `Vec` indexing is not inlined in size-optimized builds.
 
 use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 
-/// Things that are due at a time; among equal times, in the order in which they were put.
+/// A priority queue by due time; ties are FIFO.
 #[derive(Clone, Debug)]
 pub struct Queue<T> {
     heap: Vec<u128>,
     /// Keys that are not in the heap, the soonest last.
     near: Vec<u128>,
-    /// What is due before this may stand there.
+    /// Items due before this time may go into `near`.
     horizon: Time,
     slab: Vec<Option<T>>,
     free: Vec<u32>,
@@ -23,7 +23,7 @@ pub struct Queue<T> {
 
 /// Four children a parent: half the levels of a binary heap, and neighbours in one cache line.
 const ARITY: usize = 4;
-/// The row takes what is due so soon after the last thing that was taken out, and at most so many.
+/// Distance of `horizon` from the last popped item.
 const NEAR: Span = Span::millis(8);
 const NEAR_MAX: usize = 32;
 
@@ -41,7 +41,6 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// Puts a thing in, due at a time.
     #[inline]
     pub fn put(&mut self, due: Time, thing: T) {
         let slot = self.free.pop().unwrap_or_else(|| {
@@ -69,14 +68,12 @@ impl<T> Queue<T> {
         near[at] = key;
     }
 
-    /// When the next thing is due.
     #[must_use]
     pub fn due(&self) -> Option<Time> {
         let time = |key: &u128| Time((key >> 64) as u64);
         Time::earlier(self.near.last().map(time), self.heap.first().map(time))
     }
 
-    /// Takes the next thing out.
     #[inline]
     pub fn take(&mut self) -> Option<(Time, T)> {
         let key = match (self.near.last(), self.heap.first()) {
@@ -96,7 +93,6 @@ impl<T> Queue<T> {
         Some((Time((key >> 64) as u64), thing))
     }
 
-    /// Everything that is due, soonest first.
     #[must_use]
     pub fn sorted(&self) -> Vec<(Time, &T)> {
         let mut keys = self.near.clone();
@@ -110,7 +106,7 @@ impl<T> Queue<T> {
             .collect()
     }
 
-    /// Everything that is due, in no order.
+    /// Iterates in arbitrary order.
     pub fn iter(&self) -> impl Iterator<Item = (Time, &T)> {
         self.near.iter().chain(&self.heap).filter_map(|key| {
             let thing = self.slab[*key as u32 as usize].as_ref()?;
@@ -118,7 +114,7 @@ impl<T> Queue<T> {
         })
     }
 
-    /// Takes out the first thing, soonest first, that answers to `wanted`.
+    /// Removes the earliest item that matches `predicate`.
     pub fn pluck(&mut self, mut wanted: impl FnMut(Time, &T) -> bool) -> Option<(Time, T)> {
         self.heap.append(&mut self.near);
         // A sorted list is a heap.
@@ -134,13 +130,11 @@ impl<T> Queue<T> {
         Some((Time((key >> 64) as u64), thing))
     }
 
-    /// How many things are due.
     #[must_use]
     pub fn len(&self) -> usize {
         self.heap.len() + self.near.len()
     }
 
-    /// True if nothing is due.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -170,7 +164,7 @@ impl<T> Queue<T> {
                 break;
             }
             let (least, next) = match heap.get(first..first + ARITY) {
-                // Two and two, and then the better ones: a processor chooses so without a guess.
+                // A pairwise tournament compiles to branchless code.
                 Some(&[one, two, three, four]) => {
                     let left = if two < one { (first + 1, two) } else { (first, one) };
                     let right = if four < three { (first + 3, four) } else { (first + 2, three) };
@@ -226,7 +220,7 @@ mod tests {
         let (mut queue, mut list) = (Queue::default(), Vec::new());
         let mut was_full = false;
         for number in 0..5_000_u64 {
-            // It fills and empties in turns.
+            // Alternate between growing and draining.
             if rng.chance(if number % 400 < 200 { 800_000 } else { 200_000 }) {
                 let due = now + Span::millis(rng.below(16));
                 queue.put(due, number);

@@ -1,4 +1,4 @@
-//! The only way out of a run: what happened, in order, and what led to it.
+//! The trace: an ordered, causally linked record of a run.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -8,95 +8,74 @@ use shardlab_base::hash::{Digest, Fold};
 use shardlab_base::machine::{Machine, RequestId, WriteError};
 use shardlab_base::{NodeId, Time};
 
-/// What an event carries that nothing in the run led to: an order from the scenario.
+/// The `cause` of events injected by the scenario.
 pub const NO_CAUSE: u32 = u32::MAX;
 
-/// One thing that happened.
 #[derive(Clone, Debug)]
 pub struct Event<M: Machine> {
-    /// Its number in the run, from zero.
+    /// Zero-based index in the trace.
     pub seq: u32,
-    /// The event that led to it, or [`NO_CAUSE`].
+    /// The `seq` of the causing event, or `NO_CAUSE`.
     pub cause: u32,
-    /// When, in true time.
+    /// True time, unaffected by clock faults.
     pub at: Time,
-    /// Where.
     pub node: NodeId,
-    /// What.
     pub kind: Kind<M>,
 }
 
-/// What can happen.
 #[derive(Clone, Debug)]
 pub enum Kind<M: Machine> {
-    /// A message left.
     Sent {
-        /// For whom.
         to: NodeId,
-        /// How long it is on the wire.
         bytes: u32,
-        /// What it says, as far as a trace keeps that ([`Machine::abridged`]).
+        /// Possibly shortened by `Machine::abridged`.
         message: M::Message,
     },
-    /// A message arrived; the cause is its [`Kind::Sent`].
+    /// Caused by the corresponding `Sent` event.
     Delivered {
-        /// From whom.
         from: NodeId,
     },
-    /// A message was lost; the cause is its [`Kind::Sent`].
+    /// Caused by the corresponding `Sent` event.
     Lost {
-        /// Why.
         why: Loss,
     },
-    /// An alarm went off.
     Rang(M::Timer),
-    /// A write landed on the disk.
     Landed {
-        /// Its size.
         bytes: u32,
     },
-    /// Somebody outside wanted something.
     Requested {
-        /// The number of the request.
         id: RequestId,
-        /// What was wanted.
         request: Box<M::Request>,
     },
-    /// A request was answered.
     Replied {
-        /// The number of the request.
         id: RequestId,
-        /// The answer.
         reply: M::Reply,
     },
-    /// A machine let something be seen.
+    /// A protocol-level event emitted by a machine.
     Noted(M::Note),
-    /// The world was changed from outside.
     Fault(Fault),
 }
 
-/// Why a message never arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Loss {
-    /// The link lost it.
+    /// Random packet loss.
     Chance = 0,
-    /// The link was cut.
+    /// Blocked by a partition.
     Cut = 1,
-    /// Nobody was there.
+    /// The receiver was down.
     Down = 2,
-    /// Somebody took it out of the air.
+    /// Dropped explicitly by the scenario.
     Dropped = 3,
 }
 
-/// A number by which something is found or weighed that an event is about. It is no part of what happened, so no digest
-/// counts it.
+/// Event metadata that is excluded from the trace hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Aside(pub u32);
 
 impl Aside {
-    /// Weighs microseconds of delay, the time of a kilobyte at so many bytes a second (0 for no limit), and mishaps in a
-    /// million as one number. It is good for nothing but to tell that things have got worse.
+    /// Combines delay (µs), the transfer time of 1 kB and the fault rate into a score. Useful only
+    /// to detect that conditions got worse.
     pub(super) fn burden(delay: u64, bandwidth: u64, mishaps: u32) -> Self {
         let passage = 1_000_000_000_u64.checked_div(bandwidth).unwrap_or(0);
         let all = delay.saturating_add(passage).saturating_add(mishaps.into());
@@ -108,85 +87,66 @@ impl core::hash::Hash for Aside {
     fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
 }
 
-/// What the world did to a node or to the network.
+/// An injected fault or node lifecycle change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// A node started.
     Started,
-    /// A node stopped, without a word.
     Crashed,
-    /// A node stands still; its timers and its inbox wait.
+    /// Timers and messages are buffered until the node resumes.
     Paused,
-    /// A node goes on.
     Resumed,
-    /// A disk is empty now.
     Wiped,
-    /// Something on a disk is damaged.
     Corrupted,
-    /// The next crash of this node leaves any subset of the writes under way, whole or torn.
+    /// Torn writes are enabled for the node's next crash.
     Loosened,
-    /// A crash caught writes under way on a loosened disk, or a write failed: this is what became of
-    /// them.
+    /// Outcome counts for in-flight writes after a crash with torn writes enabled, or after an I/O
+    /// error.
     Torn {
-        /// So many are gone.
         lost: u32,
-        /// So many are whole.
         kept: u32,
-        /// So many are there in part.
         torn: u32,
     },
-    /// A write failed.
     WriteFailed(WriteError),
     /// A node stopped its own process.
     Halted,
-    /// Writes that the disk had called safe are gone.
+    /// Acknowledged writes were lost because fsync lied.
     Unsynced {
-        /// How many.
         writes: u32,
     },
-    /// A clock was moved.
     ClockMoved {
         /// By how many microseconds.
         by: i64,
     },
-    /// A clock runs at another rate.
     ClockRate {
-        /// Faster than true time by so many millionths.
+        /// In ppm; positive is fast.
         drift: i32,
     },
-    /// A cut between two sides; the number tells cuts apart.
+    /// A network partition began.
     Cut {
-        /// Which cut.
         number: u32,
     },
-    /// Every cut is mended.
+    /// All partitions were removed.
     Healed,
-    /// Links behave differently from now on.
+    /// A link rule was added.
     Network {
-        /// By which rule of the network.
         rule: Aside,
     },
-    /// A disk behaves differently from now on.
+    /// The disk profile changed, with severity scores before and after.
     Disk {
-        /// What a write had to bear: the more, the worse.
         was: Aside,
-        /// What it has to bear now.
         is: Aside,
     },
-    /// A flight was put off, in microseconds.
+    /// An in-flight message was delayed, in microseconds.
     Delayed {
-        /// By how much.
         by: u64,
     },
-    /// A flight will arrive twice.
+    /// An in-flight message was duplicated.
     Doubled,
-    /// A message on its way was changed: no fault that a protocol is made for.
+    /// An in-flight message was mutated, which is outside the protocols' fault model.
     Edited,
-    /// A node works at another cost, or sends through another card, from now on.
+    /// CPU cost or NIC rate changed, with severity scores before and after.
     Work {
-        /// What a message had to bear: the more, the worse.
         was: Aside,
-        /// What it has to bear now.
         is: Aside,
     },
 }
@@ -216,7 +176,6 @@ tagged!(Fault {
 });
 
 impl<M: Machine> Event<M> {
-    /// One number for everything that the event says.
     #[must_use]
     #[inline(always)]
     pub fn digest(&self) -> u64 {
@@ -224,8 +183,7 @@ impl<M: Machine> Event<M> {
     }
 }
 
-/// The digest of an event that is still in parts: a processor waits long for what it reads back in one piece and has
-/// just written in several.
+/// Takes the fields separately to avoid a store-forwarding stall on a freshly built event.
 #[inline(always)]
 pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind<M>) -> u64 {
     let mut fold = head(at, node, cause);
@@ -258,7 +216,6 @@ pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind
     fold.finish()
 }
 
-/// How the digest of every event begins.
 #[inline(always)]
 pub(super) fn head(at: Time, node: NodeId, cause: u32) -> Fold {
     let mut fold = Fold::default();
@@ -267,7 +224,7 @@ pub(super) fn head(at: Time, node: NodeId, cause: u32) -> Fold {
     fold
 }
 
-/// The digest of an event with that head, which sends a message.
+/// Completes the digest of a `Sent` event from `hash_header`.
 #[inline(always)]
 pub(super) fn sent_digest(mut fold: Fold, to: NodeId, bytes: u32, message: &impl Digest) -> u64 {
     fold.write_u64(1 << 60 | u64::from(to.0) << 28 ^ u64::from(bytes));
@@ -275,17 +232,16 @@ pub(super) fn sent_digest(mut fold: Fold, to: NodeId, bytes: u32, message: &impl
     fold.finish()
 }
 
-/// Every event of a run, from the first to the last one known.
 #[derive(Clone, Debug)]
 pub struct Trace<M: Machine> {
     chunks: Vec<Vec<Event<M>>>,
     len: u32,
 }
 
-/// Chunks keep the memory of a growing trace close to what it holds.
+/// Chunking bounds the unused capacity of a growing trace.
 const CHUNK: usize = 8_192;
 
-/// A trace holds this many events: a run that goes on is stopped, and says so.
+/// A run is stopped when its trace reaches this length.
 pub const EVENTS_MAX: u32 = 1_000_000;
 
 impl<M: Machine> Default for Trace<M> {
@@ -310,7 +266,6 @@ impl<M: Machine> Trace<M> {
         self.len += 1;
     }
 
-    /// Adds the next events, and leaves their list empty.
     pub fn append(&mut self, events: &mut Vec<Event<M>>) {
         let follow = events.first().is_some_and(|first| first.seq == self.len);
         match self.chunks.last_mut() {
@@ -322,31 +277,26 @@ impl<M: Machine> Trace<M> {
         }
     }
 
-    /// How many events there are.
     #[must_use]
     pub fn len(&self) -> u32 {
         self.len
     }
 
-    /// True before the first event.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// One event by its number.
     #[must_use]
     pub fn get(&self, seq: u32) -> Option<&Event<M>> {
         self.chunks.get(seq as usize / CHUNK)?.get(seq as usize % CHUNK)
     }
 
-    /// The events from a number on.
     pub fn since(&self, seq: u32) -> impl Iterator<Item = &Event<M>> {
         let skip = seq as usize % CHUNK;
         self.chunks.iter().skip(seq as usize / CHUNK).flatten().skip(skip)
     }
 
-    /// Forgets the events from a number on.
     pub fn truncate(&mut self, len: u32) {
         if len < self.len {
             self.chunks.truncate((len as usize).div_ceil(CHUNK));
@@ -359,7 +309,6 @@ impl<M: Machine> Trace<M> {
         }
     }
 
-    /// How many events happened before a moment.
     #[must_use]
     pub fn before(&self, moment: Time) -> u32 {
         let (mut low, mut high) = (0, self.len);

@@ -1,4 +1,4 @@
-//! One simulated world: machines on nodes, and everything between them.
+//! The simulator's event loop.
 
 mod fault;
 mod meddle;
@@ -19,43 +19,30 @@ use shardlab_base::{NodeId, Rng, Span, Time};
 use slot::{Held, Pending, Slot, TraceWriter};
 pub use work::{Load, WorkChange};
 
-/// Whether a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum Power {
-    /// It runs.
     Up = 0,
-    /// It stands still; its timers and its inbox wait.
+    /// Timers and messages are buffered.
     Paused = 1,
-    /// It is off.
     Down = 2,
 }
 
-/// A message on its way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flight {
-    /// The event that sent it.
+    /// Sequence number of the send event.
     pub sent: u32,
-    /// Who sent it.
     pub from: NodeId,
-    /// For whom.
     pub to: NodeId,
-    /// When it left.
     pub left: Time,
-    /// When it arrives.
     pub due: Time,
-    /// How long it is.
     pub bytes: u32,
 }
 
-/// What can be done to a flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meddling {
-    /// Take it out of the air.
     Drop,
-    /// Put it off.
     Delay(Span),
-    /// Let it arrive twice.
     Double,
 }
 
@@ -65,7 +52,7 @@ tagged!(Meddling {
     2 Double,
 });
 
-/// One simulated world. It says what happens by adding to the list of events that it is given.
+/// A simulation. Methods append the events they produce to `out`.
 #[derive(Clone, Debug)]
 pub struct World<M: Machine> {
     seed: u64,
@@ -76,15 +63,13 @@ pub struct World<M: Machine> {
     trace: TraceWriter,
     requests: u32,
     effects: Vec<Effect<M>>,
-    /// Empty lists of effects, kept for their room.
+    /// Empty effect buffers, pooled for reuse.
     spare: Vec<Vec<Effect<M>>>,
 }
 
-/// So many of them are kept.
 const SPARE_MAX: usize = 16;
 
 impl<M: Machine> World<M> {
-    /// An empty world.
     #[must_use]
     pub fn new(seed: u64, links: LinkProfile) -> Self {
         Self {
@@ -100,7 +85,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Adds a node that is off. Its name, not its number, decides its chance.
+    /// Adds a stopped node. Its RNG depends on `stream_id`, not on its index.
     pub fn add(&mut self, name: u64, config: M::Config, disk: DiskProfile) -> NodeId {
         let id = NodeId(self.nodes.len() as u32);
         self.network.add(name);
@@ -128,7 +113,6 @@ impl<M: Machine> World<M> {
         id
     }
 
-    /// The time.
     #[must_use]
     pub fn now(&self) -> Time {
         self.now
@@ -140,37 +124,33 @@ impl<M: Machine> World<M> {
         self.trace.seq
     }
 
-    /// One number for everything that has happened so far.
+    /// Running hash of all events so far.
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.trace.hash
     }
 
-    /// How many nodes there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.nodes.len()
     }
 
-    /// True before the first node.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty()
     }
 
-    /// The machine on a node, if it is not off.
+    /// `None` while the node is down.
     #[must_use]
     pub fn machine(&self, node: NodeId) -> Option<&M> {
         self.nodes.get(node.index())?.machine.as_ref()
     }
 
-    /// The machine on a node, if it is not off, to hand it what was worked out ahead of an input. What
-    /// the machine does must not depend on it, only how long it takes.
+    /// For supplying precomputed results only; mutations must not change the machine's behaviour.
     pub fn machine_mut(&mut self, node: NodeId) -> Option<&mut M> {
         self.nodes.get_mut(node.index())?.machine.as_mut()
     }
 
-    /// What is safe on a node's disk.
     #[must_use]
     pub fn durable(&self, node: NodeId) -> Option<&M::Durable> {
         self.nodes.get(node.index()).map(|slot| &slot.durable)
@@ -181,25 +161,21 @@ impl<M: Machine> World<M> {
         preload(&mut self.nodes[node.index()].durable);
     }
 
-    /// What a node's machine was told at first.
     #[must_use]
     pub fn config(&self, node: NodeId) -> Option<&M::Config> {
         self.nodes.get(node.index()).map(|slot| &slot.config)
     }
 
-    /// Whether a node runs.
     #[must_use]
     pub fn power(&self, node: NodeId) -> Power {
         self.nodes.get(node.index()).map_or(Power::Down, |slot| slot.power)
     }
 
-    /// A node's two clocks.
     #[must_use]
     pub fn clock(&self, node: NodeId) -> Clock {
         self.nodes.get(node.index()).map_or_else(Clock::default, |slot| slot.clock)
     }
 
-    /// How many writes of a node are not yet safe.
     #[must_use]
     pub fn unsafe_writes(&self, node: NodeId) -> usize {
         self.nodes.get(node.index()).map_or(0, |slot| {
@@ -207,8 +183,7 @@ impl<M: Machine> World<M> {
         })
     }
 
-    /// What a lying disk claims to hold beside what it does: all that it has called safe. Nothing if it holds
-    /// all that it claims.
+    /// The durable state plus acknowledged but unsynced writes; `None` if there are no such writes.
     #[must_use]
     pub fn claimed(&self, node: NodeId) -> Option<M::Durable> {
         let slot = self.nodes.get(node.index()).filter(|slot| !slot.unsynced.is_empty())?;
@@ -219,36 +194,32 @@ impl<M: Machine> World<M> {
         Some(durable)
     }
 
-    /// The most writes that ever waited at once for an answer of a node's disk.
     #[must_use]
     pub fn disk_queue(&self, node: NodeId) -> Option<u32> {
         self.nodes.get(node.index()).map(|slot| slot.disk.queue_most())
     }
 
-    /// The network.
     #[must_use]
     pub fn network(&self) -> &Network {
         &self.network
     }
 
-    /// Every message on its way.
     pub fn flights(&self) -> impl Iterator<Item = (Flight, &M::Message)> {
         self.queue.iter().filter_map(|(due, pending)| flight(due, pending))
     }
 
-    /// When the next thing is due.
     #[must_use]
     pub fn due(&self) -> Option<Time> {
         self.queue.due()
     }
 
-    /// Lets time pass up to a moment before which nothing is due.
+    /// Advances time. Panics if that would skip a scheduled event.
     pub fn wait(&mut self, until: Time) {
         assert!(self.due().is_none_or(|due| due >= until), "nothing that is due is skipped");
         self.now = self.now.max(until);
     }
 
-    /// Does the next thing that is due; false if nothing is.
+    /// Processes the next scheduled event; returns false if there is none.
     pub fn step(&mut self, out: &mut Vec<Event<M>>) -> bool {
         let Some((due, pending)) = self.queue.take() else { return false };
         self.now = self.now.max(due);
@@ -302,7 +273,7 @@ impl<M: Machine> World<M> {
         true
     }
 
-    /// Starts a node that is off.
+    /// Boots a node if it is down.
     pub fn start(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if self.power(node) != Power::Down {
             return;
@@ -319,19 +290,18 @@ impl<M: Machine> World<M> {
         self.apply(node, cause, out);
     }
 
-    /// How a node's disk behaves.
     #[must_use]
     pub fn disk(&self, node: NodeId) -> DiskProfile {
         self.nodes.get(node.index()).map_or_else(DiskProfile::default, |slot| slot.disk.profile)
     }
 
-    /// Why the last write failed that its disk refused since the node was started last.
+    /// The latest write error since boot.
     #[must_use]
     pub fn refused(&self, node: NodeId) -> Option<WriteError> {
         self.nodes.get(node.index())?.refused
     }
 
-    /// Hands a request to a node; one that is off never answers.
+    /// Submits a request. A node that is down never replies.
     pub fn request(
         &mut self,
         node: NodeId,
@@ -363,7 +333,7 @@ impl<M: Machine> World<M> {
         self.due() == Some(self.now) && self.queue.iter().any(|(_, pending)| is_request(pending))
     }
 
-    /// Writes down a note that comes from outside any machine.
+    /// Records a trace event that no machine emitted.
     pub fn note(&mut self, node: NodeId, note: M::Note, out: &mut Vec<Event<M>>) {
         self.trace.write(out, self.now, node, NO_CAUSE, Kind::Noted(note));
     }
@@ -383,7 +353,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Sets an alarm; one of the same name is replaced.
+    /// Replaces any equal timer.
     fn arm(&mut self, node: NodeId, timer: M::Timer, due: Time, armed: u32) {
         let slot = &mut self.nodes[node.index()];
         slot.alarm_count = slot.alarm_count.wrapping_add(1);
@@ -426,7 +396,7 @@ impl<M: Machine> World<M> {
         self.release(node, cause, rest, out);
     }
 
-    /// Does what was held behind a write.
+    /// Executes the effects deferred behind a write or fence.
     fn release(
         &mut self,
         node: NodeId,
@@ -441,12 +411,11 @@ impl<M: Machine> World<M> {
         self.carry_out(node, cause, out);
     }
 
-    /// Takes the effects that are left, to wait for a write.
     fn hold_back(&mut self) -> Vec<Effect<M>> {
         core::mem::replace(&mut self.effects, self.spare.pop().unwrap_or_default())
     }
 
-    /// Does what a machine has just said, in that order.
+    /// Executes newly emitted effects in order.
     fn apply(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         if self.effects.len() > 1 {
             self.effects.reverse();
@@ -454,7 +423,7 @@ impl<M: Machine> World<M> {
         self.carry_out(node, cause, out);
     }
 
-    /// Does the effects from the last in the list to the first, and leaves it empty.
+    /// Drains `effects`, which is in reverse order.
     fn carry_out(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         while let Some(effect) = self.effects.pop() {
             match effect {
@@ -540,7 +509,7 @@ impl<M: Machine> World<M> {
     }
 }
 
-/// Makes safe what a disk has only claimed to be safe, up to and including a number.
+/// Makes acknowledged writes durable, up to and including number `upto`.
 fn sync<M: Machine>(slot: &mut Slot<M>, upto: u32) {
     while slot.unsynced.front().is_some_and(|(number, _)| *number <= upto) {
         if let Some((_, write)) = slot.unsynced.pop_front() {

@@ -1,7 +1,7 @@
-//! CSV as PostgreSQL's COPY reads and writes it.
+//! CSV in the format of PostgreSQL's COPY.
 //!
-//! `text::csv` forgives everything and does not tell which cells had quotes. Here an empty cell is NULL, `""` is an empty text,
-//! and a quote that is never closed is an error with its line.
+//! Unlike the lenient reader in `shardlab_base`, this one distinguishes an empty field (NULL) from
+//! `""` (the empty string) and rejects unterminated quotes.
 
 use super::dialect::Dialect;
 use super::problem::{Outcome, Problem};
@@ -10,7 +10,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Shows each record of a text. A problem gets the line on which its record begins.
+/// Calls `visit` on each record. Errors name the line on which the record starts.
 pub fn read(text: &str, see: &mut dyn FnMut(&[Value]) -> Outcome<()>) -> Outcome<()> {
     let mut letters = text.trim_start_matches('\u{feff}').chars().peekable();
     let (mut line, mut cells, mut cell) = (0_u64, Vec::new(), String::new());
@@ -44,7 +44,7 @@ pub fn read(text: &str, see: &mut dyn FnMut(&[Value]) -> Outcome<()>) -> Outcome
     Ok(())
 }
 
-/// A record, with the end of its line.
+/// Formats one record, including the newline.
 #[must_use]
 pub fn record(values: &[Value], dialect: Dialect) -> String {
     let cell = |value: &Value| {

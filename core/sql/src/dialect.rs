@@ -1,17 +1,16 @@
-//! Whose rules hold where databases differ.
+//! SQL dialects.
 
-/// Whose rules hold where databases differ.
+/// Selects the semantics where PostgreSQL and SQLite differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dialect {
-    /// PostgreSQL: types are strict, NULLs come last, a division by zero is an error.
+    /// Static typing; NULLs sort last; division by zero is an error.
     #[default]
     Postgres,
-    /// SQLite: values have types, NULLs come first, a division by zero is NULL.
+    /// Dynamic typing; NULLs sort first; division by zero yields NULL.
     Sqlite,
 }
 
 impl Dialect {
-    /// Whether it is SQLite.
     #[must_use]
     pub fn is_sqlite(self) -> bool {
         self == Self::Sqlite

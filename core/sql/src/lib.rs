@@ -1,19 +1,19 @@
-//! SQL over tables that are spread over shards.
+//! A SQL engine for sharded tables.
 //!
-//! ```text
-//! text ─parse─▶ statement ─bind─▶ plan ─rule─▶ plan ─spread─▶ stages ─▶ Request ─▶ shard
-//!                                                               ▲                    │
-//!                                             rows ◀─step───────┴────── Answer ◀─────┘
-//! ```
+//! A statement passes through these modules:
 //!
-//! `parse` reads a text, safe on deep and long ones. `bind` finds out what names mean. A `plan` says what is asked for, and
-//! the rules in `rule` make it better. `spread` decides what shards do, what travels, and what the gateway does in the end.
-//! A `step` does one thing with rows, on whatever node. `shard` keeps rows, and `gateway` leads a statement from one round
-//! of messages to the next. `adopt` makes statements of ours out of another database's schema.
+//! 1. `parse` builds the syntax tree.
+//! 2. `bind` resolves names and types, and builds a logical `plan`.
+//! 3. `optimizer` rewrites the plan.
+//! 4. `distributed_planner` splits it into stages for the shards and the gateway.
+//! 5. `executor` runs the physical operators on either kind of node.
 //!
-//! **Invariant:** the answer does not depend on how many shards there are, nor on how tables are spread over them (but for
-//! an index that was told to lag). No
-//! statement brings a node down: what is too much is refused with the limit that it broke (`limit`).
+//! `gateway` coordinates statements and transactions, and `shard` stores rows. `schema_import`
+//! translates schemas from other databases.
+//!
+//! Invariants: results do not depend on the number of shards or the sharding scheme, unless an
+//! ASYNC index lags. No statement crashes a node: one that exceeds the `limits` fails with an
+//! error.
 #![no_std]
 
 extern crate alloc;

@@ -1,43 +1,40 @@
-//! What is too much: each limit is stated here, and a statement beyond it is refused with its number.
+//! Resource limits. A statement that exceeds one fails with an error that states the limit.
 
-/// The longest text that is read at once, in bytes.
 pub const TEXT: usize = 16 << 20;
 
-/// How deep an expression may be nested: parentheses, functions, subqueries and operators of different rank.
+/// Counts parentheses, calls, subqueries and operators of different precedence.
 pub const DEPTH: u16 = 240;
 
-/// How deep queries may stand in queries, with the views that they name.
+/// Nesting depth of subqueries and views.
 pub const QUERIES: u16 = 24;
 
-/// How many tables, views and queries of WITH one statement may name, with those in its views.
+/// References to tables, views and CTEs per statement, after view expansion.
 pub const TABLES: usize = 512;
 
-/// How many sources one FROM may have.
 pub const SOURCES: usize = 100;
 
-/// How many queries UNION, EXCEPT and INTERSECT may join.
+/// Operands of UNION, EXCEPT and INTERSECT per query.
 pub const UNIONS: usize = 500;
 
-/// How many columns a table or a result may have.
+/// Per table or result.
 pub const COLUMNS: usize = 2_000;
 
-/// How many digits an exact number may have before its point, and how many behind it.
+/// On each side of the decimal point.
 pub const DIGITS: usize = 1_000;
 
-/// How many rows one statement may go through on one node before it is stopped, if nothing else is set.
+/// Rows processed per statement and node.
 pub const WORK: u64 = 200_000_000;
 
-/// How many rounds a recursive query may take.
 pub const ROUNDS: u64 = 100_000;
 
-/// How many values a node may hold for one statement. A long text that is made counts as those that would fit into it.
+/// Per statement and node. A long computed string counts in proportion to its size.
 pub const HELD: u64 = 50_000_000;
 
-/// How many global indexes a table may have: each is one more round for every change.
+/// Per table. Each global index adds a round trip to every write.
 pub const GLOBAL_INDEXES: usize = 20;
 
-/// How many columns a shard key may have on each level.
+/// Per partitioning level.
 pub const KEY_COLUMNS: usize = 8;
 
-/// How often one statement may compare several values at once.
+/// Row-value comparisons per statement; bounds their expansion in the binder.
 pub const ROWS: usize = 2_000;

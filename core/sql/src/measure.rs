@@ -1,10 +1,10 @@
-//! SQL under the stopwatch: a million orders of a hundred thousand users, and four questions to them. Natively and in a page
-//! the very same work is measured.
+//! Benchmark workload: four queries over 1,000,000 orders and 100,000 users. Shared by the native
+//! and browser benchmarks.
 
 use super::{Cluster, Settings};
 use alloc::format;
 
-/// The questions, each with its name.
+/// Name and SQL of each query.
 pub const QUERIES: [(&str, &str); 4] = [
     ("filter and count", "select count(*) from orders where status = 'paid' and amount > 50000"),
     (
@@ -18,12 +18,11 @@ pub const QUERIES: [(&str, &str); 4] = [
     ("the 10 greatest", "select id, amount from orders order by amount desc, id limit 10"),
 ];
 
-/// Both tables, on so many shards. Orders lie with their users.
+/// A loaded cluster. Orders are colocated with their users.
 #[derive(Debug)]
 pub struct Orders(pub Cluster);
 
 impl Orders {
-    /// Makes the rows.
     #[must_use]
     pub fn new(shards: usize) -> Self {
         let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
@@ -41,7 +40,7 @@ impl Orders {
         Self(cluster)
     }
 
-    /// Asks one of the questions; whether rows came.
+    /// Runs `QUERIES[query]` and returns whether it produced rows.
     pub fn ask(&mut self, query: usize) -> bool {
         self.0.run(QUERIES[query].1).is_ok_and(|it| it.iter().any(|it| !it.rows.is_empty()))
     }

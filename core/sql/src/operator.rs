@@ -1,53 +1,34 @@
-//! Operators between two operands.
+//! Binary operators.
 
 use core::cmp::Ordering;
 
-/// An operator between two operands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Infix {
-    /// `+`
     Add,
-    /// `-`
     Subtract,
-    /// `*`
     Multiply,
-    /// `/`
     Divide,
-    /// `%`
     Modulo,
-    /// `||`
     Concat,
-    /// `&`
     BitAnd,
-    /// `|`
     BitOr,
-    /// `<<`
     ShiftLeft,
-    /// `>>`
     ShiftRight,
-    /// One of the comparisons.
     Compare(Comparison),
 }
 
-/// A comparison; the result is true, false or unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Comparison {
-    /// `=`
     Equal,
-    /// `<>`
     NotEqual,
-    /// `<`
     Less,
-    /// `<=`
     LessEqual,
-    /// `>`
     Greater,
-    /// `>=`
     GreaterEqual,
 }
 
 impl Comparison {
-    /// Whether it holds between values in this order.
+    /// Whether the comparison is true for operands that compare as `ordering`.
     #[must_use]
     pub fn holds(self, order: Ordering) -> bool {
         match self {
@@ -60,7 +41,7 @@ impl Comparison {
         }
     }
 
-    /// The same comparison with its operands exchanged.
+    /// The equivalent comparison with the operands swapped.
     #[must_use]
     pub fn turned(self) -> Self {
         match self {
@@ -72,7 +53,6 @@ impl Comparison {
         }
     }
 
-    /// As it is written.
     #[must_use]
     pub fn sign(self) -> &'static str {
         match self {
@@ -87,7 +67,6 @@ impl Comparison {
 }
 
 impl Infix {
-    /// As it is written.
     #[must_use]
     pub fn sign(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! The WHERE of a partial index: which rows it has, and which queries may use it.
+//! Partial index predicates, and the implication test that lets a query use such an index.
 
 use super::dialect::Dialect;
 use super::limit;
@@ -10,25 +10,22 @@ use super::value::Value;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The WHERE of an index.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Partial {
-    /// What must be true of a row.
     pub condition: Code,
-    /// The places of the columns that it names.
+    /// Positions of the referenced columns.
     pub columns: Vec<usize>,
     dialect: Dialect,
 }
 
 impl Partial {
-    /// A condition on a table whose columns have these numbers.
+    /// Compiles `condition`; `ids` lists the table's columns in order.
     pub fn new(condition: &PlanExpr, ids: &[ColumnId], dialect: Dialect) -> Outcome<Self> {
         let named = Ids::named(condition);
         let columns = (0..ids.len()).filter(|at| named.has(ids[*at])).collect();
         Ok(Self { condition: plain(condition, ids)?, columns, dialect })
     }
 
-    /// Whether a row belongs into the index.
     pub fn holds(&self, row: &[Value]) -> Outcome<bool> {
         let meter = Meter::new(limit::WORK);
         let run =
@@ -36,14 +33,15 @@ impl Partial {
         Ok(run.truth(&self.condition, row)? == Some(true))
     }
 
-    /// Whether the index has all rows for which a condition holds.
+    /// Whether the index provably contains every row that satisfies `premise`.
     #[must_use]
     pub fn follows_from(&self, known: &Code) -> bool {
         implies(known, &self.condition)
     }
 }
 
-/// SQLite's rules: terms must be written alike, and a comparison says that its sides are not NULL.
+/// Sound but incomplete, after SQLite: terms must match syntactically, and a comparison implies
+/// that its operands are not NULL.
 fn implies(known: &Code, wanted: &Code) -> bool {
     match (known, wanted) {
         _ if is_same(known, wanted) => true,
@@ -57,7 +55,7 @@ fn implies(known: &Code, wanted: &Code) -> bool {
     }
 }
 
-/// 2 and 2.0 are equal values, but `n / 2` is not `n / 2.0`.
+/// Stricter than `==`: 2 equals 2.0, but `n / 2` differs from `n / 2.0`.
 fn is_same(one: &Code, other: &Code) -> bool {
     fn literals(code: &Code) -> String {
         let mut text = code.literal().map_or_else(String::new, |it| it.shown(Dialect::Sqlite));

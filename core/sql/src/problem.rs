@@ -1,30 +1,26 @@
-//! What is wrong with a statement: the message, the place in the text, and what was perhaps meant.
+//! SQL errors with source positions and hints.
 
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use core::ops::Deref;
 
-/// A part of a text, in bytes.
+/// A half-open byte range of the SQL text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Span {
-    /// Where it begins.
     pub from: u32,
-    /// Where it ends: the first byte behind it.
     pub to: u32,
 }
 
 impl Span {
-    /// From the beginning of this part to the end of another.
+    /// The span from the start of `self` to the end of `other`.
     #[must_use]
     pub fn upto(self, other: Self) -> Self {
         Self { from: self.from, to: other.to.max(self.from) }
     }
 }
 
-/// Why a statement was refused or has failed.
-///
-/// Nearly every function of the engine may return one, so it is a single pointer: that keeps results small.
+/// An error from parsing, planning or execution. Boxed to keep `SqlResult` small.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem(Box<Details>);
 
@@ -36,53 +32,45 @@ impl Deref for Problem {
     }
 }
 
-/// What a problem says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Details {
-    /// What is wrong, in one sentence without a full stop.
+    /// One sentence without a full stop.
     pub message: String,
-    /// Where in the text, if it is about a place.
     pub span: Option<Span>,
-    /// What was perhaps meant, or what to do.
     pub hint: Option<String>,
 }
 
-/// A result, or what was wrong.
 pub type Outcome<T> = Result<T, Problem>;
 
 impl Problem {
-    /// A problem that is about no place of the text.
     pub fn new(message: impl Into<String>) -> Self {
         Self(Box::new(Details { message: message.into(), span: None, hint: None }))
     }
 
-    /// A problem at a place of the text.
     pub fn at(span: Span, message: impl Into<String>) -> Self {
         Self::new(message).placed(span)
     }
 
-    /// The same problem at another place of the text.
     #[must_use]
     pub fn placed(mut self, span: Span) -> Self {
         self.0.span = Some(span);
         self
     }
 
-    /// The same problem, with what it is about before its message.
+    /// Prefixes the message with `context`.
     #[must_use]
     pub fn about(mut self, what: &str) -> Self {
         self.0.message = format!("{what}: {}", self.message);
         self
     }
 
-    /// The same problem with a word of advice.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.0.hint = Some(hint.into());
         self
     }
 
-    /// The same problem with a suggestion, if there is a word that comes near.
+    /// Adds a "did you mean" hint, if there is a suggestion.
     #[must_use]
     pub fn meant(self, near: Option<&str>) -> Self {
         match near {
@@ -91,13 +79,14 @@ impl Problem {
         }
     }
 
-    /// Whether a statement was stopped on its way, as at a limit. That depends on how it is done, not on what it says.
+    /// Whether execution was cut short, for example by a resource limit. Such errors depend on the
+    /// plan, not on the statement's meaning.
     #[must_use]
     pub fn is_stop(&self) -> bool {
         self.message.starts_with("stopped: ")
     }
 
-    /// The message, with the line of the text and a caret below the place.
+    /// Formats the message with the offending line of `text`, carets and the hint.
     #[must_use]
     pub fn shown(&self, text: &str) -> String {
         let mut shown = format!("error: {}", self.message);
@@ -110,7 +99,7 @@ impl Problem {
             let end = text[from..].find('\n').map_or(text.len(), |at| from + at);
             let number = text[..start].matches('\n').count() + 1;
             let before = text[start..from].chars().count();
-            // Of a very long line the part round the place.
+            // Clip long lines around the error.
             let skipped = before.saturating_sub(60);
             let line: String = text[start..end].chars().skip(skipped).take(100).collect();
             let line = line.replace(['\t', '\r'], " ");

@@ -1,5 +1,7 @@
-//! About how many different values each column of a table has. A gateway sees every row that comes, and keeps the least
-//! few digests of each column: the more values there are, the nearer these lie to 0. What goes is not forgotten.
+//! Distinct-value estimates from a k-minimum-values sketch (Bar-Yossef et al., 2002).
+//!
+//! The gateway keeps the k smallest hashes of each column, sorted. If the largest is the fraction h
+//! of the hash space, the estimate is (k - 1) / h. Deletions are not tracked.
 
 use super::value::{Row, Value};
 use alloc::rc::Rc;
@@ -7,10 +9,10 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::Fold;
 
-/// So many digests are kept. Fewer values are counted exactly, more with an error of about an eighth.
+/// The sketch's k. Smaller counts are exact; larger ones have a relative error of about 1/8.
 const KEPT: usize = 64;
 
-/// What is known of the columns of a table.
+/// One sketch per column of a table.
 #[derive(Clone, Debug, Default)]
 pub struct Statistics(Rc<Vec<Vec<u32>>>);
 
@@ -21,7 +23,6 @@ fn digest(value: &Value) -> u32 {
 }
 
 impl Statistics {
-    /// These rows have come.
     pub fn see(&mut self, rows: &[Row]) {
         let columns = Rc::make_mut(&mut self.0);
         for row in rows {
@@ -38,7 +39,7 @@ impl Statistics {
         }
     }
 
-    /// About how many different values a column has had.
+    /// Estimates how many distinct values `column` has ever held.
     #[must_use]
     pub fn different(&self, column: usize) -> Option<u64> {
         let least = self.0.get(column)?;

@@ -1,13 +1,13 @@
-//! The keys of a [`CowMap`](super::CowMap) in the order of their texts, for scans.
+//! Lexicographic key index for `CowMap` scans.
 
 use super::item::Key;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// A page is cut in two at twice so many keys.
+/// Pages split at twice this length.
 const PAGE: usize = 128;
 
-/// Sorted pages, none of them empty, which copies share. A key that was taken out of the map may stay here.
+/// Sorted, non-empty, copy-on-write pages. May contain keys already removed from the map.
 #[derive(Clone, Debug)]
 pub(super) struct Alphabet(Vec<Rc<Vec<Key>>>);
 
@@ -17,7 +17,7 @@ impl Alphabet {
         Self(keys.chunks(PAGE).map(|page| Rc::new(page.to_vec())).collect())
     }
 
-    /// The page of a text, and how many of its keys lie before it.
+    /// Page index and offset of the lower bound of `text`.
     fn find(&self, text: &str) -> (usize, usize) {
         let page = self.0.partition_point(|page| page[0].text() <= text).saturating_sub(1);
         (page, self.0.get(page).map_or(0, |keys| keys.partition_point(|key| key.text() < text)))
@@ -39,7 +39,6 @@ impl Alphabet {
         }
     }
 
-    /// The keys from a text on.
     pub(super) fn from(&self, text: &str) -> impl Iterator<Item = &Key> + use<'_> {
         let (page, at) = self.find(text);
         self.0[page..].iter().flat_map(|keys| keys.iter()).skip(at)

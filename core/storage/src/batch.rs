@@ -1,4 +1,4 @@
-//! Items that travel together, and are laid on a disk together.
+//! Batches of items that are sent and persisted as a unit.
 
 use super::item::Item;
 use alloc::vec::Vec;
@@ -6,19 +6,16 @@ use core::hash::{Hash, Hasher};
 use shardlab_base::NodeId;
 use shardlab_base::hash::Fold;
 
-/// Keys that travel together.
 #[derive(Clone, Debug)]
 pub struct Batch {
-    /// From whom; the world itself if they were loaded at the start.
+    /// The sender; `NodeId::WORLD` for preloaded data.
     pub from: NodeId,
-    /// What travels.
     pub items: Vec<Item>,
     bytes: u64,
     digest: u64,
 }
 
 impl Batch {
-    /// A batch of these items.
     #[must_use]
     pub fn new(from: NodeId, items: Vec<Item>) -> Self {
         let bytes = items.iter().map(Item::bytes).sum();
@@ -26,7 +23,6 @@ impl Batch {
         Self { from, items, bytes, digest }
     }
 
-    /// Their size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes

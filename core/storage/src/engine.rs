@@ -1,51 +1,31 @@
-//! What a lab asks of the place where its data lie.
+//! The interface of the in-memory ordered stores: `CowTree` (key order) and `CowMap` (hash order).
 //!
-//! Ranges, versions and tables need order: the keys from here to there, the next smaller key. A lab that
-//! needs no more than this trait runs on any engine behind it.
-//!
-//! | engine | in the order of | for |
-//! | --- | --- | --- |
-//! | [`CowTree`](super::CowTree) | keys | ranges, versions, tables |
-//! | [`CowMap`](super::CowMap) | positions on the circle | stores that place keys by their hash |
-//!
-//! **Snapshots.** A snapshot is a copy: it costs little, and no later change is seen in it. So a snapshot
-//! is an engine like any other, a reader needs no lock, and a checkpoint of a run is a copy of its engines.
-//!
-//! What differs from engines on disks (RocksDB, LMDB): nothing is written here, as the simulated disk is
-//! the world's; what a machine saves says its tenant.
+//! A snapshot is a cheap clone, isolated from later changes. Persistence is up to the owning
+//! machine.
 
 use core::ops::Bound;
 
-/// The bounds of a scan.
 pub type Bounds<'a, K> = (Bound<&'a K>, Bound<&'a K>);
 
-/// Entries in an order of their keys.
 pub trait Engine: Clone + Default {
-    /// What entries are told apart and ordered by.
     type Key: Ord;
     /// An entry, with its key.
     type Entry: Clone;
 
-    /// The entry of a key.
     fn get(&self, key: &Self::Key) -> Option<&Self::Entry>;
-    /// Puts an entry in the place of the one with its key, and gives that back.
+    /// Inserts an entry and returns the one it replaces.
     fn put(&mut self, entry: Self::Entry) -> Option<Self::Entry>;
-    /// Takes out the entry of a key.
     fn delete(&mut self, key: &Self::Key) -> Option<Self::Entry>;
-    /// The entries between two bounds, from both ends.
     fn scan<'a>(
         &'a self,
         bounds: Bounds<'_, Self::Key>,
     ) -> impl DoubleEndedIterator<Item = &'a Self::Entry>;
-    /// How many entries there are.
     fn len(&self) -> u64;
 
-    /// True if there are none.
     fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The entries as they are now, whatever is changed later.
     #[must_use]
     fn snapshot(&self) -> Self {
         self.clone()
@@ -71,7 +51,6 @@ mod tests {
         }
     }
 
-    /// Plays random changes on an engine and on a map of the standard library, with snapshots of both.
     fn agrees<E: Engine>(
         seed: u64,
         key: impl Fn(u64) -> E::Key,
@@ -88,7 +67,7 @@ mod tests {
         let mut snapshots: Vec<(E, BTreeMap<E::Key, u32>)> = Vec::new();
         for step in 0..2_000_u32 {
             let number = rng.below(keys);
-            // Now more is put, now more is taken out, so that trees grow and shrink.
+            // Alternate between growing and shrinking.
             let grows = step / 400 % 2 == 0;
             match rng.below(10) {
                 0..4 => {
@@ -121,7 +100,7 @@ mod tests {
                 let (low, high): (&'static E::Key, &'static E::Key) =
                     (alloc::boxed::Box::leak(low), alloc::boxed::Box::leak(high));
                 let bounds: Bounds<'_, E::Key> = (bound(&mut rng, low), bound(&mut rng, high));
-                // The standard library panics where nothing can lie between two bounds.
+                // `BTreeMap::range` panics on equal excluded bounds.
                 let nothing =
                     low == high && matches!(bounds, (Bound::Excluded(_), Bound::Excluded(_)));
                 let wanted: Vec<u32> = match nothing {
@@ -132,7 +111,7 @@ mod tests {
                 let mut back: Vec<u32> = engine.scan(bounds).rev().map(&stamp).collect();
                 back.reverse();
                 assert_eq!((&forth, &back), (&wanted, &wanted));
-                // From both ends by turns, until they meet.
+                // Consume from both ends at random.
                 let (mut scan, mut left, mut right) = (engine.scan(bounds), Vec::new(), Vec::new());
                 loop {
                     let one = match rng.below(2) {

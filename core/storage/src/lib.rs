@@ -1,7 +1,6 @@
-//! Where keys and values lie on a node.
+//! Node-local storage: copy-on-write collections, disk engines and MVCC.
 //!
-//! **Invariant:** a store is a plain value. It knows no node, no message and no time, and a copy of
-//! it costs little: copies share what neither of them has changed.
+//! **Invariant:** a store is a plain value without I/O or clocks, and clones share unmodified data.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! Things by position on the circle; copies share every part that neither has changed.
+//! A copy-on-write map ordered by hash-ring position.
 
 use super::alphabet::Alphabet;
 use super::engine::{Bounds, Engine};
@@ -9,9 +9,7 @@ use core::cmp::Ordering;
 use core::ops::Bound;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Something that is told apart by its key, and lies where that does.
 pub trait Keyed: Clone {
-    /// Its key.
     fn key(&self) -> &Key;
 }
 
@@ -21,20 +19,19 @@ impl<T: Keyed> Keyed for Rc<T> {
     }
 }
 
-/// An ordered collection whose copies are cheap: a checkpoint of a hundred thousand keys is one
-/// counter. The first change after it copies the list of buckets, and each change one small bucket.
+/// Cloning is O(1). The first write after a clone copies the bucket directory; each write copies at
+/// most one bucket.
 #[derive(Clone, Debug)]
 pub struct CowMap<T> {
-    /// Each in one piece of memory: a look into one of many buckets waits for little else than memory.
+    /// One allocation per bucket, since cache misses dominate lookups.
     buckets: Rc<[Rc<[T]>]>,
     bits: u32,
     len: u64,
-    /// Made by the first scan.
+    /// Built lazily by `by_text`.
     alphabet: Option<Rc<Alphabet>>,
 }
 
-/// The top bits of a position choose the bucket, so buckets are in the order of positions. Small
-/// shelves have few buckets; a bucket holds about so many things before there are more of them.
+/// Range of the number of top position bits that select a bucket.
 const BITS: core::ops::RangeInclusive<u32> = 1..=15;
 const FILL: u64 = 4;
 
@@ -80,7 +77,7 @@ impl<T: Keyed> CowMap<T> {
     }
 
     fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
-        // A bucket is short and seldom in the cache. Read in a row it waits for memory once, searched at every step.
+        // Linear search beats binary search on short, cache-cold buckets.
         for (at, thing) in bucket.iter().enumerate() {
             match thing.key().cmp(key) {
                 Ordering::Less => {}
@@ -91,14 +88,12 @@ impl<T: Keyed> CowMap<T> {
         Err(bucket.len())
     }
 
-    /// The thing with that key.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&T> {
         let bucket = self.buckets.get(self.bucket(key.position()))?;
         Self::find(bucket, key).ok().map(|at| &bucket[at])
     }
 
-    /// The thing with that key, to be changed.
     pub fn get_mut(&mut self, key: &Key) -> Option<&mut T> {
         let place = self.bucket(key.position());
         let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
@@ -106,7 +101,6 @@ impl<T: Keyed> CowMap<T> {
         Rc::make_mut(bucket).get_mut(at)
     }
 
-    /// The thing with that key, to be changed; made if it is not there.
     pub fn at(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
         self.make_room();
         let place = self.bucket(key.position());
@@ -130,7 +124,7 @@ impl<T: Keyed> CowMap<T> {
         }
     }
 
-    /// Puts a thing in the place of what has its key; gives what was there.
+    /// Inserts an entry and returns the one it replaces.
     pub fn put(&mut self, thing: T) -> Option<T> {
         self.make_room();
         let place = self.bucket(thing.key().position());
@@ -148,8 +142,8 @@ impl<T: Keyed> CowMap<T> {
         }
     }
 
-    /// Puts many things at once, copying each bucket only once; where there is one with that key, `newer` says
-    /// whether the thing behind takes its place.
+    /// Bulk insert that copies each bucket once. `should_replace(old, new)` resolves duplicate
+    /// keys.
     pub fn load(&mut self, things: impl Iterator<Item = T>, newer: impl Fn(&T, &T) -> bool) {
         let mut things: Vec<T> = things.collect();
         self.alphabet = None;
@@ -177,7 +171,6 @@ impl<T: Keyed> CowMap<T> {
         }
     }
 
-    /// Takes out the thing with that key.
     pub fn take(&mut self, key: &Key) -> Option<T> {
         let place = self.bucket(key.position());
         let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
@@ -188,24 +181,22 @@ impl<T: Keyed> CowMap<T> {
         Some(thing)
     }
 
-    /// How many things there are.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.len
     }
 
-    /// True if there is nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Everything, by position.
+    /// Iterates in ring order.
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         self.buckets.iter().flat_map(|bucket| bucket.iter())
     }
 
-    /// Everything from a key on, in the order of the keys' texts.
+    /// Iterates in lexicographic order, starting at `from`.
     pub fn by_text(&mut self, from: &str) -> impl Iterator<Item = &T> + use<'_, T> {
         let Self { buckets, bits, alphabet, .. } = self;
         let (buckets, bits) = (&*buckets, *bits);
@@ -217,7 +208,6 @@ impl<T: Keyed> CowMap<T> {
         })
     }
 
-    /// Changes everything, by position.
     pub fn change(&mut self, mut change: impl FnMut(&mut T)) {
         for bucket in Rc::make_mut(&mut self.buckets) {
             if !bucket.is_empty() {
@@ -234,15 +224,13 @@ fn place(position: u64, bits: u32) -> usize {
     (position >> (u64::BITS - bits)) as usize
 }
 
-/// A bucket with one thing more, at a place.
 fn with<T: Clone>(bucket: &[T], at: usize, thing: T) -> Rc<[T]> {
     let (before, behind) = bucket.split_at(at);
     before.iter().cloned().chain([thing]).chain(behind.iter().cloned()).collect()
 }
 
 impl<T: Keyed> CowMap<T> {
-    /// The bucket of a key, and how many things of that bucket lie before the key; with `through`, up to
-    /// and with it.
+    /// The key's bucket and the number of entries there that are less (or equal, if `inclusive`).
     fn edge(&self, key: &Key, through: bool) -> (usize, usize) {
         let place = self.bucket(key.position());
         let bucket = self.buckets.get(place).map_or(&[][..], |bucket| &**bucket);

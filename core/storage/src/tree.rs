@@ -1,28 +1,19 @@
-//! A sorted map whose copies share every part that neither has changed.
+//! A persistent B+ tree (Bayer and McCreight, 1972) with path copying and O(1) clones.
 //!
-//! A B+ tree (Bayer, McCreight 1972) whose nodes are shared: a change of an entry copies the nodes on
-//! the way to it that somebody else still has, and no others. So a copy costs one counter, and a change
-//! after it some hundred entries. Inner nodes count what lies under them, which says in one walk how many
-//! entries lie between two keys, and which is the middle one.
+//! Inner nodes store subtree counts for rank queries. Leaves have no sibling links, which would
+//! prevent sharing.
 //!
-//! What differs from the paper: leaves are not chained, as a chain cannot be shared; a scan keeps its way
-//! from the root.
-//!
-//! **Invariant:** all leaves lie equally deep; every node but the root has between `MIN` and `MAX`
-//! entries or children; the first key under a child, and the number of entries there, are what its parent
-//! says.
+//! **Invariant:** all leaves have equal depth; non-root nodes have `MIN_FANOUT..=MAX_FANOUT`
+//! entries; each `Child` has its subtree's exact minimum key and count.
 
 use super::engine::{Bounds, Engine};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-/// A node has at most so many entries or children.
 const MAX: usize = 32;
-/// A node but the root has at least so many.
 const MIN: usize = MAX / 2;
 
-/// A child, with what its parent knows of it.
 #[derive(Clone, Debug)]
 struct Child<K, V> {
     least: K,
@@ -36,7 +27,6 @@ enum Node<K, V> {
     Inner(Vec<Child<K, V>>),
 }
 
-/// The map.
 #[derive(Clone, Debug)]
 pub struct CowTree<K, V> {
     root: Rc<Node<K, V>>,
@@ -48,7 +38,6 @@ impl<K, V> Default for CowTree<K, V> {
     }
 }
 
-/// The child under which a key lies, or would.
 fn child_of<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
     children.partition_point(|child| child.least <= *key).saturating_sub(1)
 }
@@ -75,13 +64,13 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         }
     }
 
-    /// What its parent knows of it; nothing of an empty one.
+    /// `None` if the node is empty.
     fn child(self) -> Option<Child<K, V>> {
         let least = self.least()?.clone();
         Some(Child { least, count: self.count(), node: Rc::new(self) })
     }
 
-    /// Its upper half, if it has become too wide.
+    /// Splits off the upper half if the node is overfull.
     fn split(&mut self) -> Option<Self> {
         let half = self.width() / 2;
         if self.width() <= MAX {
@@ -93,7 +82,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         })
     }
 
-    /// Puts an entry; what was there, and the upper half if the node was split.
+    /// Returns the replaced value, and the new sibling if the node split.
     fn put(&mut self, key: K, value: V) -> (Option<V>, Option<Child<K, V>>) {
         let old = match self {
             Self::Leaf(entries) => match entries.binary_search_by(|(known, _)| known.cmp(&key)) {
@@ -120,7 +109,6 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         (old, self.split().and_then(Self::child))
     }
 
-    /// Takes out an entry that is there.
     fn delete(&mut self, key: &K) -> Option<V> {
         match self {
             Self::Leaf(entries) => {
@@ -144,7 +132,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         }
     }
 
-    /// Makes one of a child and the next one, or shares their entries out if they are too many for one.
+    /// Merges children `at` and `at + 1`, splitting again if overfull.
     fn join(children: &mut Vec<Child<K, V>>, at: usize) {
         if at + 1 >= children.len() {
             return;
@@ -154,14 +142,14 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         match (&mut left, right) {
             (Self::Leaf(these), Self::Leaf(more)) => these.extend(more),
             (Self::Inner(these), Self::Inner(more)) => these.extend(more),
-            // All leaves lie equally deep.
+            // Unreachable: siblings have equal height.
             (Self::Leaf(_), Self::Inner(_)) | (Self::Inner(_), Self::Leaf(_)) => {}
         }
         let upper = left.split().and_then(Self::child);
         children.splice(at..at, left.child().into_iter().chain(upper));
     }
 
-    /// How many entries lie before a key; with `through`, up to and with it.
+    /// Number of entries less than `key` (or equal, if `inclusive`).
     fn rank(&self, key: &K, through: bool) -> u64 {
         let (mut node, mut rank) = (self, 0);
         loop {
@@ -188,7 +176,6 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
         to - from
     }
 
-    /// The entry before which so many others lie.
     #[must_use]
     pub fn nth(&self, rank: u64) -> Option<&(K, V)> {
         Scan {
@@ -244,7 +231,7 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
     }
 
     fn delete(&mut self, key: &K) -> Option<(K, V)> {
-        // Who has nothing to take out copies nothing.
+        // Avoid path copying if the key is absent.
         let (key, _) = self.get(key)?;
         let key = key.clone();
         let old = Rc::make_mut(&mut self.root).delete(&key);
@@ -266,7 +253,7 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
     }
 }
 
-/// The leaf in which an end of a scan stands, and how many entries lie before that leaf.
+/// A cached leaf and the rank of its first entry.
 struct Way<'a, K, V> {
     leaf: &'a [(K, V)],
     before: u64,
@@ -279,7 +266,6 @@ impl<K, V> Default for Way<'_, K, V> {
 }
 
 impl<'a, K: Ord + Clone, V: Clone> Way<'a, K, V> {
-    /// The entry at a rank, with its leaf at hand for the next ones.
     fn at(&mut self, root: &'a Node<K, V>, rank: u64) -> Option<&'a (K, V)> {
         if rank < self.before || rank >= self.before + self.leaf.len() as u64 {
             (self.leaf, self.before) = leaf_at(root, rank);
@@ -310,7 +296,7 @@ fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> (&[(K, V)], u64) {
     }
 }
 
-/// A scan from both ends. It walks from the root once a leaf.
+/// A double-ended scan; descends from the root once per leaf.
 struct Scan<'a, K, V> {
     root: &'a Node<K, V>,
     from: u64,

@@ -1,10 +1,8 @@
-//! The judge beside Porcupine, the published checker in Go: the same histories, in turns.
+//! Compares the linearizability checker with Porcupine. Verdicts must agree.
 //!
-//! A figure is the processor's time for cutting a history into keys and searching each; loading is left
-//! out. Ours is that of this thread, the best of several rounds. Porcupine has one processor; its time is
-//! that of its process, as its collector works beside it: the mean over as many checks as fill a round,
-//! and the best of as many rounds. Where it cannot be had, the figures stand beside ours that were
-//! measured of it once, on a machine like this one. Both must give the same verdict.
+//! Measures CPU time for partitioning and search, excluding loading, as the best of several rounds.
+//! We use thread time. Porcupine runs on one CPU and uses process time, to include its garbage
+//! collector, averaged within each round. Without Porcupine, recorded baselines are used.
 
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -19,37 +17,32 @@ use crate::porcupine::{self, Porcupine};
 
 /// Rounds, of which the fastest counts.
 const ROUNDS: u32 = 9;
-/// What we may take of Porcupine's time.
 const SHARE_MAX: f64 = 0.5;
-/// Porcupine is stopped once it took so many times what we did, and so many seconds. What it would have
-/// taken is not known then; that it took this much is enough to know.
+/// Porcupine's timeout: a multiple of our time, and a minimum in seconds.
 const LIMIT: (f64, f64) = (4.0, 0.5);
-/// What Porcupine took of c10-ok, of half the logs of etcd, and at least of its own history of fifty
-/// clients that append to ten keys, where it was measured.
+/// Recorded Porcupine times in seconds: c10-ok, half of the etcd logs, and a lower bound for 50
+/// clients appending to ten keys.
 const C10_OK: f64 = 0.80e-3;
 const ETCD_LOGS: f64 = 0.475;
 const TEN_KEYS: f64 = 0.24;
-/// What we may take where no figure of Porcupine is known: timeout, and no comparison.
 const ALONE_MAX: f64 = 1.0;
 
-/// Histories that stand in one line.
+/// Histories reported together.
 struct Case {
     name: String,
     object: Object,
     /// Each with the verdict that it must have, if that is known beforehand.
     histories: Vec<(Rc<History>, Option<Verdict>)>,
-    /// What Porcupine took of them where it was measured, and whether of all or of one.
+    /// Recorded Porcupine time in seconds.
     published: Option<(f64, Of)>,
 }
 
-/// What a figure is of.
 #[derive(Clone, Copy)]
 enum Of {
     All,
     One,
 }
 
-/// What the histories of a case took.
 #[derive(Default)]
 struct Cost {
     ours: f64,
@@ -155,7 +148,6 @@ impl Case {
     }
 }
 
-/// Histories of others that lie beside the repository.
 fn others() -> Vec<Case> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/histories");
     let files = |kind: &str| {

@@ -1,4 +1,4 @@
-//! DuckDB on one thread, through its Python module. It lives as long as we do, so that it can take turns with us.
+//! Single-threaded DuckDB in a long-lived Python process, so that measurements can interleave.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -25,7 +25,7 @@ pub(crate) struct DuckDb {
 }
 
 impl DuckDb {
-    /// None, which is said, if Python has no DuckDB.
+    /// Prints a notice and returns `None` if DuckDB is not installed.
     pub(crate) fn new() -> Option<Self> {
         let mut python = Command::new("python3");
         python

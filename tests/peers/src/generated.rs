@@ -1,25 +1,23 @@
-//! Histories of clients that work on a store in one place: right ones, and ones with one planted lie.
+//! Generates key-value histories, either linearizable or with one stale read.
 
 use std::rc::Rc;
 
 use shardlab::base::Rng;
 use shardlab::check::{History, Input, Output, Record};
 
-/// Operations and clients of a generated history.
 pub(crate) const OPERATIONS: u32 = 2_000;
 pub(crate) const CLIENTS: u64 = 50;
 
-/// What a generated history is made of.
 #[derive(Clone, Copy)]
 pub(crate) struct Shape {
     keys: u64,
-    /// Appends, puts and compare-and-sets in a hundred; the rest reads.
+    /// Percentages of appends, puts and compare-and-sets. The rest are reads.
     appends: u64,
     puts: u64,
     cas: u64,
-    /// How many values there are; without end if none.
+    /// Number of distinct values; unbounded if `None`.
     values: Option<u64>,
-    /// Answers that get lost, in a hundred.
+    /// Percentage of responses lost.
     lost: u64,
 }
 
@@ -59,7 +57,7 @@ pub(crate) fn generated(shape: Shape, seed: u64) -> (Rc<History>, Rc<History>) {
     unreachable!("some read has something stale to find")
 }
 
-/// Clients that work on a store in one place; whether the planted lie was told.
+/// Simulates clients of an atomic store. Also returns whether the stale read was injected.
 fn run(shape: Shape, seed: u64, planted: Option<u32>) -> (History, bool) {
     let mut rng = Rng::derive(seed, 4);
     let mut record = Record::new(None);
@@ -140,7 +138,7 @@ fn run(shape: Shape, seed: u64, planted: Option<u32>) -> (History, bool) {
             Ok(_) if !reads => Output::Done,
             Ok(found) => {
                 let mut found = found;
-                // What had long been overwritten when this read began, and may not come back.
+                // Pick a value overwritten long before this read that cannot have been rewritten.
                 let old = states.iter().rposition(|(_, at)| at + 2_000 < began).unwrap_or(0);
                 let stale = states[..old].iter().rev().find(|(text, _)| {
                     !unsure.contains(text) && states[old..].iter().all(|(other, _)| other != text)

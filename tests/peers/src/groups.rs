@@ -1,10 +1,8 @@
-//! Many Raft groups on three machines beside one.
+//! Multi-Raft overhead on three simulated hosts.
 //!
-//! Method: a simulated world of three hosts with usual wires and disks. Idle: the groups elect and have
-//! eight seconds to fall quiet, then the events of ten simulated seconds are counted; they are exact.
-//! Loaded: every simulated millisecond 64 commands of 16 bytes are proposed to leaders of as many groups in
-//! turn as there are, for two simulated seconds; hosts collect for half a millisecond. The processor time
-//! of the process is taken, the best of three rounds; messages and writes are counted.
+//! Idle: counts events for ten seconds, after eight seconds to elect and quiesce. Loaded: proposes
+//! 64 16-byte commands per millisecond, round-robin, for two seconds, with 0.5 ms of batching.
+//! Reports process CPU time (best of three), messages and writes.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -20,7 +18,6 @@ use crate::measure::say;
 
 const HOSTS: u32 = 3;
 const ROUNDS: usize = 3;
-/// Simulated milliseconds of load, and proposals in each.
 const LOADED: u64 = 2_000;
 const AT_ONCE: u64 = 64;
 
@@ -78,7 +75,6 @@ fn site(groups: u32, quiet_after: u32, linger: Span) -> Site {
     world
 }
 
-/// Lets time pass; `count` looks at what has happened.
 fn pass(world: &mut Site, span: Span, out: &mut Events, mut count: impl FnMut(&Events)) {
     let until = world.now() + span;
     while world.due().is_some_and(|due| due <= until) {
@@ -99,14 +95,12 @@ fn idle(groups: u32, quiet_after: u32) -> u64 {
     events / 10
 }
 
-/// What load costs.
 #[derive(Clone, Copy, Debug, Default)]
 struct Load {
     /// Proposals a second of processor time.
     rate: f64,
     messages: f64,
     writes: f64,
-    /// All were committed.
     whole: bool,
 }
 
@@ -163,7 +157,6 @@ fn loaded(groups: u32) -> Load {
     best
 }
 
-/// Measures and says it; false if a bound is missed.
 pub(crate) fn groups() -> bool {
     let quiet = Config::default().quiet_after;
     let (one, awake) = (idle(1, 0), idle(100, 0));

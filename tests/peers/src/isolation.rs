@@ -1,4 +1,4 @@
-//! The judge of isolation on histories of transactions that ran one after the other, ten clients in turns.
+//! Benchmarks the isolation checker on serial histories of ten clients.
 
 use shardlab::base::Rng;
 use shardlab::check::isolation::{Access, Fate, Transaction, Transactions, judge};
@@ -6,12 +6,11 @@ use shardlab::check::isolation::{Access, Fate, Transaction, Transactions, judge}
 use crate::check::now;
 use crate::measure::say;
 
-/// Transactions, and what each does.
 const TRANSACTIONS: u32 = 100_000;
 const ACCESSES: u32 = 4;
 /// Seconds of processor time for all of them.
 const SECONDS_MAX: f64 = 2.0;
-/// How much longer ten times as many may take.
+/// Maximum slowdown for a tenfold input.
 const GROWTH_MAX: f64 = 15.0;
 
 pub(crate) fn isolation() -> bool {

@@ -1,8 +1,7 @@
-//! The kernel: events a second on a machine that only calls its neighbour, and flat with its size.
+//! Simulator throughput and scaling on a ping workload.
 //!
-//! Two peers do the same beside it: NeXosim, a published simulator of discrete events, on one thread;
-//! and the least that any simulator must do, a binary heap of times from which the next is taken and
-//! into which another is put. Neither has links that fail, a trace or a hash.
+//! The baselines are single-threaded NeXosim and a bare binary heap. Neither has faults, tracing or
+//! hashing.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -40,7 +39,6 @@ pub(crate) fn kernel() -> bool {
     held & say("  cost of an event, 1000 nodes against 5", &figure, "at most 2", factor <= 2.0)
 }
 
-/// Events a second with so many nodes.
 pub(crate) fn rate_of(nodes: u32) -> f64 {
     rate(|| black_box(ping(nodes, EVENTS)).0)
 }

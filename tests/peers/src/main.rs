@@ -1,4 +1,4 @@
-//! Measures the engine beside its peers; `cargo xtask bench` compiles this for speed and starts it.
+//! Native benchmarks against other implementations. Run with `cargo xtask bench`.
 
 mod check;
 mod duckdb;
@@ -25,7 +25,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
     let names: Vec<String> = std::env::args().skip(1).collect();
-    // For the harness alone, which compares it with the same machine in a browser.
+    // Native baselines for the browser benchmarks.
     for (name, rate) in [
         ("kernel-rate", (|| kernel::rate_of(5)) as fn() -> f64),
         ("session-rate", raft::session_rate),
@@ -38,7 +38,7 @@ fn main() {
     }
     let wanted = |name: &str| names.is_empty() || names.iter().any(|it| it == name);
     let mut held = true;
-    // First, as memory that others have given back would not be counted.
+    // Must run first: reuse of freed memory would hide RSS growth.
     if wanted("seek") {
         held &= seek::seek();
     }

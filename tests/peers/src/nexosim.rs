@@ -1,7 +1,4 @@
-//! The same calls in NeXosim, a published simulator of discrete events: every node calls its
-//! neighbour as soon as it has its answer, and every message takes a drawn time on its way.
-//!
-//! It runs on one thread, as ours does. It keeps no trace, makes no hash and knows no faults.
+//! The ping workload in single-threaded NeXosim, without faults, tracing or hashing.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,7 +9,7 @@ use nexosim::simulation::{Mailbox, SimInit, SimulationError};
 use nexosim::time::MonotonicTime;
 use serde::{Deserialize, Serialize};
 
-/// What has happened: a message set out or arrived.
+/// Counts sends and deliveries.
 static HAPPENED: AtomicU64 = AtomicU64::new(0);
 
 /// A node with a wire to its neighbour and one back to who calls it.
@@ -63,7 +60,7 @@ impl Caller {
     }
 }
 
-/// Lets so many nodes call each other until so many events have happened; gives how many did.
+/// Runs at least `events` events and returns the actual count.
 pub(crate) fn ping(nodes: usize, events: u64) -> Result<u64, SimulationError> {
     let boxes: Vec<Mailbox<Caller>> = (0..nodes).map(|_| Mailbox::new()).collect();
     let mut callers: Vec<Caller> = (1..=nodes as u64)

@@ -1,9 +1,8 @@
-//! Placing keys, beside the crates that others published and the plainest code that does it.
+//! Compares placement strategies with published crates and a sorted-array reference.
 //!
-//! Method: random 64-bit keys; contestants take turns in slices of thread time, so that other work on
-//! the machine is not counted; the median over rounds of each one's ratio to the reference in the
-//! same round. The cost of the hash is in every lookup: "mix" is the same fast finalizer everywhere,
-//! others hash as they ship. The reference is a sorted row of points and a binary search.
+//! Lookups of random 64-bit keys are interleaved and measured in thread CPU time. The result is the
+//! median per-round ratio to the reference. Hashing is included: "mix" variants share one
+//! finalizer; the others use their default hasher.
 
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::hint::black_box;
@@ -26,7 +25,6 @@ const KEYS: usize = 65_536;
 const ROUNDS: usize = 11;
 const SLICE: Duration = Duration::from_millis(10);
 
-/// The time that this thread has had so far.
 fn now() -> Duration {
     let spent = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
@@ -76,7 +74,7 @@ impl conhash::Node for Named {
     }
 }
 
-/// One that looks many keys up; the sum of what it finds.
+/// Looks up all keys and sums the results.
 type Looker = Box<dyn Fn(&[u64]) -> u64>;
 type Contestant = (&'static str, Looker);
 
@@ -290,7 +288,7 @@ fn ratio(mut one: impl FnMut(), mut two: impl FnMut()) -> (f64, f64) {
     (median(&mut ratios), median(&mut micros))
 }
 
-/// The plainest table of the paper.
+/// Table population as written in the Maglev paper.
 fn plain_maglev(size: u32, orders: &[(u32, u32)]) -> Vec<u32> {
     let mut table = vec![u32::MAX; size as usize];
     let mut next = vec![0_u64; orders.len()];
@@ -313,7 +311,6 @@ fn plain_maglev(size: u32, orders: &[(u32, u32)]) -> Vec<u32> {
     }
 }
 
-/// Lookups, copies, joins and tables, each beside its peers.
 pub(crate) fn placement() -> bool {
     let mut held = true;
     for (nodes, bar) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
@@ -359,14 +356,13 @@ pub(crate) fn placement() -> bool {
     held & tables()
 }
 
-/// One node comes to many.
 fn joins() -> bool {
     let mut held = true;
     for nodes in [10_u32, 100, 1_000] {
         let row = Row::of(nodes);
         let ring = places(Ring::new(VNODES), nodes);
         let place = Place { node: NodeId(nodes), name: "newcomer", weight: 100 };
-        // Both work on a copy that is made outside of what is measured, points worked out within.
+        // Cloning is excluded from the timing; computing the points is included.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
         let (ratio, micros) = ratio(
             || {
@@ -391,7 +387,6 @@ fn joins() -> bool {
     held
 }
 
-/// Maglev's table.
 fn tables() -> bool {
     let mut held = true;
     for (nodes, size) in [(10_u32, 65_537_u32), (100, 65_537), (1_000, 65_537), (100, 655_373)] {

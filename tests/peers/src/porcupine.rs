@@ -11,7 +11,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use serde::Deserialize;
 use shardlab::check::{ABSENT, History, Input, OPEN, Output, Symbol, Verdict};
 
-/// The folder with Porcupine's source, where its module cannot be had.
+/// Environment variable for a local Porcupine checkout.
 const SOURCE: &str = "PORCUPINE_SOURCE";
 const MODULE: &str = "github.com/anishathalye/porcupine";
 
@@ -22,7 +22,6 @@ pub(crate) struct Porcupine {
     answers: BufReader<ChildStdout>,
 }
 
-/// What a check has cost, and what came of it.
 #[derive(Deserialize)]
 struct Answer {
     verdict: String,
@@ -30,7 +29,6 @@ struct Answer {
 }
 
 impl Porcupine {
-    /// Builds it and starts it; else why it cannot be had.
     pub(crate) fn open() -> Result<Self, String> {
         let package = Path::new(env!("CARGO_MANIFEST_DIR"));
         let scratch = package.join("target/porcupine");
@@ -46,8 +44,7 @@ impl Porcupine {
         Ok(Self { child, ask, answers: BufReader::new(answers) })
     }
 
-    /// The processor's time of a check, and its verdict, which is unknown if it took more than so many
-    /// seconds and was stopped.
+    /// Returns CPU seconds and the verdict, which is unknown after `limit` seconds.
     pub(crate) fn check(
         &mut self,
         history: &History,
@@ -75,7 +72,6 @@ impl Drop for Porcupine {
     }
 }
 
-/// The folder with its source that somebody named.
 pub(crate) fn source() -> Option<PathBuf> {
     std::env::var_os(SOURCE).map(PathBuf::from)
 }
@@ -103,8 +99,8 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
     Err(words.trim().lines().last().unwrap_or("go says nothing").to_owned())
 }
 
-/// A history as the driver reads it. What nobody can tell anything by is left out, and what never
-/// returned returns at the end, as Porcupine has no other form for it.
+/// Serializes a history for the driver. Omits unobservable operations. Pending operations return at
+/// the end, as Porcupine cannot represent them otherwise.
 fn dump(history: &History, limit: f64) -> Result<String, String> {
     let mut events: Vec<(u32, String)> = Vec::new();
     let mut appends = false;
@@ -133,7 +129,7 @@ fn dump(history: &History, limit: f64) -> Result<String, String> {
         events.push((operation.call, call));
         events.push((operation.back, format!("back {id} {kind} {}\n", word.0)));
     }
-    // Moments are told apart, but for those that never come.
+    // Timestamps are unique except for pending returns.
     events.sort_by_key(|(moment, _)| (*moment == OPEN, *moment));
     let (words, start) = (history.words.len() as u32, history.start.0);
     let (count, appends) = (events.len(), u8::from(appends));

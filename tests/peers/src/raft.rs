@@ -1,13 +1,11 @@
-//! Raft beside raft-rs: three nodes in memory on one thread, the same proposals on both, in turns.
+//! Compares our Raft with raft-rs on three in-memory nodes and one thread.
 //!
-//! Method: 16-byte entries, each a `Vec` of its own, 100,000 of them, one at a time or 64 at a time.
-//! After each handful the cluster is pumped until nothing is left to do: every node's writes are
-//! applied to its store in memory, its messages go straight to their targets, and all that is
-//! committed is counted. No ticks, no codec, no compaction. The time is that of the process alone,
-//! the best and the median of several rounds; messages are counted, so they are exact.
+//! Proposes 100,000 16-byte entries in batches of 1 or 64, running to quiescence after each batch.
+//! There are no ticks, serialization or compaction. Reports process CPU time (best and median) and
+//! message counts.
 //!
-//! raft-rs runs with pre-vote and check-quorum, 256 messages in flight, a megabyte a message, no log
-//! lines, and `batch_append` where entries come by the handful, as its own documents advise.
+//! raft-rs uses pre-vote, check-quorum, 256 in-flight messages of up to 1 MiB, no logging, and
+//! `batch_append` for batches.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -31,13 +29,11 @@ const BYTES: usize = 16;
 /// Events of one round of a whole session.
 const SESSION_EVENTS: u32 = 500_000;
 
-/// The time that this process has had so far.
 fn now() -> Duration {
     let spent = clock_gettime(ClockId::ProcessCPUTime);
     Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
-/// What one run has cost.
 #[derive(Clone, Copy, Debug)]
 struct Cost {
     time: Duration,
@@ -197,8 +193,7 @@ impl Ours {
         let (node, durable, rng) = &mut self.nodes[at];
         let id = NodeId(at as u32);
         act(node, &mut Turn::new(id, Time(0), rng, &mut effects));
-        // Effects are done in their order; an alarm behind a write rings when that is on the disk,
-        // which is at once.
+        // Writes are durable immediately, so their completion timers fire at once.
         let mut first = 0;
         while first < effects.len() {
             let mut rang = None;
@@ -330,7 +325,7 @@ pub(crate) fn raft() -> bool {
         let peer = theirs[0].messages as f64 / PROPOSALS as f64;
         let wanted = format!("at most {messages_most}; raft-rs {peer:.4}");
         let name = format!("  {batch} at a time, messages a proposal");
-        // The last handful is smaller than the others.
+        // The last batch is partial.
         let slack = 8.0 / PROPOSALS as f64;
         held &= say(&name, &format!("{each:.4}"), &wanted, each <= messages_most + slack);
     }

@@ -1,8 +1,7 @@
-//! The records of sqllogictest, if they lie beside the repository: our time on one shard beside SQLite's, and what our parser
-//! makes of them beside what sqlparser does.
+//! Uses the sqllogictest corpus to compare speed with SQLite and parsing with sqlparser.
 //!
-//! sqlparser's tree is written out with parentheses round each operator, and read by us. If both parsers agree on what belongs
-//! together, that gives the tree that we make of the text itself.
+//! sqlparser's AST is printed fully parenthesized and parsed again by us. If the parsers agree on
+//! precedence, the result equals our AST of the original.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -20,7 +19,7 @@ use crate::sql::took;
 
 fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     for path in folder.read_dir().into_iter().flatten().flatten().map(|it| it.path()) {
-        // What only SQLite has is neither timed nor read.
+        // Skip SQLite-specific tests.
         if path.is_dir() && !path.ends_with("evidence") {
             files(&path, found);
         } else if path.extension().is_some_and(|end| end == "test") {
@@ -68,7 +67,7 @@ fn spelled_out(text: &str) -> Option<String> {
     Some(statements.iter().map(|it| format!("{it};")).collect())
 }
 
-/// Our tree of a text, without places.
+/// Our AST without source positions.
 fn tree(text: &str) -> Option<String> {
     let statements = parse(text, Dialect::Sqlite).ok()?;
     let said = format!("{statements:?}");

@@ -1,4 +1,4 @@
-//! A million events: how long a step to any moment takes, and how much memory they hold.
+//! Seek latency and memory use for a million events.
 
 use std::time::Instant;
 
@@ -25,7 +25,7 @@ pub(crate) fn seek() -> bool {
         & say("  memory for all of it", &format!("{memory:.0} MB"), &words, memory <= MEMORY_MB_MAX)
 }
 
-/// Goes to moments drawn by lot; true if none takes long.
+/// Seeks to random times and returns whether all met the target.
 pub(crate) fn steps(session: &mut Session) -> bool {
     let front = session.front();
     let mut rng = Rng::derive(7, 7);
@@ -47,7 +47,7 @@ pub(crate) fn steps(session: &mut Session) -> bool {
     )
 }
 
-/// Memory of this process in megabytes, where the system tells; else nothing.
+/// Resident set size, or zero if unavailable.
 fn resident_mb() -> f64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

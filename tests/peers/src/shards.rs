@@ -1,4 +1,4 @@
-//! A large sharded store as a whole session: clients, groups, laws, measures and the trace, from opening it to letting it go.
+//! Throughput of a full session with a large sharded store, including setup and teardown.
 
 use shardlab::LABS;
 use shardlab::session::Session;
@@ -7,7 +7,7 @@ use shardlab::session::measure::computed;
 use crate::measure::rate;
 use crate::seek::steps;
 
-/// As many operations as leave a minute within the events that a run can have.
+/// Traffic is sized so that one minute fits the event limit.
 const STORE: &str = "\
 seed 1
 network latency 1ms..3ms

@@ -21,7 +21,7 @@ const TABLES: &str = "
     create table orders (id integer primary key, user_id integer, product_id integer, amount integer, status text,
         created_at integer);";
 
-/// The milliseconds of this thread that some work takes.
+/// Returns thread CPU milliseconds and the result of `work`.
 pub(crate) fn took<T>(work: impl FnOnce() -> T) -> (f64, T) {
     let now = || {
         let spent = clock_gettime(ClockId::ThreadCPUTime);
@@ -39,7 +39,7 @@ pub(crate) fn median(times: &[f64]) -> f64 {
     times[times.len() / 2]
 }
 
-/// The median of how one time stands to another in the same round.
+/// Median of the per-round ratios.
 fn ratio(one: &[f64], other: &[f64]) -> f64 {
     median(&one.iter().zip(other).map(|(one, other)| one / other).collect::<Vec<_>>())
 }
@@ -105,7 +105,6 @@ pub(crate) fn time() -> f64 {
     least.iter().product::<f64>().powf(0.25)
 }
 
-/// Prints how long each question takes, as a multiple of the peers' times.
 pub(crate) fn sql() -> bool {
     let (Orders(mut single), Orders(mut spread)) = (Orders::new(1), Orders::new(8));
     let (lite, mut duck) = (Connection::open_in_memory().expect("SQLite"), DuckDb::new());

@@ -1,10 +1,10 @@
-//! A million keys placed by every strategy on paper, with what one more node and one less would move.
+//! Times every placement strategy on a million keys, including one join and one leave.
 
 use std::time::{Duration, Instant};
 
 use shardlab::LABS;
-use shardlab::session::Session;
 use shardlab::labs::placement;
+use shardlab::session::Session;
 
 use crate::measure::say;
 
@@ -23,7 +23,7 @@ fn text() -> String {
     text + "load 1000000 keys \"{tenant}:{n}\"\n"
 }
 
-/// The time to write the keys down, and each strategy's time.
+/// Returns the time for key generation and for each strategy.
 fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
     let began = Instant::now();
     let mut session = Session::open_in_steps(LABS, text);
@@ -40,11 +40,12 @@ fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
         *time += began.elapsed();
         placed = now;
     }
-    let rows = session.of::<placement::Process>().into_iter().zip(times).filter_map(|(at, time)| {
-        let began = Instant::now();
-        let row = placement::screen::row(session.site(at))?;
-        Some((row.strategy.to_owned(), time + began.elapsed()))
-    });
+    let rows =
+        session.of::<placement::Process>().into_iter().zip(times).filter_map(|(at, time)| {
+            let began = Instant::now();
+            let row = placement::screen::row(session.site(at))?;
+            Some((row.strategy.to_owned(), time + began.elapsed()))
+        });
     (keys, rows.collect())
 }
 

@@ -1,9 +1,9 @@
-//! Transactions in memory beside a plain map, serializable ones beside repeatable read, and the judge of what they saw.
+//! Benchmarks transactions against `BTreeMap`, serializable against repeatable read, and the
+//! isolation checker.
 //!
-//! Method: processor time of the process, the parts in turns, the median over rounds of the ratio within a round. A read or
-//! a write of a row is a statement of a transaction of ten; the map does the same without any transaction. SIBENCH is one
-//! table of which half of all transactions look for a value and the others change a row (Cahill, Röhm and Fekete, 2008);
-//! in the bank each reads two accounts and changes both. Eight of them run at once.
+//! Reports the median per-round ratio of CPU times. Reads and writes run in transactions of ten
+//! statements. SIBENCH (Cahill, Röhm and Fekete, 2008) is half scans and half updates; the bank
+//! workload reads and updates two accounts. Both run eight transactions concurrently.
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
@@ -23,13 +23,11 @@ const CLOSE_ROUNDS: usize = 201;
 const ROWS: i64 = 100_000;
 const STATEMENTS: u64 = 10;
 const TRANSACTIONS: u64 = 10_000;
-/// Rows of SIBENCH, and its transactions, so many of which run at once.
 const SMALL: i64 = 100;
 const BENCH: u64 = 20_000;
 const AT_ONCE: usize = 8;
 /// Accounts of the bank, all of which run on one machine.
 const ACCOUNTS: i64 = 1_000;
-/// What the judge is given.
 const JUDGED: u32 = 100_000;
 const TOUCHES: u32 = 4;
 
@@ -75,7 +73,7 @@ fn median(mut ratios: Vec<f64>) -> f64 {
     ratios[ratios.len() / 2]
 }
 
-/// Seconds of processor time that some work takes, without what it is prepared with.
+/// CPU seconds of `work`, excluding setup and drop.
 fn timed<T>(mut on: T, work: impl FnOnce(&mut T)) -> f64 {
     let started = now();
     work(&mut on);
@@ -201,7 +199,6 @@ fn bank(level: Level) -> f64 {
     })
 }
 
-/// Some transactions at once on a table of so many rows, a statement of each in turn.
 fn at_once(level: Level, rows: i64, mut next: impl FnMut(&mut Rng, &mut Vec<Statement>)) -> f64 {
     timed(Engine::new((0..rows).map(|key| (key, key))), |engine| {
         let mut rng = Rng::derive(15, 61);
@@ -244,7 +241,7 @@ fn at_once(level: Level, rows: i64, mut next: impl FnMut(&mut Rng, &mut Vec<Stat
     })
 }
 
-/// Seconds for the judge, the fastest of three rounds.
+/// Best of three rounds, in seconds.
 fn judged(count: u32) -> f64 {
     let (mut words, mut rng) = (Symbols::default(), Rng::derive(5, 6));
     let (mut versions, mut looks, mut newest) = (Vec::new(), Vec::new(), BTreeMap::new());

@@ -1,4 +1,4 @@
-//! The engine in a browser: the same work, compiled to wasm, in headless Chromium.
+//! Benchmarks of the wasm build in headless Chromium.
 
 use std::path::Path;
 
@@ -11,20 +11,17 @@ use super::line;
 use crate::site::Site;
 use crate::webdriver::{Engine, Window};
 
-/// Events of one round.
 const EVENTS: u64 = 2_000_000;
-/// Events that are known before the first step.
+/// Events simulated before the first seek.
 const SEEK_EVENTS: u64 = 1_000_000;
-/// Steps to moments drawn by chance.
 const SEEKS: u32 = 200;
-/// Events of one round of a whole session, and how many of them there must be in a second.
 const SESSION_EVENTS: u64 = 500_000;
 const SESSION_RATE: f64 = 5e5;
-/// Rounds, of which the fastest counts.
+/// The fastest round is reported.
 const ROUNDS: u64 = 5;
 const SURVEY_ROUNDS: u64 = 3;
 
-/// Compares the kernel in the release page with the native one of the same moment.
+/// Compares simulator throughput in wasm with a fresh native measurement.
 pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
     let native = native("kernel-rate")?;
     let rate = rate(dist, "bench_kernel", &[5.into(), EVENTS.into()])?;
@@ -34,7 +31,7 @@ pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
     Ok(line("  5 nodes, wasm in Chromium", &figure, &wanted, share >= 0.65))
 }
 
-/// Computes a whole session of a replicated store in the release page, beside the native one.
+/// Measures a full Raft session in wasm and natively.
 pub(super) fn group(dist: &Path) -> Result<bool, String> {
     let native = native("session-rate")?;
     let rate = rate(dist, "bench_session", &[GROUP.into(), SESSION_EVENTS.into()])?;
@@ -48,7 +45,7 @@ pub(super) fn group(dist: &Path) -> Result<bool, String> {
     Ok(line("  a session of five, wasm in Chromium", &figure, &wanted, held))
 }
 
-/// Asks the four questions of SQL in the release page, beside the native engine of the same moment.
+/// Compares four SQL queries in wasm with a fresh native measurement.
 pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let native = native("sql-time")?;
     let (_site, window) = release_page(dist)?;
@@ -65,7 +62,7 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     ))
 }
 
-/// Events a second of a function of the release page that gives how many there were.
+/// Events per second of a wasm export that returns its event count.
 fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
     let (_site, window) = release_page(dist)?;
     let script = "const [name, given, rounds] = arguments;
@@ -80,7 +77,7 @@ fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String>
     rate.as_f64().ok_or_else(|| format!("{function} gives no number"))
 }
 
-/// Steps to any moment of a million events, and what they hold in memory, in the release page.
+/// Measures seek latency and memory use over a million events.
 pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     let (_site, window) = release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
@@ -104,7 +101,7 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     let figure = format!("{megabytes:.0} MB");
     let small =
         line("  all wasm memory of the page", &figure, "200 MB at most", megabytes <= 200.0);
-    // A wasm memory cannot shrink. What a run leaves behind must be free for the next one.
+    // Wasm memory cannot shrink, so a second run must reuse the first run's memory.
     let again = window.run_async(script, &[MILLION.into(), SEEK_EVENTS.into(), json!(moments)])?;
     let more = (again[1].as_f64().unwrap_or(f64::NAN) - bytes) / 1e6;
     let what = "  more for another such run after it";
@@ -133,7 +130,7 @@ const WORKER: &str = "
     // An empty job keeps the module's load time out of the measurements.
     await run({ Sweep: { scenario: '', files: [], seeds: { start: 0, end: 0 } } }, isDone);";
 
-/// A million keys under every strategy, beside the page: what its worker says of itself.
+/// Times each placement strategy from the worker's progress messages.
 const SURVEY: &str = "
     const [text, rounds] = arguments;
     let best = null;
@@ -187,7 +184,7 @@ pub(super) fn survey(dist: &Path) -> Result<bool, String> {
     ))
 }
 
-/// Makes a serial history of list appends, and has the worker judge it: from the bytes to the verdict.
+/// Generates a serial list-append history and times parsing and checking in the worker.
 const JUDGE: &str = "
     const lines = [], lists = new Map();
     let dice = 7, made = 0;
@@ -207,7 +204,7 @@ const JUDGE: &str = "
     const { Checked, Invalid } = responses.at(-1).response;
     return Invalid ?? { took: Checked.elapsed_ms, holds: Checked.story.holds, reason: Checked.story.reason };";
 
-/// Judges 100,000 transactions in the worker of the release page.
+/// Checks 100,000 transactions in the worker.
 pub(super) fn judge(dist: &Path) -> Result<bool, String> {
     let (_site, window) = release_page(dist)?;
     let found = window.run_async(&format!("{WORKER}{JUDGE}"), &[100_000.into()])?;
@@ -217,7 +214,6 @@ pub(super) fn judge(dist: &Path) -> Result<bool, String> {
     Ok(line(what, &format!("{took:.0} ms"), "5000 ms at most", took <= 5_000.0))
 }
 
-/// The release page in a window of its own.
 pub(super) fn release_page(dist: &Path) -> Result<(Site, Window), String> {
     let site = Site::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
@@ -226,7 +222,7 @@ pub(super) fn release_page(dist: &Path) -> Result<(Site, Window), String> {
     Ok((site, window))
 }
 
-/// A native rate of the package `peers` by its name, in events a second.
+/// Runs the named native measurement from `tests/peers`.
 fn native(name: &str) -> Result<f64, String> {
     let output = xtask::shell::cargo("run --release --manifest-path tests/peers/Cargo.toml --")
         .arg(name)

@@ -1,4 +1,4 @@
-//! What a commit across Raft groups costs. All of it is simulated time, so the figures are the same on every machine.
+//! Cost of atomic commit across Raft groups. Uses simulated time, so results are deterministic.
 
 use shardlab::LABS;
 use shardlab::labs::commit::price::SPANNER;
@@ -14,7 +14,7 @@ const FORMULAS: [(&str, [f64; 3]); 4] = [
     ("calvin", [6.0, 15.0, 1.0]),
 ];
 
-/// Measures of transfers over so many shards, one at a time; times are in seconds.
+/// Metrics of sequential transfers that span `shards` shards. Times are in seconds.
 fn measure<const N: usize>(
     world: &str,
     how: &str,
@@ -22,7 +22,7 @@ fn measure<const N: usize>(
     words: [&str; N],
 ) -> Result<[f64; N], String> {
     let to: Vec<String> = (2..=shards).map(|account| account.to_string()).collect();
-    // Of two shards the first has accounts 1 and 3.
+    // With two shards, accounts 1 and 3 are both on the first.
     let to = if shards == 1 { "3".to_owned() } else { to.join(" ") };
     let bank =
         format!("transfers {} shards, 32 accounts = 100000, 3 replicas, {how}", shards.max(2));

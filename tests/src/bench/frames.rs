@@ -1,4 +1,4 @@
-//! Heavy runs on the page: the distance between frames, and the longest task.
+//! Frame rate and longest main-thread task under heavy scenarios.
 
 use std::path::Path;
 
@@ -19,14 +19,14 @@ traffic  c: 1000/s
 at 3s    join n1000
 ";
 
-/// Goes to a state of the page, and notes its long tasks from then on.
+/// Navigates to a URL fragment and starts recording long tasks.
 const OPEN: &str = "
     window.tasks = [];
     new PerformanceObserver(list => tasks.push(...list.getEntries().map(it => it.duration)))
         .observe({ type: 'longtask' });
     location.hash = arguments[0];";
 
-/// Plays for six seconds: frames a second, the 95th percentile of their distance, and how far the run has come.
+/// Plays for six seconds. Returns frame rate, p95 frame interval and simulated seconds elapsed.
 const PLAY: &str = "
     await new Promise(go => setTimeout(go, 4000));
     const moment = () => document.querySelector('[data-role=clock]').dataset.at;
@@ -36,7 +36,7 @@ const PLAY: &str = "
     const gaps = times.slice(1).map((it, at) => it - times[at]).sort((one, other) => one - other);
     return [gaps.length * 1000 / (times.at(-1) - times[0]), gaps[Math.floor(gaps.length * .95)], (moment() - from) / 1e6];";
 
-/// Presses Pause: milliseconds until the frame behind that is painted.
+/// Milliseconds from clicking Pause to the next paint.
 const PAUSE: &str = "
     const [button, began] = [document.querySelector('[data-role=play]'), performance.now()];
     if (button.ariaLabel !== 'Pause') return null;
@@ -44,7 +44,6 @@ const PAUSE: &str = "
     await new Promise(go => requestAnimationFrame(() => setTimeout(go)));
     return performance.now() - began;";
 
-/// Measures eight clusters, two long runs side by side, and crowds.
 pub(super) fn frames(dist: &Path) -> Result<bool, String> {
     let mut held = true;
     for (view, role) in [("results", "show-results"), ("nodes", "show-ring")] {
@@ -70,11 +69,10 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
     Ok(held)
 }
 
-/// Plays a crowd while a node joins it, and pauses.
 fn crowd(window: &Window, what: &str) -> Result<bool, String> {
     window.run_async(PLAY, &[])?;
     let pause = window.run_async(PAUSE, &[])?.as_f64().unwrap_or(f64::NAN);
-    // The browser tells of no task below 50 ms.
+    // Browsers do not report tasks under 50 ms.
     let most = window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
     let elements = window.run("return document.querySelectorAll('*').length", &[])?;
     let within = |of: &str, took: f64, more: &str| {

@@ -24,7 +24,7 @@ pub fn run(name: &str, dist: &Path) -> Result<bool, String> {
     }
 }
 
-/// One line of a result: what, how much, and whether it is enough.
+/// Prints a measurement with its target and returns `passed`.
 fn line(what: &str, figure: &str, wanted: &str, held: bool) -> bool {
     println!("{what:<44} {figure:>16}   {} {wanted}", if held { "holds:" } else { "MISSED:" });
     held

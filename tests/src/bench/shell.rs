@@ -9,16 +9,15 @@ use crate::place;
 use crate::site::{Encoding, Site};
 use crate::webdriver::{Engine, Window};
 
-/// Starts of each page, in turns, every one in a browser of its own.
+/// Loads per page, interleaved, each in a fresh browser.
 const STARTS: usize = 9;
-/// Longest time between the last byte of the page's HTML and its first words.
 const MOST: f64 = 100.0;
 
 /// A page without style, script or engine.
 const ONE_LINE: &str =
     "<!doctype html><html lang=en><title>One line</title><p>One line.</p></html>";
 
-/// Milliseconds from the last byte of the HTML to the first words.
+/// Milliseconds from the last byte of HTML to first contentful paint.
 const PAINTED: &str = "
     const paint = () => performance.getEntriesByName('first-contentful-paint')[0];
     while (!paint()) await new Promise((go) => setTimeout(go, 20));
@@ -33,7 +32,7 @@ const LATENCY_MS: u32 = 40;
 /// Approximates a phone. Reported without a target.
 const CPU_SLOWDOWN: u32 = 4;
 
-/// Notes the first frame in which the start page has its nodes and its buttons, and the longest task until then.
+/// Records the first interactive frame and the longest task before it.
 const WATCH: &str = "
     globalThis.longest = 0;
     new PerformanceObserver((list) => {
@@ -49,7 +48,6 @@ const WATCH: &str = "
     };
     look();";
 
-/// Starts the release page again and again and asks the browser when it painted first.
 pub(super) fn shell(dist: &Path) -> Result<bool, String> {
     let plain = place::scratch().join("one-line");
     place::make(&plain)?;
@@ -122,7 +120,6 @@ fn throttled_loads(site: &Site, cpu_slowdown: u32) -> Result<[Spans; 3], String>
     Ok(samples.map(Spans::of))
 }
 
-/// The times of all starts, in short.
 struct Spans {
     least: f64,
     median: f64,

@@ -1,4 +1,4 @@
-//! The stage under load: how long our own code takes in each frame of a crowded run.
+//! Script time per frame while the stage renders a busy scenario.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use super::line;
 use crate::site::Site;
 use crate::webdriver::{Engine, Window};
 
-/// Fifty nodes under a load that keeps about a thousand messages in the air.
+/// Fifty nodes with about a thousand messages in flight.
 const CROWD: &str = "\
 title    A crowded stage
 summary  Fifty nodes, a thousand messages in the air.
@@ -39,8 +39,8 @@ const WATCH: &str = "
         return id;
     };";
 
-/// Frames of six seconds: their rate, how long they took (median, p99, longest), and in the sparsest
-/// of them what is on the stage. The canvas of the crowd says itself how many dots it has painted.
+/// Samples six seconds: frame rate, script time (median, p99, max), node count, fewest messages
+/// painted, and playback speed.
 const COUNT: &str = "
     const painted = () => [...document.querySelectorAll('.stage canvas')]
         .reduce((sum, canvas) => sum + Number(canvas.dataset.painted ?? 0), 0)
@@ -56,7 +56,6 @@ const COUNT: &str = "
             taken[taken.length - 1] ?? 0, document.querySelectorAll('[data-role=storage]').length, least,
             document.querySelector('.speed output').textContent];";
 
-/// Plays the crowd for some seconds in the release page and looks at its frames.
 pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     let site = Site::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
@@ -64,7 +63,7 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
     window.visit(&format!("{}#{}&at=2000000", site.address(), link_of(CROWD)))?;
     window.find("[data-role='play']")?;
-    // The run is computed ahead of the moment; the figure is about the frames that play it.
+    // Let the simulation finish first, so that only playback is measured.
     window.wait_until("!document.querySelector('.unknown') || document.querySelector('.unknown').style.display === 'none'").ok();
     window.click("[data-role='play']")?;
     let frames = window.run_async(COUNT, &[])?;

@@ -1,4 +1,4 @@
-//! Histories of which the verdict is known: our own, and those of others that lie beside the repository.
+//! Golden and external histories with known linearizability verdicts.
 
 use std::path::{Path, PathBuf};
 
@@ -7,22 +7,17 @@ use shardlab_cli::check::Told;
 use crate::place;
 use crate::vector::Asked;
 
-/// A history, what it is written in, and whether it is linearizable.
 #[derive(Debug, Clone)]
 pub struct Known {
-    /// Where it lies.
     pub file: PathBuf,
-    /// What it is written in.
     pub kind: String,
-    /// Whether there is an order.
     pub linearizable: bool,
 }
 
-/// The logs of etcd that are linearizable; no other one is.
 const ETCD: [&str; 10] = ["002", "005", "007", "018", "025", "031", "038", "045", "048", "049"];
 
 impl Known {
-    /// Our own: the kind and the verdict stand in the name.
+    /// Checked-in histories. File names encode the format and the verdict.
     #[must_use]
     pub fn own() -> Vec<Self> {
         let files = place::files(&place::root().join("tests/golden/histories"));
@@ -36,7 +31,7 @@ impl Known {
         files.into_iter().filter_map(known).collect()
     }
 
-    /// Those of others; nothing if they are not here.
+    /// The third-party corpus, or `None` if it is not available.
     #[must_use]
     pub fn outside() -> Option<Vec<Self>> {
         let folder = place::root().join("../shared/outside/histories");
@@ -57,7 +52,7 @@ impl Known {
         folder.is_dir().then(|| found.concat())
     }
 
-    /// What is wrong if the judge does not say what is known.
+    /// Describes the mismatch if the checker's verdict differs from the known one.
     pub fn check(&self, asked: &mut Asked) -> Result<Option<String>, String> {
         let file = self.file.display().to_string();
         let bytes = std::fs::read(&self.file).map_err(|error| format!("{file}: {error}"))?;

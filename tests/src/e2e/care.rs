@@ -1,4 +1,4 @@
-//! What few visitors ever see and all rely on: paper, a fall of the engine, and less motion.
+//! Printing, panic recovery, reduced motion and the scripting API.
 
 use std::io::Read;
 
@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::{RESTED, RING, Visit, ensure, lab};
 
-/// Makes the rules for paper hold on the screen, and says of each part whether it is seen once REST is over.
+/// Applies print styles on screen, awaits the `REST` placeholder, and returns the visible
+/// selectors.
 const ON_PAPER: &str = "const rules = [];
     const gather = (list) => { for (const rule of list) {
         if (rule instanceof CSSMediaRule && rule.conditionText === 'print')
@@ -29,7 +30,7 @@ pub(super) fn prints(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.key("End")?;
     lab.until("the end", |lab| Ok(lab.moment()? == 5_000_000))?;
     lab.0.window.find("[data-role='verdicts'] li")?;
-    // What a phone shows in a tab of its own is on the sheet too.
+    // Content of inactive mobile tabs must be printed too.
     lab.0.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
     let kept = [".stage-drawing", ".verdict-text", ".header-title h1"];
     let left_out = [
@@ -45,7 +46,7 @@ pub(super) fn prints(visit: &mut Visit<'_>) -> Result<(), String> {
     let seen = lab.0.window.run_async(&ON_PAPER.replace("REST", RESTED), &[parts.into()])?;
     let seen: Vec<&str> = seen.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     ensure(seen == kept, format!("on paper one sees {seen:?} and not just {kept:?}"))?;
-    // Who can print is asked for the sheet itself.
+    // Not every driver supports printing.
     match lab.0.window.print() {
         Ok(sheet) => {
             let pages = pages(&sheet);
@@ -58,7 +59,7 @@ pub(super) fn prints(visit: &mut Visit<'_>) -> Result<(), String> {
     }
 }
 
-/// How many pages a PDF has; some engines pack the list of them.
+/// Counts PDF pages, including those in compressed object streams.
 fn pages(sheet: &[u8]) -> usize {
     let mut text = String::from_utf8_lossy(sheet).into_owned();
     let mut at = 0;
@@ -104,12 +105,10 @@ pub(super) fn keeps_the_text_when_it_falls(visit: &mut Visit<'_>) -> Result<(), 
     let kept = said[2].as_str().unwrap_or_default();
     ensure(kept.trim() == text.trim(), format!("the text to copy is {kept:?}"))?;
     ensure(said[3] == "seen", "the text that is left cannot be seen")?;
-    // The page can be loaded again, and has the run as it was.
     lab.0.window.click("#fallen button")?;
     lab.await_open()
 }
 
-/// Watches the clock for some seconds and counts how often it moves, and in how many frames.
 const MOVES: &str = "const clock = () => document.querySelector('[data-role=clock]').dataset.at;
     let moves = 0, frames = 0, before = clock();
     const end = performance.now() + 2600;
@@ -129,13 +128,13 @@ pub(super) fn moves_in_steps_for_who_asks(visit: &mut Visit<'_>) -> Result<(), S
         let seen = lab.0.window.run_async(MOVES, &[])?;
         Ok((seen[0].as_u64().unwrap_or_default(), seen[1].as_u64().unwrap_or_default()))
     };
-    // A busy machine draws few frames; time flows when it moves with most of them.
+    // Compare with the frame count, which is low on a busy machine.
     let (flowing, frames) = watch()?;
     ensure(
         flowing > 7 && flowing * 2 > frames,
         format!("time moves {flowing} times in {frames} frames and 2.6 s; it should flow"),
     )?;
-    // The same page, and a visitor who has asked the system for less motion.
+    // Emulate `prefers-reduced-motion`.
     let wish = "const real = window.matchMedia.bind(window);
         window.matchMedia = (query) =>
             query.includes('prefers-reduced-motion') ? { matches: query.includes('reduce') } : real(query);
@@ -161,7 +160,7 @@ pub(super) fn gives_the_engine_to_scripts(visit: &mut Visit<'_>) -> Result<(), S
     let said = visit.window.run(script, &[RING.into()])?;
     let wanted = serde_json::json!([true, true, "Four nodes", 2, env!("CARGO_PKG_VERSION")]);
     ensure(said == wanted, format!("window.shardlab answers {said}"))?;
-    // What is typed by mistake is refused; the page goes on.
+    // Invalid input must not crash the page.
     let script =
         "const name = (wrong) => { try { wrong(); } catch (error) { return error.name; } };
         return [name(() => shardlab.run(5)), name(() => shardlab.sweep('', 5, 1)),

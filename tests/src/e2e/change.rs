@@ -1,4 +1,4 @@
-//! Changing the run: a click is a line of the text, and every line can be taken back.
+//! Scenario editing: UI actions, undo, diagnostics and branches.
 
 use super::lab;
 use super::{RING, Visit, ensure};
@@ -13,7 +13,6 @@ pub(super) fn crashes_by_click(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.until_text_has("crash n2")?;
     ensure(lab.text()?.lines().count() > before.lines().count(), "the text has no more lines")?;
     lab.until("n2 to be crashed", |lab| Ok(lab.doing("n2")?.contains("crashed")))?;
-    // Who is cut off can be healed where it was cut.
     lab.0.window.click("[data-role='node-panel'] [data-role='cut']")?;
     lab.0.window.click("[data-role='node-panel'] [data-role='heal']")?;
     lab.until_text_has("heal")?;
@@ -33,7 +32,7 @@ pub(super) fn writes_and_is_told_what_is_wrong(visit: &mut Visit<'_>) -> Result<
     lab.0.window.click("[data-role='did-you-mean']")?;
     lab.until_text_has("at 2s crash n2")?;
     lab.until("no problem", |lab| Ok(lab.0.window.all("[data-role='problems'] li")?.is_empty()))?;
-    // A paste that no text could hold is refused before the browser lays it out.
+    // An oversized paste is rejected before layout.
     let before = lab.text()?;
     let paste = "const field = document.querySelector('.editor-field');
         const data = 'at 1s crash n1\\n'.repeat(1e5), inputType = 'insertFromPaste';
@@ -68,7 +67,7 @@ pub(super) fn looks_a_word_up(visit: &mut Visit<'_>) -> Result<(), String> {
     })
 }
 
-/// Kinds of texts, each with a mark that the stage has for it alone.
+/// Scenarios, each with a selector unique to its lab.
 const KINDS: [(&str, &str); 5] = [
     ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='storage']"),
     ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),
@@ -86,14 +85,12 @@ pub(super) fn turns_into_anything(visit: &mut Visit<'_>) -> Result<(), String> {
         let (text, mark) = KINDS[at];
         lab.write(text)?;
         lab.0.window.find(mark).map(drop).map_err(|error| format!("{text:?}: {error}"))?;
-        // Every other kind has gone.
         let rest = KINDS.iter().enumerate().filter(|(other, _)| *other != at);
         for (_, (_, mark)) in rest {
             lab.until("the old stage to go", |lab| Ok(lab.0.window.all(mark)?.is_empty()))?;
         }
         Ok(())
     };
-    // Every kind becomes every other, and it back again.
     for one in 0..KINDS.len() {
         for other in one + 1..KINDS.len() {
             turn(one)?;

@@ -1,4 +1,4 @@
-//! What leads a visitor: the gallery is searched, a path goes on in the lab, and a table of one's own gets its key.
+//! Gallery search, learning paths and the shard key advisor.
 
 use super::lab::Lab;
 use super::{Visit, ensure};
@@ -19,7 +19,6 @@ pub(super) fn is_led(visit: &mut Visit<'_>) -> Result<(), String> {
     ensure(count.contains(" of "), format!("the count says {count:?}"))?;
     visit.window.type_text(" nothing at all")?;
     visit.window.wait_until(&format!("{shown}.length == 0"))?;
-    // A step of a path opens by its name, and the lab says what comes next.
     visit.window.click(".path li a[href='#gallery=raft-election']")?;
     let lab = Lab(visit);
     lab.await_open()?;
@@ -34,7 +33,7 @@ pub(super) fn is_led(visit: &mut Visit<'_>) -> Result<(), String> {
         .wait_until("document.querySelector('.header h1').textContent == 'A first election'")
 }
 
-/// A file is handed over as a drop does it.
+/// Simulates dropping a CSV file.
 const DROP: &str = "
     const lines = ['order,tenant,region'];
     for (let row = 0; row < 4000; row++) lines.push(`${row},t${row * 7 % 311},r${row % 3}`);
@@ -55,7 +54,7 @@ pub(super) fn chooses_a_key(visit: &mut Visit<'_>) -> Result<(), String> {
         let told = said(visit, "[data-role='choose-answer'] caption")?;
         Ok(told.contains("All 4,000 rows of orders.csv").then_some(()))
     })?;
-    // Who looks at a column in the lab has the keys there, and the table still when coming back.
+    // The uploaded table survives a round trip to the lab.
     visit.window.click("[data-role='choose-answer'] tbody a")?;
     visit.window.wait("the keys of the table", || {
         let script = "return document.querySelector('.lab') && !document.querySelector('[data-role=missing-file]')
@@ -67,7 +66,7 @@ pub(super) fn chooses_a_key(visit: &mut Visit<'_>) -> Result<(), String> {
         let told = said(visit, "[data-role='choose-answer'] caption")?;
         Ok(told.contains("All 4,000 rows of orders.csv").then_some(()))
     })?;
-    // What is asked decides; what is no column is told.
+    // The query mix determines the recommendation; unknown columns are reported.
     let field = "[data-role='choose-queries']";
     let write = |words: &str| {
         visit.window.run(&format!("document.querySelector(\"{field}\").select()"), &[])?;
@@ -92,7 +91,7 @@ pub(super) fn chooses_a_key(visit: &mut Visit<'_>) -> Result<(), String> {
         Ok(said(visit, ".choose [role='alert']")?.contains("no column “shop”").then_some(()))
     })?;
     ensure(said(visit, answer)? == "Shard by order.", "a mistake took the answer away")?;
-    // Who has no table writes its columns, and is told that the rows are invented and the queries guessed.
+    // With only a schema, the advisor must say that its inputs are synthetic.
     visit.window.click(".choose-columns summary")?;
     visit.window.click("textarea[data-role='choose-columns']")?;
     visit

@@ -1,4 +1,4 @@
-//! The start page: it runs already, its buttons work, and every scenario of it runs as natively.
+//! The start page, the gallery, and agreement of wasm and native traces.
 
 use super::lab::Lab;
 use super::{Visit, ensure};
@@ -50,7 +50,7 @@ pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
         const head = document.activeElement;
         return [head.textContent, Math.abs(head.getBoundingClientRect().top) < innerHeight / 2,
             head.closest('.theme').querySelector('.card').dataset.scenario]";
-    // Whether the gallery has come or not, and once more when its cards have, theme by theme.
+    // The skip link must work before and after the cards load.
     for there in [".skip", ".theme:last-child .card"] {
         visit.window.find(there)?;
         visit.window.run("document.querySelector('.skip').focus()", &[])?;
@@ -71,7 +71,7 @@ pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
     ensure(others.is_empty(), "another history stands before the form")?;
     lab.0.window.click("[data-role='history-intake'] summary")?;
     lab.0.window.find("[data-role='history-verdict']")?;
-    // What the stage shows is part of the link.
+    // The active view is stored in the URL.
     lab.0.window.wait_until("location.hash.includes('view=history')")?;
     lab.0.window.click("[data-role='show-messages']")?;
     lab.0.window.wait_until("location.hash.includes('view=messages')")?;

@@ -1,5 +1,4 @@
-//! A replicated store on the stage: its leader falls by a click, another is elected, its logs are
-//! read, its story is walked.
+//! The Raft lab: elections, logs, client requests and narration.
 
 use super::lab::{self, Lab};
 use super::{Visit, ensure};
@@ -19,21 +18,19 @@ at 4s    say \"And come back.\"
 expect   elections < 9
 ";
 
-/// The node that leads, as its mark says.
 fn leader(lab: &Lab<'_, '_>) -> Result<String, String> {
     let script = "return document.querySelector('.lab [data-role=replica][data-state=leader]')?.dataset.node";
     let name = lab.0.window.run(script, &[])?;
     Ok(name.as_str().unwrap_or_default().to_owned())
 }
 
-/// Chooses a replica on the stage with the mouse.
 fn choose(lab: &Lab<'_, '_>, node: &str) -> Result<(), String> {
     let mark = format!(".lab [data-role='replica'][data-node='{node}'] .node-disk");
     lab.0.window.press(&mark)?;
     lab.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
 }
 
-/// Goes on until an event that says some words.
+/// Plays until an event's description contains the given text.
 fn run_until(lab: &Lab<'_, '_>, words: &str) -> Result<(), String> {
     let before = lab.moment()?;
     let script = "const field = document.querySelector('[data-role=until]');
@@ -71,7 +68,7 @@ pub(super) fn elects(visit: &mut Visit<'_>) -> Result<(), String> {
 pub(super) fn works_by_keys(visit: &mut Visit<'_>) -> Result<(), String> {
     let lab = lab::open(visit, GROUP)?;
     lab.0.window.run("document.activeElement.blur()", &[])?;
-    // The known part of the run grows while one looks, so the last step may not be there at once.
+    // The run is simulated incrementally, so the last step may appear late.
     lab.until("three steps", |lab| {
         let place = "return document.querySelector('[data-role=steps-place]')?.textContent";
         Ok(lab.0.window.run(place, &[])? == "3 steps")
@@ -86,7 +83,7 @@ pub(super) fn works_by_keys(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.until("the first step again", |lab| Ok(lab.moment()? == 1_000_000))?;
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
-    // One cell of the logs is in the way of Tab; arrows lead to the others.
+    // The log grid uses a roving tabindex.
     lab.0.window.run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
     let at = "const cell = document.activeElement; return [cell.closest('[data-log]')?.dataset.log, cell.dataset.index]";
     let start = lab.0.window.run(at, &[])?;
@@ -109,7 +106,7 @@ pub(super) fn works_by_keys(visit: &mut Visit<'_>) -> Result<(), String> {
     let before = lab.moment()?;
     lab.0.window.click("[data-role='entry-why'] .events li button")?;
     lab.until("the moment of its proposal", |lab| Ok(lab.moment()? < before))?;
-    // A pointer meets the words in a cell, and chooses it all the same.
+    // Clicking a child element also selects the cell.
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     lab.0.window.press("[data-role=logs] [data-index] b")?;
@@ -127,7 +124,7 @@ pub(super) fn is_asked(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.find("[data-role='ask-expected']")?;
     lab.0.window.click("[data-role='ask-send']")?;
     lab.until_text_has("c1: cas x null 1")?;
-    // Nothing is answered while time stands, and the form says so; then it says what was heard.
+    // The request stays pending while playback is paused.
     let heard = |lab: &Lab<'_, '_>| {
         let script = "return document.querySelector('[data-role=ask-answers]')?.innerText ?? ''";
         let heard = lab.0.window.run(script, &[])?;
@@ -142,13 +139,13 @@ pub(super) fn is_asked(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.click("[data-role='group-add']")?;
     lab.until_text_has("join n6")?;
     lab.0.window.find("[data-role='replica'][data-node='n6']")?;
-    // However far it has played: the last words are still to come here.
+    // Seek to before the last caption.
     lab.0.window.press(".lanes")?;
     lab.until(
         "the middle of the story",
         |lab| Ok((2_000_000..4_000_000).contains(&lab.moment()?)),
     )?;
-    // Who takes over goes on alone: what was planned for later is gone, and undo brings it back.
+    // Taking over removes future statements; undo restores them.
     lab.0.window.click("[data-role='take-over']")?;
     lab.until("an end of the story", |lab| Ok(!lab.text()?.contains("And come back")))?;
     ensure(lab.text()?.contains("So two may fall"), "what has been said is gone too")?;
@@ -156,7 +153,7 @@ pub(super) fn is_asked(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.until_text_has("And come back")
 }
 
-/// Two stores on the same work: one asks a majority for every read, the other nobody.
+/// Two clusters with the same workload: ReadIndex and local reads.
 const TWO: &str = "\
 title    Two ways to read
 seed     7
@@ -168,7 +165,6 @@ traffic  c: 60/s, 80% get 20% put, keys uniform of 5, 3 clients
 expect   messages per read(index) > 3
 ";
 
-/// What the table of clusters says of one cell, marks and hidden words included.
 fn ranked(lab: &Lab<'_, '_>, cluster: &str, metric: &str) -> Result<String, String> {
     let script = "return document.querySelector(`[data-role=metrics-ranking]
         tr[data-cluster=${arguments[0]}] td[data-metric=${arguments[1]}]`)?.textContent ?? ''";
@@ -178,10 +174,9 @@ fn ranked(lab: &Lab<'_, '_>, cluster: &str, metric: &str) -> Result<String, Stri
 
 pub(super) fn ranks(visit: &mut Visit<'_>) -> Result<(), String> {
     let lab = lab::open(visit, TWO)?;
-    // What is read by now grows with the run.
     let young = ranked(&lab, "local", "throughput")?;
     run_until(&lab, "leader")?;
-    // It stands far down in a panel that scrolls by itself.
+    // Click by script, because the button is deep in a scrolling panel.
     lab.0.window.run("document.querySelector('[data-role=metrics-whole]').click()", &[])?;
     lab.0.window.find("[data-role='metrics-luck']")?;
     let marked = lab.0.window.all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
@@ -201,7 +196,7 @@ const LISTEN: &str = "window.heard = [];
     new MutationObserver(() => window.heard.push(voice.textContent))
         .observe(voice, { childList: true, characterData: true, subtree: true });";
 
-/// An election without words, so that the notes are heard.
+/// Has no captions, so trace events are announced instead.
 const QUIET: &str = "\
 title    Three agree
 seed     7
@@ -229,7 +224,6 @@ pub(super) fn is_told(visit: &mut Visit<'_>) -> Result<(), String> {
     let nobody = "return window.heard.filter(said => said && !/: (n|.*expect)/.test(said))";
     let nobody = lab.0.window.run(nobody, &[])?;
     ensure(nobody == serde_json::json!([]), format!("nobody is named in {nobody}"))?;
-    // Behind the last step one sees what came of it.
     let lab = lab::open(lab.0, GROUP)?;
     lab.until("three steps", |lab| {
         let place = "return document.querySelector('[data-role=steps-place]')?.textContent";

@@ -1,4 +1,4 @@
-//! What the clients saw: the violation of a run is drawn, walked by keys, and histories are brought in.
+//! The history view: violations, keyboard navigation and imports.
 
 use super::lab;
 use super::{Visit, ensure};
@@ -17,7 +17,6 @@ at 5.5s  c2: get \"x\"
 expect   not linearizable
 ";
 
-/// What a part of the view says.
 fn said(lab: &lab::Lab<'_, '_>, role: &str) -> Result<String, String> {
     let script = "return document.querySelector(`[data-role=${arguments[0]}]`)?.textContent ?? ''";
     let words = lab.0.window.run(script, &[role.into()])?;
@@ -61,14 +60,13 @@ const TRANSACTIONS: &str = r#"[{"process": 0, "type": "invoke", "value": [["appe
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
 
-/// Gives the field for histories a file.
 const GIVE: &str = "const field = document.querySelector('[data-role=history-input]');
     const files = new DataTransfer();
     files.items.add(new File([arguments[0]], 'brought.log'));
     field.files = files.files;
     field.dispatchEvent(new Event('change', { bubbles: true }));";
 
-/// A log of so many operations of five clients, and at its end a read of what had long been overwritten.
+/// A Jepsen log of five clients that ends in a stale read.
 fn log(operations: u32) -> String {
     let mut text = String::new();
     let mut line = |client: u32, kind: &str, value: &str| {

@@ -9,10 +9,8 @@ use super::{RING, Visit, ensure};
 use crate::site::{BAD, OFF, ON, RENEW};
 use crate::webdriver::Engine;
 
-/// What the page says while there is no engine.
 const SAID: &str = "document.getElementById('shell-said')?.textContent ?? ''";
 
-/// A scenario of each kind.
 const OF_EACH_LAB: [&str; 11] = [
     "raft-election",
     "quorum-levels",
@@ -27,7 +25,6 @@ const OF_EACH_LAB: [&str; 11] = [
     "paper-eight-to-nine",
 ];
 
-/// So often the page is started anew.
 const STARTS: u32 = 20;
 
 impl Visit<'_> {
@@ -37,7 +34,6 @@ impl Visit<'_> {
         self.window.visit(&self.host(&format!("{BAD}{fault}/{files}/{state}")))
     }
 
-    /// Waits until the page says something that holds these words.
     pub(super) fn is_said(&self, words: &str) -> Result<(), String> {
         let expression = format!("({SAID}).includes({words:?})");
         self.window.wait_until(&expression).map_err(|error| {
@@ -55,7 +51,7 @@ pub(super) fn shows_progress(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.window.find(".hero [data-role=storage]").map(drop)
 }
 
-/// A start that hangs now and then is no less of a fault than one that always does.
+/// Detects intermittent hangs at startup.
 pub(super) fn starts_each_time(visit: &mut Visit<'_>) -> Result<(), String> {
     for start in 1..=STARTS {
         visit.open("").map_err(|error| format!("start {start} of {STARTS}: {error}"))?;
@@ -131,7 +127,7 @@ pub(super) fn starts_without_a_connection(visit: &mut Visit<'_>) -> Result<(), S
         lab.0.window.click(".wordmark")?;
         lab.0.window.find(".card-measured strong").map(drop)
     });
-    // Another build comes with the next visit, whole.
+    // The next load must switch to the new build atomically.
     visit.window.run_async(ask, &[renew.into()])?;
     let renewed = visit.come_back("").and_then(|()| {
         let second = visit.window.run(build, &[])?;
@@ -169,7 +165,7 @@ pub(super) fn obeys_its_policy(visit: &mut Visit<'_>) -> Result<(), String> {
     if visit.window.engine != Engine::Chromium {
         return Ok(());
     }
-    // Only Chromium tells what it has refused before anybody listened.
+    // Only Chromium exposes violations that precede the listener.
     drop(visit.window.console());
     for text in [RING, super::group::GROUP, super::place::PAPER, super::history::STALE] {
         visit.open(&format!("#{}", link_of(text)))?;

@@ -1,19 +1,16 @@
-//! The lab as a visitor sees it: what it shows, and what a hand can do there.
+//! Page object for the lab screen.
 
 use super::{Visit, ensure};
 
-/// The lab, open in a window.
 pub(super) struct Lab<'a, 'b>(pub(super) &'a mut Visit<'b>);
 
 impl Lab<'_, '_> {
-    /// Waits until the lab has opened.
     pub(super) fn await_open(&self) -> Result<(), String> {
         self.0.window.find(".lab [data-role='clock']")?;
-        // Its parts are built in tasks of their own, which are all due before this one.
+        // Panels mount in separate tasks, all queued before this one.
         self.0.window.run_async("await new Promise(go => setTimeout(go))", &[]).map(drop)
     }
 
-    /// The present moment in microseconds.
     pub(super) fn moment(&self) -> Result<u64, String> {
         let script = "return document.querySelector('[data-role=clock]').dataset.at";
         let at = self.0.window.run(script, &[])?;
@@ -27,13 +24,11 @@ impl Lab<'_, '_> {
         Ok(text.as_str().unwrap_or_default().to_owned())
     }
 
-    /// Whether time runs.
     pub(super) fn plays(&self) -> Result<bool, String> {
         let script = "return document.querySelector('[data-role=play]').ariaLabel === 'Pause'";
         Ok(self.0.window.run(script, &[])? == true)
     }
 
-    /// Stops time, whether it runs or not.
     pub(super) fn pause(&self) -> Result<(), String> {
         self.until("time to stand", |lab| {
             if !lab.plays()? {
@@ -44,14 +39,12 @@ impl Lab<'_, '_> {
         })
     }
 
-    /// Stops time and goes to the start.
     pub(super) fn rewind(&self) -> Result<(), String> {
         self.pause()?;
         self.0.window.click("[data-role='to-start']")?;
         self.until("the start", |lab| Ok(lab.moment()? == 0))
     }
 
-    /// Chooses a node on the stage with the mouse.
     pub(super) fn choose(&self, node: &str) -> Result<(), String> {
         self.0
             .window
@@ -59,7 +52,6 @@ impl Lab<'_, '_> {
         self.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
     }
 
-    /// What a node is doing, as its mark says it.
     pub(super) fn doing(&self, node: &str) -> Result<String, String> {
         let script =
             "return document.querySelector(`.lab [data-node='${arguments[0]}']`)?.dataset.state";
@@ -67,7 +59,6 @@ impl Lab<'_, '_> {
         Ok(state.as_str().unwrap_or_default().to_owned())
     }
 
-    /// Puts a text into the editor in place of the one that stands there.
     pub(super) fn write(&self, text: &str) -> Result<(), String> {
         let script = "const field = document.querySelector('.editor-field');
             field.focus(); field.value = arguments[0];
@@ -75,14 +66,12 @@ impl Lab<'_, '_> {
         self.0.window.run(script, &[text.into()]).map(drop)
     }
 
-    /// Whether the notice holds some words.
     pub(super) fn is_told(&self, words: &str) -> Result<bool, String> {
         let script = "return document.querySelector('[data-role=notice]').textContent";
         let said = self.0.window.run(script, &[])?;
         Ok(said.as_str().is_some_and(|said| said.contains(words)))
     }
 
-    /// Waits until something holds.
     pub(super) fn until(
         &self,
         what: &str,
@@ -91,7 +80,6 @@ impl Lab<'_, '_> {
         self.0.window.wait(what, || Ok(holds(self)?.then_some(())))
     }
 
-    /// Waits until what a selector finds has these words.
     pub(super) fn shows(&self, selector: &str, words: &str) -> Result<(), String> {
         let script = "return [...document.querySelectorAll(arguments[0])].some(it => it.textContent.includes(arguments[1]))";
         self.until(words, |lab| {
@@ -106,14 +94,12 @@ impl Lab<'_, '_> {
         self.0.window.key(key)
     }
 
-    /// Waits until the editor's text holds some words.
     pub(super) fn until_text_has(&self, words: &str) -> Result<(), String> {
         let seen =
             self.until(&format!("{words:?} in the text"), |lab| Ok(lab.text()?.contains(words)));
         seen.map_err(|error| format!("{error}; the text is {:?}", self.text()))
     }
 
-    /// Opens a folded section by its name.
     pub(super) fn unfold(&self, name: &str) -> Result<(), String> {
         let head = format!("[data-role='section-{name}'] .fold-head button");
         let script = "const head = document.querySelector(arguments[0]);
@@ -122,13 +108,12 @@ impl Lab<'_, '_> {
     }
 }
 
-/// Opens a text in the lab, standing at the start.
+/// Opens a scenario, paused at time zero.
 pub(super) fn open<'a, 'b>(visit: &'a mut Visit<'b>, text: &str) -> Result<Lab<'a, 'b>, String> {
-    // A text that compares things would open with its results.
+    // Comparison scenarios would default to the results view.
     open_as(visit, text, "&view=nodes")
 }
 
-/// The same with more behind the link.
 pub(super) fn open_as<'a, 'b>(
     visit: &'a mut Visit<'b>,
     text: &str,

@@ -1,4 +1,4 @@
-//! Links: the whole run stands in the address, and a damaged one is told in words.
+//! Share links, damaged links and embedding.
 
 use shardlab::session::link_of;
 

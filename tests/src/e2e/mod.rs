@@ -32,7 +32,7 @@ use crate::webdriver::Window;
 /// A named test that drives the page as a user would.
 type Flow = (&'static str, fn(&mut Visit<'_>) -> Result<(), String>);
 
-/// The one visit that counts frames within a time: no other engine runs beside it.
+/// This flow counts frames, so no other browser may run concurrently.
 const TIMED: &str = "who asks for less motion sees steps";
 
 /// Flows that `cargo xtask test` runs in Chromium.
@@ -154,9 +154,8 @@ traffic  c: 100/s, 80% get 20% put
 expect   lost = 0
 ";
 
-/// A promise of the page's that is kept once its styles have come to rest: a style is on its way for some
-/// frames, and a busy machine takes its time with each. In Firefox what is not laid out, as it is out of sight,
-/// stands still for ever: it is brought to its end.
+/// A promise that resolves when finite animations end. Firefox never advances off-screen
+/// animations, so those are finished explicitly.
 const RESTED: &str = "(async () => {
     await new Promise(go => setTimeout(go, 60));
     const passing = it => it.playState === 'running' && it.effect?.getComputedTiming().endTime < Infinity;
@@ -165,8 +164,7 @@ const RESTED: &str = "(async () => {
     await Promise.all(moving.map(it => seen(it) ? it.finished.catch(() => {}) : it.finish()));
 })()";
 
-/// What the page keeps in a browser is taken away. WebKit now and then does not answer who asks for it, and would hold
-/// the visit for ever.
+/// Clears storage, service workers and page caches. Has a timeout because WebKit sometimes hangs.
 const FORGET: &str = "const forget = async () => {
         localStorage.clear();
         sessionStorage.clear();
@@ -177,37 +175,34 @@ const FORGET: &str = "const forget = async () => {
     };
     await Promise.race([forget(), new Promise(go => setTimeout(go, 20000))]);";
 
-/// A visitor in front of a window.
+/// State of one end-to-end test.
 pub struct Visit<'a> {
-    /// The browser.
     pub window: &'a Window,
-    /// Where the page is, ending in a slash.
+    /// Base URL, with a trailing slash.
     pub address: String,
-    /// What the report must say although the visit held.
+    /// Printed even if the test passes.
     pub remarks: Vec<String>,
-    /// The page has come to life: what goes wrong from now on is a matter of the visit.
+    /// Distinguishes test failures from a page that never started.
     pub alive: bool,
 }
 
 impl<'a> Visit<'a> {
-    /// A visitor who has not opened anything yet.
     #[must_use]
     pub fn new(window: &'a Window, address: String) -> Self {
         Self { window, address, remarks: Vec::new(), alive: false }
     }
 
-    /// Opens the page as somebody who was never here; `state` is what follows its address.
+    /// Opens the page with cleared storage. `state` is appended to the base URL.
     pub fn open(&mut self, state: &str) -> Result<(), String> {
         self.leave()?;
         self.come_back(state)
     }
 
-    /// The address of something else on the same host.
     fn host(&self, path: &str) -> String {
         self.address.split('/').take(3).collect::<Vec<_>>().join("/") + path
     }
 
-    /// Leaves the page and has the browser forget it.
+    /// Navigates away and clears storage.
     fn leave(&self) -> Result<(), String> {
         self.go_blank()?;
         self.window.run_async(FORGET, &[]).map(drop)
@@ -224,9 +219,9 @@ impl<'a> Visit<'a> {
         ))
     }
 
-    /// Opens the page as somebody who was here before.
+    /// Opens the page, keeping storage and caches.
     fn come_back(&mut self, state: &str) -> Result<(), String> {
-        // The blank page between is needed because a change behind `#` alone loads nothing.
+        // A fragment change alone does not reload, so go through a blank page.
         self.go_blank()?;
         self.window.visit(&format!("{}{state}", self.address))?;
         self.window.wait_until("window.wasmBindings")?;
@@ -235,7 +230,6 @@ impl<'a> Visit<'a> {
     }
 }
 
-/// Ends a visit with a sentence unless something holds.
 pub fn ensure(holds: bool, sentence: impl Into<String>) -> Result<(), String> {
     if holds { Ok(()) } else { Err(sentence.into()) }
 }

@@ -1,4 +1,4 @@
-//! No text lies over another: every scenario of the gallery, in windows from a phone's to a large screen's.
+//! Checks gallery scenarios for overlapping text at several viewport widths.
 
 use std::path::Path;
 
@@ -13,13 +13,12 @@ use crate::webdriver::Engine;
 
 const LOOK: &str = include_str!("overlap.js");
 
-/// All widths; a scenario is seen in some of them, the next in others.
+/// Scenarios rotate through these widths.
 const WIDTHS: [u32; 7] = [320, 1024, 390, 1280, 768, 1440, 2560];
-/// So many widths a scenario is seen in.
 const SOME: usize = 3;
 
-/// What is looked at each time, as a scenario takes seconds: by name, so that a new one does not change with which widths
-/// the others are seen.
+/// A sample, since each scenario takes seconds. Listed by name so that new scenarios do not shift
+/// the width rotation.
 const SAMPLES: [&str; 22] = [
     "bad-weather",
     "commit-by-hand",
@@ -44,11 +43,10 @@ const SAMPLES: [&str; 22] = [
     "txn-crash",
     "txn-queue",
 ];
-/// The same for the engines that only lay out texts a little otherwise.
 const FEWER: [&str; 5] =
     ["bad-weather", "logical-shards", "raft-bug-ack-unsynced", "reads-follower", "sql-wrong-key"];
 
-/// One loaded page has the scenarios: samples, or all of them in all widths if `ALL_WIDTHS` is set.
+/// Set `ALL_WIDTHS` to check every scenario at every width.
 pub(super) fn no_text_covers_another(visit: &mut Visit<'_>) -> Result<(), String> {
     let all = std::env::var_os("ALL_WIDTHS").is_some();
     let some = if all { WIDTHS.len() } else { SOME };

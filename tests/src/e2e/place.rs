@@ -1,4 +1,4 @@
-//! Keys on paper: a drag is a line of the text, the table fills, a file is read and stays here.
+//! The placement lab: dragging, strategy comparison and key files.
 
 use super::lab;
 use super::{Visit, ensure};
@@ -30,7 +30,6 @@ load     60000 keys \"user:{n}\"
 every    100ms from 1s until 5s weight n1 2
 ";
 
-/// Presses, moves and lets go, as a hand with a mouse does.
 const DRAG: &str = "
     const [from, to, x, y] = arguments;
     const middle = (box) => [box.left + box.width / 2, box.top + box.height / 2];
@@ -83,7 +82,7 @@ pub(super) fn obeys_fingers(visit: &mut Visit<'_>) -> Result<(), String> {
         addEventListener('pointerdown', (event) => (touched += event.pointerType === 'touch'), true);
         addEventListener('pointercancel', () => (cancelled += 1), true);";
     lab.0.window.run(heard, &[])?;
-    // Far apart on a small ring, straight up and down, where a page would rather scroll.
+    // Pinch vertically, where the browser would otherwise scroll.
     let (near, far) = (width * 0.1, width * 0.45);
     let apart = [along((x, y - near), (x, y - far)), along((x, y + near), (x, y + far))];
     let tried = lab.0.window.touch(&apart);
@@ -113,7 +112,7 @@ pub(super) fn waits_no_longer_than_it_must(visit: &mut Visit<'_>) -> Result<(), 
     let waits =
         |lab: &lab::Lab<'_, '_>| Ok(!lab.0.window.all("[data-role='preparing']")?.is_empty());
     lab.until("the start", |lab| waits(lab).map(|waits| !waits))?;
-    // To the end there is a long way; who turns back has arrived at once.
+    // Seeking to the end is slow; rewinding must not wait for it.
     lab.0.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
     lab.0.window.key("End")?;
     lab.until("word of the way", waits)?;
@@ -155,7 +154,6 @@ pub(super) fn follows_a_key(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.until("the same owner on the stage", |lab| Ok(lab.0.window.run(same, &[])? == true))
 }
 
-/// Gives a file to the field that takes one.
 const GIVE: &str = "
     const field = document.querySelector('[data-role=missing-file] [data-role=file]');
     const files = new DataTransfer();
@@ -178,7 +176,7 @@ pub(super) fn reads_a_file(visit: &mut Visit<'_>) -> Result<(), String> {
     })?;
     lab.0.window.reload()?;
     lab.await_open()?;
-    // Some drivers give a session whose shelf does not outlive a page: then the file is missed again.
+    // Some drivers lose Cache Storage on reload.
     let kept = lab.0.window.run_async(KEPT, &[])? == true;
     let seen =
         "return document.querySelector('[data-role=survey]')?.textContent.includes('3 keys')";
@@ -213,7 +211,7 @@ pub(super) fn takes_another_column(visit: &mut Visit<'_>) -> Result<(), String> 
         let cell = "document.querySelector('[data-role=curves] [data-value=\"3\"] td')";
         window.wait_until(&format!("{cell}?.textContent.startsWith('{balance}')"))?;
     }
-    // Who gave keys to whom is told wherever the playhead is.
+    // Key movements are shown regardless of the playhead.
     lab.rewind()?;
     window.find(".results [data-role='moves']").map(drop)
 }
@@ -234,7 +232,6 @@ pub(super) fn id_card_is_whole(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.window.resize(1400, 900)
 }
 
-/// Whether the browser's shelf still has a file.
 const KEPT: &str =
     "const ask = async () => (await (await caches.open('shardlab-files')).keys()).length > 0;
     return await Promise.race([ask(), new Promise(go => setTimeout(go, 10000, false))]);";

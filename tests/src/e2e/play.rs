@@ -1,4 +1,4 @@
-//! Time in the lab: it plays, stands, steps and goes anywhere.
+//! Playback: play, pause, step and seek.
 
 use super::lab::{self, Lab};
 use super::{RING, Visit, ensure};
@@ -55,7 +55,7 @@ pub(super) fn runs_until(visit: &mut Visit<'_>) -> Result<(), String> {
         field.form.requestSubmit();";
     lab.0.window.run_async(script, &[])?;
     lab.until("the crash", |lab| Ok(lab.moment()? == 400_000 && !lab.plays()?))?;
-    // What never happens is told when the end is reached.
+    // A search without a match reports so at the end of the run.
     let speed = "const speed = document.querySelector('[data-role=speed]');
         speed.value = speed.max;
         speed.dispatchEvent(new Event('input', { bubbles: true }));";
@@ -68,8 +68,8 @@ pub(super) fn runs_until(visit: &mut Visit<'_>) -> Result<(), String> {
 pub(super) fn asks_why(visit: &mut Visit<'_>) -> Result<(), String> {
     let text = format!("{RING}at 1s join n5\nexpect joins = 1\n");
     let lab = lab::open(visit, &text)?;
-    // Both are decided at the end; one by an event, the other because there was none.
-    // They are told when the run has come there, or to who asks.
+    // Both verdicts are hidden until the run ends or the user reveals them. Only one has a causing
+    // event.
     lab.0.window.find("[data-role='reveal']")?;
     let early = lab.0.window.all("[data-verdict='good'], [data-mark='verdict']")?;
     ensure(early.is_empty(), "a verdict is told before it is decided")?;
@@ -91,8 +91,7 @@ fn near(lab: &Lab<'_, '_>, at: u64) -> Result<bool, String> {
     Ok(lab.moment()?.abs_diff(at) < 300_000)
 }
 
-/// A far moment is reached in slices. While much happens the messages are on the canvas; they can be chosen again
-/// once time stands.
+/// Under load, messages are painted on a canvas. They become selectable again on pause.
 pub(super) fn rushes(visit: &mut Visit<'_>) -> Result<(), String> {
     let text = "end 60s\nnetwork latency 10ms..20ms\nring 4 nodes\ntraffic c: 1500/s\n";
     visit.open(&format!("#{}&at=6000000&sel=.50000", shardlab::session::link_of(text)))?;

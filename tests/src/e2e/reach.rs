@@ -1,4 +1,4 @@
-//! The page for everybody: by keys alone, on a narrow screen, and clean under axe-core.
+//! Accessibility: keyboard use, small screens, zoom and axe-core audits.
 
 use serde_json::Value;
 
@@ -40,7 +40,7 @@ pub(super) fn works_by_keys_alone(visit: &mut Visit<'_>) -> Result<(), String> {
 
 pub(super) fn fits_a_narrow_screen(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.window.resize(360, 740)?;
-    // What a window leaves to the page differs by engine: each meets a low phone and a high one among these.
+    // Viewport height varies by browser; these sizes give each a short and a tall phone.
     let seen = narrow(visit).and_then(|()| {
         [660, 820, 900].into_iter().try_for_each(|high| panels_have_room(visit, high))
     });
@@ -48,7 +48,6 @@ pub(super) fn fits_a_narrow_screen(visit: &mut Visit<'_>) -> Result<(), String> 
     seen
 }
 
-/// A tab that is pressed shows a good piece of its panel.
 fn panels_have_room(visit: &mut Visit<'_>, height: u32) -> Result<(), String> {
     visit.window.resize(360, height)?;
     let Lab(visit) = lab::open(visit, RING)?;
@@ -64,8 +63,8 @@ fn panels_have_room(visit: &mut Visit<'_>, height: u32) -> Result<(), String> {
     Ok(())
 }
 
-/// At 400 % a window of 1280 by 1024 has 320 by 256 pixels; a frame is that small in every engine. Nothing scrolls
-/// aside, and nothing covers a control that was scrolled to.
+/// An iframe emulates 1280x1024 at 400% zoom. There must be no horizontal scrolling and no obscured
+/// control.
 pub(super) fn works_zoomed(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.leave()?;
     let open = "const frame = document.body.appendChild(document.createElement('iframe'));
@@ -105,7 +104,7 @@ const TOUCHED: [(&str, u64); 11] = [
 
 pub(super) fn suits_fingers(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.leave()?;
-    // The others lay controls out as it does, and are asked about the lab that draws most.
+    // Layout is similar across browsers, so the others check only the busiest lab.
     let is_first = visit.window.engine == Engine::Chromium;
     let mut small = Vec::new();
     for (name, millis) in TOUCHED.into_iter().filter(|it| is_first || it.0 == "shards-join") {
@@ -117,7 +116,7 @@ pub(super) fn suits_fingers(visit: &mut Visit<'_>) -> Result<(), String> {
     ensure(small.is_empty(), format!("under 24 pixels:\n{}", small.join("\n")))
 }
 
-/// A system that forces its colours takes grounds away: what was told by one is told all the same.
+/// States must stay distinguishable when forced colours remove backgrounds.
 pub(super) fn bears_forced_colors(visit: &mut Visit<'_>) -> Result<(), String> {
     let lab = lab::open(visit, super::group::GROUP)?;
     let window = &lab.0.window;
@@ -166,7 +165,7 @@ fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.click("[data-role='play']")?;
     lab.until("time to pass", |lab| Ok(lab.moment()? > 0))?;
     lab.rewind()?;
-    // What the transport has no room for stands elsewhere, and works.
+    // Controls that do not fit the playback bar must work in their new position.
     let choose = "const course = document.querySelector('[data-role=course]');
         const box = course.getBoundingClientRect();
         if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== course) return 'covered';
@@ -213,7 +212,7 @@ pub(super) fn start_page_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.open("")?;
     visit.window.find("[data-scenario]")?;
     clean(visit)?;
-    // The checker is shown one wrong page that it must refuse.
+    // Negative control: axe-core must flag an image without alt text.
     visit.window.run("document.querySelector('main').append(new Image())", &[])?;
     let refused = !visit.remarks.is_empty() || clean(visit).is_err();
     ensure(refused, "axe-core does not mind a picture without words")
@@ -262,14 +261,13 @@ pub(super) fn group_is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
     clean_in_both(visit)
 }
 
-/// Asks axe-core in both themes.
 pub(super) fn clean_in_both(visit: &mut Visit<'_>) -> Result<(), String> {
     clean(visit)?;
     visit.window.run("document.documentElement.dataset.theme = 'dark'", &[])?;
     clean(visit)
 }
 
-/// Asks axe-core; what it finds fails the visit.
+/// Fails on any axe-core violation.
 pub(super) fn clean(visit: &mut Visit<'_>) -> Result<(), String> {
     let modules = xtask::tools::NpmPackage::AXE.install();
     let axe = match modules.and_then(|dir| xtask::shell::read(&dir.join("axe-core/axe.min.js"))) {
@@ -280,7 +278,7 @@ pub(super) fn clean(visit: &mut Visit<'_>) -> Result<(), String> {
         }
     };
     visit.window.run(&axe, &[])?;
-    // Colours on their way from one theme to the other are neither.
+    // Contrast is meaningless during a theme transition.
     visit.window.run_async(&format!("await {RESTED}"), &[])?;
     let found = visit.window.run_async(
         "const found = await axe.run(document, { resultTypes: ['violations'] });

@@ -1,4 +1,4 @@
-//! The results of a run: the answer in words, charts that are read by keys, and the curve of what varies.
+//! The results view: summary, charts and parameter sweeps.
 
 use super::{Visit, ensure, lab, reach};
 
@@ -25,7 +25,7 @@ traffic  c: closed, 100% get, 2 clients
 vary     clients 1 2 4
 ";
 
-/// A story in which one law holds and another one is broken, as the text expects.
+/// One expectation holds and one invariant is violated on purpose.
 const STORY: &str = "\
 end      4s
 node     message 100us
@@ -37,7 +37,6 @@ at 2s    wipe n1
 expect   failed = 0
 expect   not durable
 ";
-/// Keeps the file that the page offers.
 const CATCH: &str =
     "URL.createObjectURL = blob => { blob.text().then(it => (window.left = it)); throw blob; }";
 
@@ -59,13 +58,13 @@ pub(super) fn answers(visit: &mut Visit<'_>) -> Result<(), String> {
     }
     let read = said(&lab, &format!("{hand}.getAttribute('aria-valuetext')"))?;
     ensure(read.contains("near ") && read.contains("far "), format!("a chart reads {read:?}"))?;
-    // The key of the lab that goes back to the nodes, and the one that comes back.
+    // `r` toggles between results and nodes.
     lab.0.window.run(&format!("{hand}.blur()"), &[])?;
     lab.0.window.key("r")?;
     lab.0.window.find(".stage:not(.small) [data-role='storage']")?;
     lab.0.window.key("r")?;
     lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
-    // Bars leave as lines and as a picture, with the link.
+    // CSV and SVG exports include the share link.
     lab.0.window.run(CATCH, &[])?;
     for (kind, wanted) in [
         ("csv", "\n\"p99\",\"near\",\"0."),
@@ -83,7 +82,6 @@ pub(super) fn answers(visit: &mut Visit<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Also of parties that hold no keys.
 pub(super) fn marks_no_luck(visit: &mut Visit<'_>) -> Result<(), String> {
     let text =
         "end 300ms\ntransfers near: 2 clients, at-first\ntransfers far: 2 clients, 3 replicas\n";
@@ -120,7 +118,7 @@ pub(super) fn lays_seeds(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.0.window.find(".chart .course-band")?;
     lab.0.window.click("[data-role='lay-seed']")?;
     lab.shows("[data-role=answer]", "With seed 4: ")?;
-    // A line chart leaves with its title and the names of its lines.
+    // An exported line chart includes its title and legend.
     lab.0.window.run(CATCH, &[])?;
     lab.0.window.click("figure.chart .chart-head button")?;
     lab.0.window.click("figure.chart [data-role='chart-svg']")?;

@@ -1,4 +1,4 @@
-//! The page as a whole: it starts, wherever it is put.
+//! Page startup and the static loading page.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub(super) fn starts(visit: &mut Visit<'_>) -> Result<(), String> {
     visit.window.wait_until("document.querySelector('.cards')")?;
     let styled = "getComputedStyle(document.querySelector('.cards')).display === 'grid'";
     visit.window.wait_until(styled)?;
-    // How it is told that an engine has stopped to draw: it draws now, and it is told once it does not.
+    // Test the hang detector in both directions.
     ensure(visit.window.draws(Duration::from_secs(5)), "no frame is drawn")?;
     visit.window.run("window.requestAnimationFrame = () => 0", &[])?;
     ensure(!visit.window.draws(Duration::from_millis(300)), "a frame was drawn that was not")

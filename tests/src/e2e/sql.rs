@@ -1,4 +1,4 @@
-//! SQL over shards: somebody asks from the page, by keys alone.
+//! The SQL console.
 
 use super::{Visit, ensure, lab, reach};
 
@@ -38,7 +38,7 @@ pub(super) fn asks(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.shows("[data-role=sql-bytes]", "1.44 kB in all")?;
     let lanes = lab.0.window.all("[data-role='sql-lanes'] li")?.len();
     ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
-    // What is refused takes no time, and comes behind the last answer all the same.
+    // A rejected statement takes no simulated time but must still appear last.
     types(&lab, "select m from t", "Control+Enter")?;
     lab.shows("[data-role=sql-one]", "there is no column m")?;
     let lab::Lab(visit) = lab;
@@ -90,7 +90,7 @@ pub(super) fn scrolls(visit: &mut Visit<'_>) -> Result<(), String> {
         "Control+Enter",
     )?;
     lab.shows("[data-role=sql-tables]", "owner, using citus")?;
-    // Another key keeps the product's hash, or the table would lie with no other.
+    // Changing the key keeps the hash function, to preserve colocation.
     lab.0.window.click("[data-role=sql-rekey] summary")?;
     lab.0.window.click("[data-role=sql-rekey] button")?;
     lab.shows("[data-role=sql-tables]", "of id, using citus")
@@ -101,10 +101,10 @@ pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
     let window = &lab.0.window;
     window.press(".lanes")?;
     lab.shows("[data-role=sql-tables]", "90 rows")?;
-    // A schema of which a table is there already is not taken in part.
+    // Schema import is all or nothing.
     types(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
     lab.shows(".sql-wrong", "Nothing was run")?;
-    // Nobody can foresee that this one ends at the limit.
+    // This query cannot be predicted to exceed the row limit.
     let endless = "select count(*) from generate_series(1, 1000000) a where exists \
         (select 1 from generate_series(a, a + 1000000) b where b < 0)";
     types(&lab, endless, "Control+Enter")?;
@@ -112,7 +112,7 @@ pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
     window.key("Escape")?;
     lab.until("the end of it", |lab| Ok(lab.0.window.all("[data-role=sql-long]")?.is_empty()))?;
     ensure(!lab.text()?.contains("exists"), "what was cancelled stands in the text")?;
-    // One of all with all is known to be hopeless at once.
+    // An oversized cross join is rejected up front.
     let all = "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
     types(&lab, all, "Control+Enter")?;
     lab.shows("[data-role=sql-one]", "more than 200000000 rows")

@@ -1,9 +1,9 @@
-//! Many seeds: their map is walked by keys, what fails is made short, and trouble is chosen.
+//! Seed sweeps, shrinking and nemesis selection.
 
 use super::lab;
 use super::{Visit, ensure};
 
-/// What fails here fails under every seed, and either of two faults suffices for it.
+/// Fails under every seed; either fault alone is sufficient.
 const FAILING: &str = "\
 title    A key out of reach
 seed     7
@@ -52,7 +52,7 @@ pub(super) fn maps_and_shrinks(visit: &mut Visit<'_>) -> Result<(), String> {
         lab.0.window.all("[data-role='seeds'] [tabindex='0']")?.len() == 1,
         "more than one cell is reached by Tab",
     )?;
-    // The first that fails is made short unasked.
+    // The first failure is shrunk automatically.
     lab.until("a short text", |lab| Ok(!words_of(lab, "shrunk")?.is_empty()))?;
     let text = words_of(&lab, "shrunk")?;
     ensure(blamed(&text), format!("this is not short: {text}"))?;
@@ -81,7 +81,7 @@ pub(super) fn maps_and_shrinks(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.until("the short text in the lab", |lab| Ok(blamed(&lab.text()?)))
 }
 
-/// Whether a text has kept one of the two faults, with what mends it, and nothing else that happens.
+/// Whether exactly one fault and its recovery remain.
 fn blamed(text: &str) -> bool {
     let timed: Vec<&str> = text.lines().filter(|line| line.starts_with("at ")).collect();
     let faults =

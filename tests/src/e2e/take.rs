@@ -1,8 +1,7 @@
-//! Taking a run along: its text, its trace, its picture.
+//! Scenario and image export.
 
 use super::{RING, Visit, ensure, lab};
 
-/// Keeps what the page offers as files instead of saving it.
 const CATCH: &str = "window.offered = [];
     const make = URL.createObjectURL.bind(URL);
     URL.createObjectURL = blob => { window.lastBlob = blob; return make(blob); };
@@ -16,7 +15,6 @@ const CATCH: &str = "window.offered = [];
         });
     };";
 
-/// Opens the export menu and presses the entry that says so.
 const PRESS: &str = "const menu = document.querySelector(\"button[aria-label='Export']\");
     if (menu.ariaExpanded !== 'true') menu.click();
     const soon = async (look) => {

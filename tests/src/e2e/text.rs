@@ -1,11 +1,10 @@
-//! What a scenario's text carries stays text: markup, script, and words from right to left, wherever the page
-//! shows them.
+//! User text must not inject markup or disturb bidirectional text order.
 
 use serde_json::{Value, json};
 
 use super::{Visit, ensure, lab};
 
-/// Markup that would leave a trace if any of it came to life.
+/// XSS payloads that set a global if executed.
 const IMAGE: &str = "<img src=x onerror=globalThis.hurt=1>";
 const SCRIPT: &str = "</p></text></title><script>globalThis.hurt=1</script>";
 /// A key in Hebrew and a title in Arabic, each with numbers beside it.
@@ -27,15 +26,13 @@ fn text() -> String {
     )
 }
 
-/// What came to life of the text: elements, addresses, and what a script would have left.
 const ALIVE: &str = "const found = [...document.querySelectorAll(
         'img[src=x], [onerror], [onload], a[href^=\"javascript:\" i]')].map(it => it.outerHTML);
     for (const script of document.scripts) if (script.textContent.includes('hurt')) found.push(script.outerHTML);
     if (globalThis.hurt) found.push('a script has run');
     return found;";
 
-/// Words that are shown before others which they stand behind. Within a text of the visitor's own, which the
-/// arguments are, the order is the visitor's.
+/// Finds words rendered out of logical order, except within the user strings passed as arguments.
 const ASTRAY: &str = "const lines = new Map();
     const lineOf = (it) => {
         if (it.closest('svg')) return it.closest('text');
@@ -97,7 +94,7 @@ pub(super) fn stays_text(visit: &mut Visit<'_>) -> Result<(), String> {
     let found = lab.0.window.run(ASTRAY, &[own])?;
     ensure(found[0].as_u64() > Some(3), format!("no words from right to left are seen: {found}"))?;
     ensure(found[1] == json!([]), format!("words are out of order: {}", found[1]))?;
-    // A mark that turns letters around is refused, in words that it does not turn.
+    // A bidi override is rejected and must not affect the diagnostic.
     lab.write("ring 3 nodes\nat 1s say \"a\u{202e}b\"\n")?;
     let reads = "const words = document.querySelector('.bad .editor-said')?.firstChild;
         if (!words) return false;

@@ -1,4 +1,4 @@
-//! Shards in trouble: a coordinator falls and they are in doubt, and an operator is alerted.
+//! The commit and sharding labs: coordinator crashes, migrations and alerts.
 
 use super::{Visit, ensure, lab, reach};
 

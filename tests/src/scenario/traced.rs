@@ -1,4 +1,4 @@
-//! The gallery with the hashes that its traces have natively. It is run once, however many engines are held against it.
+//! Native trace hashes of the gallery, computed once per process.
 
 use std::sync::LazyLock;
 
@@ -6,14 +6,11 @@ use shardlab_cli::scenario::report::report;
 
 use crate::place;
 
-/// One scenario.
 #[derive(Debug)]
 pub struct Traced {
-    /// Its file.
     pub name: String,
-    /// Its text.
     pub text: String,
-    /// The hash of its trace, as a report in JavaScript has it.
+    /// Hexadecimal, as in the JavaScript API.
     pub hash: String,
 }
 

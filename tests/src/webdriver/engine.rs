@@ -22,13 +22,12 @@ impl Driver {
         format!("http://127.0.0.1:{}", self.port)
     }
 
-    /// Whether its process still runs.
     pub(super) fn runs(&mut self) -> bool {
         self.process.runs()
     }
 }
 
-/// Starts the driver of an engine; also what to ask it for.
+/// Returns the started driver and the capabilities to request.
 pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
     let installed = engine.find().ok_or_else(|| {
         format!("{} is not installed; run `cargo xtask setup --full`", engine.name())
@@ -67,7 +66,7 @@ fn free_port() -> Result<u16, String> {
     Ok(listener.local_addr().map_err(|error| error.to_string())?.port())
 }
 
-/// A screen in memory; the X server itself picks a free number and says which.
+/// Returns the X server and the display it chose.
 fn open_screen() -> Result<(Process, String), String> {
     let mut command = Command::new("Xvfb");
     command.args(["-displayfd", "1", "-screen", "0", "1600x1200x24", "-nolisten", "tcp"]);

@@ -1,6 +1,6 @@
-//! Keys by name, in the private letters that WebDriver has for them.
+//! Maps key names to WebDriver's private-use code points.
 
-/// The keys of a chord such as `Control+Enter`, in WebDriver's private letters.
+/// Splits a chord such as `Control+Enter` into key codes.
 pub(super) fn chord(chord: &str) -> Vec<String> {
     let names = if chord == "+" { vec!["+"] } else { chord.split('+').collect() };
     let letter = |name: &str| {

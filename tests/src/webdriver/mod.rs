@@ -1,4 +1,4 @@
-//! A browser that obeys: the few WebDriver commands that the harness needs, over plain HTTP.
+//! A minimal blocking WebDriver client.
 
 mod engine;
 mod key;
@@ -20,22 +20,20 @@ use patience::Patience;
 
 pub use xtask::browser::Engine;
 
-/// How long one command may take, such as a script or a page that loads.
 const COMMAND: Duration = Duration::from_secs(180);
 
-/// How long a look at a window may take that is asked of one which may hang: a picture, its console.
+/// Short, because diagnostics are requested from windows that may have hung.
 const LOOK: Duration = Duration::from_secs(20);
 
-/// The address, how far the page has loaded, and what it shows with all its attributes: the clock, the
-/// front of the run and the bars of the workers stand there. The text is hashed by FNV-1a.
+/// URL, load progress and an FNV-1a hash of the DOM.
 const STATE: &str = "let hash = 0x811c9dc5;
     for (const letter of document.documentElement?.outerHTML ?? '')
         hash = Math.imul(hash ^ letter.codePointAt(0), 0x01000193);
     const loaded = performance.getEntriesByType('resource').length;
     return [location.href, document.readyState, loaded, hash].join(' ');";
 
-/// Brings the first element of a selector into sight, and says whether it then stands still for two frames. Where
-/// no frames are drawn, in a window that hangs or is hidden, a timer takes their place.
+/// Scrolls an element into view and checks that it stays in place for two frames. Falls back to a
+/// timer if nothing renders.
 const RESTS: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     const frame = () => new Promise(go => { requestAnimationFrame(go); setTimeout(go, 100); });
@@ -48,7 +46,6 @@ const RESTS: &str =
     await frame();
     return before !== undefined && before === place();";
 
-/// Scrolls the first element of a selector to the middle of what one sees.
 const TO_MIDDLE: &str = "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
 
 /// Records whether the next click reaches an element. Drivers report success even if a layout
@@ -72,7 +69,7 @@ const AIM: &str = "const aim = document.querySelector(arguments[0]);
     for (const kind of ['pointerdown', 'mousedown', 'mouseup', 'click', 'change'])
         addEventListener(kind, see, { capture: true });";
 
-/// Whether the press that was watched for has gone astray; it gets a moment to arrive. Another page knows of none.
+/// Whether the tracked click missed, after a grace period. False after navigation.
 const MISSED: &str = "for (let turn = 0; turn < 20 && window.pressMissed; turn++)
         await new Promise(go => setTimeout(go, 50));
     // Disarms the listeners.
@@ -85,14 +82,12 @@ const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 /// One open window of one engine; closed, with its driver, when dropped.
 #[derive(Debug)]
 pub struct Window {
-    /// Which engine this is.
     pub engine: Engine,
     agent: Agent,
     session: String,
     _driver: engine::Driver,
 }
 
-/// A thing on the page.
 #[derive(Debug, Clone)]
 pub struct Element(String);
 
@@ -119,12 +114,10 @@ impl Window {
         self.post("/url", &json!({ "url": address })).map(drop)
     }
 
-    /// The address that the window shows.
     pub fn address(&self) -> Result<String, String> {
         Ok(self.get("/url")?.as_str().unwrap_or_default().to_owned())
     }
 
-    /// Loads the page again.
     pub fn reload(&self) -> Result<(), String> {
         self.post("/refresh", &json!({})).map(drop)
     }
@@ -134,13 +127,12 @@ impl Window {
         self.post("/back", &json!({})).map(drop)
     }
 
-    /// Sets the size of the window.
     pub fn resize(&self, width: u32, height: u32) -> Result<(), String> {
         self.post("/window/rect", &json!({ "width": width, "height": height })).map(drop)
     }
 
-    /// Runs the body of a function in the page and returns what it returns. One that stumbles over something which is
-    /// not there yet is run again until it is, as a click is.
+    /// Runs a function body in the page. Retries on JavaScript errors, as an element may not exist
+    /// yet.
     pub fn run(&self, script: &str, arguments: &[Value]) -> Result<Value, String> {
         let stumbled = |error: &String| error.contains("javascript error");
         match self.run_once(script, arguments) {
@@ -187,13 +179,13 @@ impl Window {
     pub fn click(&self, selector: &str) -> Result<(), String> {
         self.wait(&format!("a click on {selector}"), || {
             let Some(Element(id)) = self.all(selector)?.into_iter().next() else { return Ok(None) };
-            // An engine aims first and clicks then: what moves between the two would be missed, unseen.
+            // Drivers locate first and click later, so they silently miss a moving element.
             if !self.run_async(RESTS, &[selector.into()]).is_ok_and(|rests| rests == true) {
                 return Ok(None);
             }
             self.run_once(AIM, &[selector.into()])?;
             if self.post(&format!("/element/{id}/click"), &json!({})).is_err() {
-                // One that is covered, or half in sight, is brought to where one sees it, and tried again.
+                // The element may be obscured; centre it and retry.
                 self.run_once(TO_MIDDLE, &[selector.into()])?;
                 return Ok(None);
             }
@@ -253,7 +245,7 @@ impl Window {
         self.post("/actions", &json!({ "actions": [mouse] })).map(drop)
     }
 
-    /// Lays a finger for each path on the window and moves all of them along at once.
+    /// Performs a multi-touch gesture with one pointer per path.
     pub fn touch(&self, paths: &[Vec<(f64, f64)>]) -> Result<(), String> {
         let finger = |(number, path): (usize, &Vec<(f64, f64)>)| {
             let mut steps = Vec::new();
@@ -273,7 +265,7 @@ impl Window {
         self.post("/actions", &json!({ "actions": fingers })).map(drop)
     }
 
-    /// Asks again and again until there is an answer, or until the page has come to rest without one.
+    /// Polls until there is a result or the `ProgressDeadline` expires.
     pub fn wait<T>(
         &self,
         what: &str,
@@ -294,8 +286,7 @@ impl Window {
         }
     }
 
-    /// All that the page shows, as a short text that is another one after every change. A page that
-    /// does not answer has no state of its own.
+    /// Changes whenever the page does. `None` if the page is unresponsive.
     fn state(&self) -> Option<String> {
         let state = self.run_once(STATE, &[]).ok()?;
         state.as_str().map(str::to_owned)
@@ -307,7 +298,6 @@ impl Window {
         self.wait(expression, || Ok((self.run_once(&script, &[])? == true).then_some(())))
     }
 
-    /// Saves a picture of what the window shows.
     pub fn picture(&self, file: &Path) -> Result<(), String> {
         if self.engine == Engine::WebKit {
             // WebKit's driver waits for the next paint, which never comes on an idle page.
@@ -318,13 +308,13 @@ impl Window {
         place::write(file, decoded(&answer)?)
     }
 
-    /// The page on paper, as a PDF; not every engine prints.
+    /// Prints to PDF. Not supported by every driver.
     pub fn print(&self) -> Result<Vec<u8>, String> {
         let answer = self.post("/print", &json!({}))?;
         decoded(&answer)
     }
 
-    /// What the page wrote to its console; only Chromium tells.
+    /// Console messages (Chromium only).
     pub fn console(&self) -> Vec<String> {
         let log =
             self.look("POST", "/se/log", &json!({ "type": "browser" })).unwrap_or(Value::Null);
@@ -354,7 +344,6 @@ impl Window {
         }
     }
 
-    /// One command that gives up soon.
     fn look(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
         call(&agent(LOOK), method, &format!("{}{path}", self.session), body)
     }
@@ -375,7 +364,6 @@ impl Drop for Window {
     }
 }
 
-/// The bytes of an answer: WebDriver sends pictures and paper as base64.
 fn decoded(answer: &Value) -> Result<Vec<u8>, String> {
     let text = answer.as_str().ok_or("the browser sent no picture")?;
     BASE64_STANDARD.decode(text).map_err(|error| format!("what the browser sent: {error}"))

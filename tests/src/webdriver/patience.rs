@@ -1,16 +1,13 @@
-//! How long to wait for a page: as long as it gets on, because a busy machine only makes it slower.
+//! A deadline that extends while the page makes progress, to tolerate slow machines.
 
 use std::time::{Duration, Instant};
 
-/// A page that has shown the same for so long will not show anything else. The longest pause of a page
-/// that works is that of a worker which waits for a core.
+/// Must exceed the time that a worker may be starved of CPU.
 const REST: Duration = Duration::from_secs(30);
-/// A page that changes for ever, as one that plays does, is waited for so long.
+/// Bounds the wait for a page that never stops changing.
 const TOTAL: Duration = Duration::from_secs(240);
-/// So often the page is asked for its state; most waits end before the first time.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// One wait for a page.
 pub(super) struct Patience {
     began: Instant,
     looked: Instant,
@@ -23,7 +20,7 @@ impl Patience {
         Self { began: now, looked: now, changed: now, state: None }
     }
 
-    /// Why there is nothing left to wait for, if there is not. Looks at the page now and then.
+    /// Returns the reason if the deadline has expired.
     pub(super) fn ends(
         &mut self,
         now: Instant,

@@ -1,9 +1,9 @@
-//! Programs in the background that end with the value that holds them.
+//! Child processes that terminate on drop.
 
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A running program; asked to end when dropped, and made to if it does not.
+/// Sends SIGTERM on drop, then SIGKILL after three seconds.
 #[derive(Debug)]
 pub(super) struct Process(pub(super) Child);
 
@@ -15,7 +15,6 @@ impl Process {
         quiet.spawn().map(Self).map_err(|error| format!("{}: {error}", program.display()))
     }
 
-    /// Whether it has not ended yet.
     pub(super) fn runs(&mut self) -> bool {
         matches!(self.0.try_wait(), Ok(None))
     }
@@ -23,7 +22,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // A driver that is asked politely also ends its browser.
+        // SIGTERM lets a driver close its browser.
         let mut polite = Command::new("kill");
         drop(polite.arg(self.0.id().to_string()).stderr(Stdio::null()).status());
         let asked = Instant::now();

@@ -1,14 +1,13 @@
-//! One WebDriver command and its answer, over plain HTTP.
+//! HTTP transport for WebDriver commands.
 
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use ureq::Agent;
 
-/// How long a driver may take to answer for the first time.
 const START: Duration = Duration::from_secs(120);
 
-/// A client that gives up after a while, and talks to nobody but the address it is given.
+/// An HTTP client that ignores proxy settings.
 pub(super) fn agent(patience: Duration) -> Agent {
     let config = Agent::config_builder().http_status_as_error(false).proxy(None);
     config.timeout_global(Some(patience)).build().into()
@@ -30,7 +29,6 @@ pub(super) fn await_driver(
     Err(format!("no driver answers at {address}"))
 }
 
-/// One command and its answer; an error carries what the driver said.
 pub(super) fn call(
     agent: &Agent,
     method: &str,

@@ -1,12 +1,11 @@
-//! Known mistakes of the toy that a scenario can switch on.
+//! Planted bugs that a scenario can enable.
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// A node hands the token on and keeps it.
+    /// A node keeps the token after passing it on.
     DoubleToken,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] =
     &[(Bug::DoubleToken, "double-token", "a node hands the token on and keeps it")];

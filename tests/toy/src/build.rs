@@ -1,4 +1,4 @@
-//! The toy, from the text into the world: a circle of nodes, of which the first has the token.
+//! Builds the ring from a scenario. The first node starts with the token.
 
 use super::machine::Config;
 use super::{Process, Request, Spec, bugs, words};
@@ -12,7 +12,7 @@ use shardlab_runtime::lab::Site;
 use shardlab_runtime::lab::setup::{Builder, Head, NoWay, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
-/// The machine that hears requests; what is kept of a cluster has a type of its own in each tenant.
+/// Per-cluster state: the node that receives cluster-wide requests.
 #[derive(Clone, Debug)]
 pub struct Door(NodeId);
 
@@ -32,7 +32,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// The token goes round by itself, so a nemesis has something to harm.
+    /// The token circulates without clients, so faults always have an effect.
     fn is_busy(&self) -> bool {
         true
     }
@@ -53,7 +53,7 @@ impl Setup for Spec {
     type Own = Span;
 
     fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
-        // No keys are placed here.
+        // The strategy is unused: this lab stores no keys.
         let mut head = Head::of(Strategy::Directory);
         let mut spec = Self { every: Span::millis(100) };
         while reader.peek().is_some() {

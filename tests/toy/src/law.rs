@@ -1,4 +1,4 @@
-//! The law of the toy: at most one node has the token, in memory or, if it is off, on its disk.
+//! Mutual exclusion: at most one node holds the token, in memory or, while crashed, on disk.
 
 use super::machine::Process;
 use super::{Note, measure::Measures};
@@ -11,12 +11,11 @@ use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{Known, Moment, Seen, Site, Watched};
 use shardlab_runtime::metric::Common;
 
-/// What is watched of one toy.
 #[derive(Clone, Debug, Default)]
 pub struct Laws {
-    /// Nodes that had the token at once, at most.
+    /// Peak number of simultaneous token holders.
     most: usize,
-    /// The event by which a second one had it.
+    /// The first event after which two nodes held the token.
     broken_at: Option<u32>,
 }
 
@@ -43,10 +42,8 @@ impl Monitor<Process> for Laws {
     }
 }
 
-/// One law.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
-    /// At most one node has the token.
     OneToken,
 }
 

@@ -1,11 +1,11 @@
-//! A toy, to show what a lab needs: nodes in a circle hand one token on.
+//! A minimal example lab: a token ring.
 //!
-//! The node that has the token keeps it for a while, notes on its disk that it has it no more, and sends
-//! it on. Each pass has a number, and a node takes no number twice, so a message that arrives a second time
-//! makes no second token. A token that is lost on its way stays lost; on a disk that was wiped no number is
-//! known, so an old message may be taken there.
+//! The holder waits, durably releases the token and sends it to its successor. Passes carry
+//! sequence numbers, so a duplicated message cannot create a second token. A lost token is not
+//! regenerated, and a node with a wiped disk may accept an old message.
 //!
-//! **Invariant:** a machine sees inputs only; a token is sent after the disk has forgotten it.
+//! **Invariants:** a machine sees only its inputs, and the token is sent only after its release is
+//! durable.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! The node: it takes the token, keeps it for a while, forgets it, hands it on.
+//! The state machine of a token ring node.
 
 use super::{Message, Note, Request, Timer};
 use shardlab_base::machine::{Input, Machine, Turn};
@@ -6,31 +6,25 @@ use shardlab_base::{NodeId, Rng, Span};
 use shardlab_runtime::client::{Noted, Reply};
 use shardlab_runtime::lab::{Errand, Reads};
 
-/// What a node is told at first.
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
-    /// Whom it hands the token to.
     pub next: NodeId,
-    /// How long it keeps the token.
     pub every: Span,
-    /// True for the node that has the token at first.
     pub first: bool,
-    /// The mistake: it hands the token on and keeps it.
+    /// Enables the planted bug `DoubleToken`.
     pub doubles: bool,
 }
 
-/// What is on the disk, and in memory: all of it is written at once.
+/// Node state, persisted in a single atomic write.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Held {
-    /// The number of the last pass to this node.
+    /// Sequence number of the last pass accepted.
     pub last: u64,
-    /// True while it has the token.
     pub has: bool,
-    /// True if the node has run before, or its disk was wiped: it does not begin a token.
+    /// Set once the node has held the token or was wiped, so that a restart creates no new token.
     pub ran: bool,
 }
 
-/// A node.
 #[derive(Clone, Debug)]
 pub struct Process {
     config: Config,
@@ -38,7 +32,6 @@ pub struct Process {
 }
 
 impl Process {
-    /// True while it has the token.
     #[must_use]
     pub fn has_token(&self) -> bool {
         self.held.has
@@ -91,7 +84,7 @@ impl Machine for Process {
             Input::Message { message: Message::Token(number), .. } if number > self.held.last => {
                 self.take(number, turn);
             }
-            // The same pass for a second time.
+            // Duplicate delivery.
             Input::Message { .. } => {}
             Input::Timer(Timer::Pass) => self.pass(turn),
             Input::Request { request: Request::Hold(span), .. } => {

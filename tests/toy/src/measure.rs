@@ -1,4 +1,4 @@
-//! How often the token was handed on.
+//! Counts token passes.
 
 use super::Note;
 use shardlab_base::number::Number;
@@ -6,10 +6,8 @@ use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::Measure;
 use shardlab_runtime::metric::Common;
 
-/// The numbers of one toy.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// How often the token was handed on.
     pub passes: u64,
     last: Option<u32>,
 }

@@ -1,19 +1,17 @@
-//! What the nodes of the toy say to each other, and what they let be seen.
+//! Messages, requests, timers and trace events of the token ring.
 
 use shardlab_base::hash::tagged;
 use shardlab_base::{Form, NodeId, Span};
 
-/// What travels between nodes.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// You have the token: pass of that number.
+    /// Passes the token, with the sequence number of the pass.
     Token(u64),
 }
 
 tagged!(Message { 0 Token(a) });
 
 impl Message {
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -21,7 +19,7 @@ impl Message {
         }
     }
 
-    /// How it is drawn.
+    /// Determines how the UI draws the message.
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
@@ -30,29 +28,27 @@ impl Message {
     }
 }
 
-/// What comes from outside.
+/// Requests from the scenario to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Keep the token, if you have it, for so long from now on.
+    /// If the node holds the token, it keeps it for this long from now.
     Hold(Span),
 }
 
 tagged!(Request { 0 Hold(a) });
 
-/// Alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Timer {
-    /// The node has kept the token for long enough.
+    /// The hold time has elapsed.
     Pass = 0,
 }
 
-/// What nodes let be seen.
 #[derive(Clone, Debug)]
 pub enum Note {
-    /// The node has the token now, by the pass of that number.
+    /// The node accepted the pass with this sequence number.
     Took(u64),
-    /// The node hands the token on.
+    /// The token was sent to this node.
     Passed(NodeId),
 }
 

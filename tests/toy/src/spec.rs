@@ -1,21 +1,19 @@
-//! How the toy is set up: `3 nodes, every 100ms`.
+//! Options of a `toy` statement: `3 nodes, every 100ms`.
 
 use shardlab_base::Span;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_runtime::lab::NODES_MAX;
 
-/// A node keeps the token at least for so long, so that a run is not full of passes.
+/// Keeps passes from flooding the trace.
 const SHORTEST: Span = Span::millis(1);
 
-/// What the text says of it, beside how many nodes there are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// How long a node keeps the token.
     pub every: Span,
 }
 
 impl Spec {
-    /// Reads one option, or how many nodes there are.
+    /// Parses one option or the node count.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>, nodes: &mut u32) -> Read<()> {
         if reader.accept("every") {
             self.every = reader.time("how long a node keeps the token")?;

@@ -1,4 +1,4 @@
-//! What happens in the toy, in words.
+//! Descriptions of messages, timers, requests and trace events.
 
 use super::{Message, Note, Request, Timer};
 use alloc::format;
@@ -6,7 +6,6 @@ use alloc::string::String;
 use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_base::{NodeId, NodeTable};
 
-/// What a message says.
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     match message {
@@ -14,7 +13,6 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
     }
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -22,7 +20,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -30,7 +27,6 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// What a node lets be seen.
 #[must_use]
 pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     let (kind, text) = match note {
@@ -40,7 +36,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     Told::new(Lane::Note, kind, text)
 }
 
-/// The word of the language for what a node lets be seen, and the node that it is about.
+/// The `when` keyword that an event triggers, and the node concerned.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
@@ -49,7 +45,6 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     }
 }
 
-/// Whether it is a mark on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

@@ -10,52 +10,50 @@ use wasm_bindgen::prelude::*;
 
 use report::{Parsed, Report, SeedReport};
 
-/// Seeds of one call of `sweep`, at most.
 const SEEDS_MAX: u32 = 100_000;
 
-/// A session that knows its whole run.
 fn complete(labs: Registry, text: &str) -> Session {
     let mut session = Session::open(labs, text);
     session.run_through();
     session
 }
 
-/// A value as a plain object of JavaScript.
+/// Converts a value to a plain JavaScript object.
 ///
 /// # Errors
-/// When it cannot be given to JavaScript.
+/// If serialization fails.
 pub fn to_js<T: Serialize>(value: &T) -> Result<JsValue, JsValue> {
     let serializer = serde_wasm_bindgen::Serializer::json_compatible();
     value.serialize(&serializer).map_err(|error| JsValue::from_str(&error.to_string()))
 }
 
-/// The words of what should be a text. JavaScript may hand over anything, and the page must survive it.
+/// JavaScript may pass any value; a non-string must throw rather than trap.
 fn words(text: &JsValue) -> Result<String, JsValue> {
     let refuse =
         || TypeError::new("A scenario is a text: a string, such as \"ring 4 nodes\".").into();
     text.as_string().ok_or_else(refuse)
 }
 
-/// Runs a text to its end and reports.
+/// Runs a scenario to completion and returns its report.
 ///
 /// # Errors
-/// When it is no text, or the report cannot be given to JavaScript.
+/// If `text` is not a string or serialization fails.
 pub fn run(labs: Registry, text: &JsValue) -> Result<JsValue, JsValue> {
     to_js(&Report::of(&complete(labs, &words(text)?)))
 }
 
-/// Reads a text and says what was understood.
+/// Parses a scenario and returns its metadata and diagnostics.
 ///
 /// # Errors
-/// When it is no text, or the answer cannot be given to JavaScript.
+/// If `text` is not a string or serialization fails.
 pub fn parse(labs: Registry, text: &JsValue) -> Result<JsValue, JsValue> {
     to_js(&Parsed::of(&Session::open(labs, &words(text)?)))
 }
 
-/// Runs a text with many seeds.
+/// Runs a scenario with each seed in `from..to`.
 ///
 /// # Errors
-/// When it is no text or no range of seeds, or the reports cannot be given to JavaScript.
+/// If `text` is not a string, the range is invalid or serialization fails.
 pub fn sweep(labs: Registry, text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
     let text = words(text)?;
     let is_seed =

@@ -1,9 +1,9 @@
-//! Reports: what a run measured, as plain values that JavaScript can read.
+//! Serializable results. The field names are part of the JavaScript API.
 
 use serde::Serialize;
 use shardlab_runtime::session::{self, Session};
 
-/// One expectation and what became of it.
+/// The outcome of one expectation.
 #[derive(Clone, Debug, Serialize)]
 pub struct Verdict {
     text: String,
@@ -14,7 +14,6 @@ pub struct Verdict {
     at_us: Option<u64>,
 }
 
-/// One measured number.
 #[derive(Clone, Debug, Serialize)]
 pub struct Metric {
     name: String,
@@ -23,7 +22,7 @@ pub struct Metric {
     meaning: &'static str,
 }
 
-/// Something wrong with a text.
+/// An error or, if `mild`, a warning about a scenario.
 #[derive(Clone, Debug, Serialize)]
 pub struct Diagnostic {
     line: u32,
@@ -34,7 +33,7 @@ pub struct Diagnostic {
     mild: bool,
 }
 
-/// What a text says.
+/// The result of `parse`.
 #[derive(Clone, Debug, Serialize)]
 pub struct Parsed {
     title: String,
@@ -44,7 +43,7 @@ pub struct Parsed {
     link: String,
 }
 
-/// What a run measured.
+/// The result of `run`.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     title: String,
@@ -59,7 +58,7 @@ pub struct Report {
     remarks: Vec<Diagnostic>,
 }
 
-/// What became of one seed.
+/// The result of `sweep` for one seed.
 #[derive(Clone, Debug, Serialize)]
 pub struct SeedReport {
     seed: u64,
@@ -106,7 +105,7 @@ fn hash(session: &Session) -> String {
 }
 
 impl Report {
-    /// The report of a session that knows its whole run.
+    /// The session must have run to completion.
     #[must_use]
     pub fn of(session: &Session) -> Self {
         let verdicts = session.verdicts();
@@ -145,7 +144,6 @@ impl Report {
 }
 
 impl Parsed {
-    /// What a session understood of its text.
     #[must_use]
     pub fn of(session: &Session) -> Self {
         Self {
@@ -159,7 +157,6 @@ impl Parsed {
 }
 
 impl SeedReport {
-    /// What became of a seed.
     #[must_use]
     pub fn of(seed: u64, session: &Session) -> Self {
         let mut report = Self {

@@ -1,36 +1,29 @@
-//! The answer of a run in a sentence or two: who is faster and by how much, and who was wrong.
+//! Short prose summaries of a run's results.
 
 use super::beside::{Cell, Figure, Mark};
 use super::unit;
 
-/// How the requests to one party ended.
+/// Request outcomes for one cluster. Times are in microseconds.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Answered {
-    /// Its name.
     pub name: String,
-    /// How many were answered.
     pub answered: u64,
-    /// How many were not.
     pub failed: u64,
-    /// How many answers were older than they may be.
     pub wrong: u64,
-    /// The time that half of the answers did not exceed, in microseconds.
     pub p50: f64,
-    /// The time that 99 % of them did not exceed.
     pub p99: f64,
-    /// How long its clients wait for an answer, if that is what this time tells.
+    /// The client timeout, if it accounts for `p99`.
     pub waited: Option<f64>,
-    /// Its clients ask nothing while they wait for an answer.
+    /// Each client waits for a response before sending its next request.
     pub closed: bool,
 }
 
-/// Of fewer answers no quantile says anything.
 pub const FEW: u64 = 20;
 
-/// Below this ratio two times are alike.
+/// Latencies within this ratio are reported as equal.
 const ALIKE: f64 = 1.1;
 
-/// Names in a row: a, b and c.
+/// Formats `a, b and c`.
 #[must_use]
 pub fn row(names: &[&str]) -> String {
     match names {
@@ -40,11 +33,10 @@ pub fn row(names: &[&str]) -> String {
     }
 }
 
-/// How one party or several answered.
 #[must_use]
 pub fn of_answers(parties: &[Answered]) -> String {
     let heard: Vec<&Answered> = parties.iter().filter(|party| party.answered > 0).collect();
-    // Where many were not answered, that comes first: the times of the others are no good news.
+    // Above 1% failures, lead with them: the latency of the rest would mislead.
     let many_lost = |one: &Answered| one.failed * 100 > one.answered;
     let mut words = match heard.as_slice() {
         [] if parties.iter().any(|party| party.failed > 0) => "No request was answered.".to_owned(),
@@ -97,7 +89,6 @@ pub fn of_answers(parties: &[Answered]) -> String {
     words
 }
 
-/// Whose slowest answers took as long as their clients wait for one.
 fn of_timeouts(heard: &[&Answered]) -> String {
     let waited = heard.iter().filter(|party| party.answered >= FEW);
     let waited = waited.filter_map(|party| Some((party.name.as_str(), party.waited?)));
@@ -111,7 +102,7 @@ fn of_timeouts(heard: &[&Answered]) -> String {
     )
 }
 
-/// The fastest of those that gave no stale read, beside the slowest.
+/// Compares the fastest cluster without stale reads to the slowest.
 fn compared(heard: &[&Answered]) -> String {
     let right: Vec<&&Answered> = heard.iter().filter(|party| party.wrong == 0).collect();
     let by = |one: &&&Answered, other: &&&Answered| one.p99.total_cmp(&other.p99);
@@ -147,8 +138,8 @@ fn compared(heard: &[&Answered]) -> String {
     )
 }
 
-/// Up to which value of something answers come as fast as ever, and where they take much longer: the knee. Values
-/// with the time that 99 % of the answers did not exceed, in microseconds.
+/// Describes where latency first exceeds three times its minimum. `times` pairs each parameter
+/// value with its p99 in microseconds.
 #[must_use]
 pub fn knee(times: &[(String, f64)], varied: &str) -> Option<String> {
     const FAR: f64 = 3.0;
@@ -156,7 +147,6 @@ pub fn knee(times: &[(String, f64)], varied: &str) -> Option<String> {
     let at = times.iter().position(|time| time.1 > least * FAR)?;
     let (value, time) = &times[at];
     let before = at.checked_sub(1).map(|before| &times[before])?;
-    // A bare number says what it counts.
     let said = |value: &str| match value.parse::<f64>() {
         Ok(_) => format!("{value} {varied}"),
         Err(_) => value.to_owned(),
@@ -170,18 +160,17 @@ pub fn knee(times: &[(String, f64)], varied: &str) -> Option<String> {
     ))
 }
 
-/// What went wrong, as a text expects it, and how one sees it.
+/// Describes a safety violation that the scenario expects.
 #[must_use]
 pub fn of_caught(claim: &str, reason: &str) -> String {
     format!("Not safe: this run is “{claim}”. {reason}")
 }
 
-/// What the text expects something of, where that tells its clusters apart: two figures at most.
+/// Describes up to two metrics that appear in expectations and differ between clusters.
 #[must_use]
 pub fn of_expected(heads: &[Figure], names: &[String], wanted: &[String]) -> String {
-    /// So many names have room in a sentence.
     const ROOM: usize = 3;
-    // How fast answers come has a better sentence.
+    // `summarize_requests` covers latency and throughput.
     let told = |word: &str| matches!(word, "p50" | "p99" | "p999" | "latency" | "throughput");
     if heads.iter().find(|figure| wanted.contains(&figure.word)).is_some_and(|it| told(&it.word)) {
         return String::new();
@@ -190,7 +179,7 @@ pub fn of_expected(heads: &[Figure], names: &[String], wanted: &[String]) -> Str
     let sentence = |figure: &Figure| {
         let cells: Vec<(&Cell, &String)> =
             figure.cells.iter().zip(names).filter(|(cell, _)| cell.is_there).collect();
-        // A figure beyond the best one does not count: who leaves all keys on one node moves none.
+        // Ignore unranked extremes: a strategy that leaves all keys on one node moves none.
         let has = |mark| cells.iter().any(|(cell, _)| cell.mark == Some(mark));
         let is_ranked = has(Mark::Best) && has(Mark::Worst);
         let ends = || cells.iter().filter(|(cell, _)| !is_ranked || cell.mark.is_some());

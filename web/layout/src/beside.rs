@@ -1,62 +1,48 @@
-//! The figures of several clusters side by side: what one asks first as a table with a line for each
-//! cluster and a mark at the best and the worst, the rest as a list.
+//! Compares metrics across clusters and ranks the best and worst values.
 
 use super::yardstick::Yardstick;
 
-/// A figure of one cluster.
+/// One cluster's value of a metric.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cell {
-    /// How it reads; a dash if it is not there.
+    /// A dash if the value is absent.
     pub shown: String,
-    /// How it compares with its neighbours; nothing if it is neither best nor worst.
     pub mark: Option<Mark>,
-    /// How much of the largest among its neighbours it is, in thousandths.
     pub share: u32,
-    /// The number itself, in millionths.
+    /// In millionths of the base unit.
     pub value: i64,
-    /// Whether the cluster has such a figure.
     pub is_there: bool,
 }
 
-/// How a figure compares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
-    /// No cluster has a better one.
     Best,
-    /// No cluster has a worse one.
     Worst,
 }
 
-/// A figure of several clusters: its word, what it means, and what each cluster has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Figure {
-    /// Its word.
     pub word: String,
-    /// A shorter one for the head of a column.
+    /// Column header; empty if the comparison does not list this metric.
     pub head: &'static str,
-    /// What it means.
     pub means: &'static str,
-    /// What each cluster has.
+    /// One per cluster.
     pub cells: Vec<Cell>,
 }
 
-/// A figure of one cluster as it was measured.
 #[derive(Clone, Copy, Debug)]
 pub struct Measured<'m> {
-    /// Its word.
     pub word: &'m str,
-    /// The place of its cluster.
+    /// Cluster index.
     pub column: usize,
-    /// How it reads.
     pub shown: &'m str,
-    /// The number itself, in millionths.
+    /// In millionths of the base unit.
     pub value: i64,
-    /// What it means.
     pub means: &'static str,
 }
 
-/// What one asks first of so many clusters, and the rest, where a figure that is zero everywhere comes last: first of all the
-/// words that are wanted.
+/// Returns the primary metrics (`expected`, then those in `spec`) and the rest, with all-zero
+/// metrics last.
 #[must_use]
 pub fn side_by_side<'m>(
     metrics: impl Iterator<Item = Measured<'m>>,
@@ -79,13 +65,13 @@ pub fn side_by_side<'m>(
         figures[at].cells[column] = Cell { shown, value, is_there: true, ..Cell::default() };
     }
     let idle = |figure: &Figure| figure.cells.iter().all(|cell| cell.value == 0);
-    // Where nobody asks anything, that it was all answered at once is no news.
+    // All-zero metrics, such as latency without a workload, are uninformative.
     let asked = |figure: &Figure| {
         let place = first.iter().position(|word| *word == figure.word);
         place.filter(|_| by.keeps_zeros || !idle(figure))
     };
     let (mut heads, mut rest) = (Vec::new(), Vec::new());
-    // By place and not by a sort: there are few, and a sort is much code.
+    // One pass per priority; there are few metrics.
     for place in 0..first.len() + 2 {
         let kept = core::mem::take(&mut figures);
         for one in kept {
@@ -103,21 +89,21 @@ pub fn side_by_side<'m>(
         compare(&mut figure.cells, figure.word == "throughput");
     }
     super::places::mark(&mut heads);
-    // Of other figures nobody knows whether more or less is better.
+    // For unlisted metrics it is unknown whether higher or lower is better.
     for figure in heads.iter_mut().filter(|figure| figure.head.is_empty()) {
         figure.cells.iter_mut().for_each(|cell| cell.mark = None);
     }
     (heads, rest)
 }
 
-/// What each cluster has of the figure with that word; nothing if there is none.
+/// Empty if there is no such metric.
 #[must_use]
 pub fn cells<'f>(figures: &'f [Figure], word: &str) -> &'f [Cell] {
     figures.iter().find(|figure| figure.word == word).map_or(&[], |figure| &figure.cells)
 }
 
 impl Cell {
-    /// The number in its base unit.
+    /// The value in its base unit.
     #[must_use]
     pub fn number(&self) -> f64 {
         self.value as f64 / 1e6
@@ -125,7 +111,7 @@ impl Cell {
 }
 
 impl Figure {
-    /// What it is called where it stands alone. The head of a column may leave out that it is about reads.
+    /// A standalone name. Unlike a column header, it says when the metric covers only reads.
     #[must_use]
     pub fn title(&self) -> String {
         match self.head.is_empty()
@@ -138,7 +124,7 @@ impl Figure {
     }
 }
 
-/// Marks the best and the worst, unless all are alike.
+/// Sets relative sizes, and ranks the extremes unless all values are equal.
 pub(super) fn compare(cells: &mut [Cell], more_is_better: bool) {
     let known = || cells.iter().filter(|cell| cell.is_there).map(|cell| cell.value);
     let (Some(least), Some(most)) = (known().min(), known().max()) else { return };
@@ -149,7 +135,7 @@ pub(super) fn compare(cells: &mut [Cell], more_is_better: bool) {
         return;
     }
     let (best, worst) = if more_is_better { (most, least) } else { (least, most) };
-    // Figures that read the same are marked the same.
+    // Values that display identically share a rank.
     let shown = |wanted: i64| {
         Some(cells.iter().find(|it| it.is_there && it.value == wanted)?.shown.clone())
     };
@@ -163,8 +149,8 @@ pub(super) fn compare(cells: &mut [Cell], more_is_better: bool) {
     }
 }
 
-/// Takes away the marks that may be luck. A mark stays where the least and the most of its cluster over other seeds lie
-/// wholly on its side of those of every cluster without that mark.
+/// Clears ranks that may be noise. A rank stays only if the cluster's range over other seeds lies
+/// strictly on the same side of the range of every differently ranked cluster.
 pub fn keep_sure(cells: &mut [Cell], spans: &[Option<(f64, f64)>]) {
     let before: Vec<_> = cells.iter().map(|cell| (cell.mark, cell.value)).collect();
     for (cell, own) in cells.iter_mut().zip(spans) {
@@ -202,13 +188,12 @@ mod tests {
             marks(0, [(8.0, 9.0), (12.0, 13.0), (10.0, 11.0)].map(Some)),
             [worst, best, None]
         );
-        // Every other seed says the opposite.
+        // The other seeds contradict the ranking.
         assert_eq!(marks(0, [(14.0, 15.0), (8.0, 9.0), (10.0, 11.0)].map(Some)), [None; 3]);
-        // Two share a mark.
+        // Two clusters tie.
         assert_eq!(marks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
     }
 
-    /// Of three clusters.
     const METRICS: [(&str, usize, &str, i64); 11] = [
         ("failed", 0, "0", 0),
         ("keys", 0, "4", 4),

@@ -1,5 +1,4 @@
-//! Charts: axes with round ticks, lines that break where nothing was measured, names at their ends that stand apart,
-//! and fields of squares.
+//! Chart geometry: axes, line paths, label placement and heat maps.
 
 use std::fmt::Write as _;
 
@@ -7,18 +6,13 @@ use super::point::short;
 use super::timeline::step;
 use super::unit;
 
-/// An axis: amounts over a stretch of pixels, which may run backwards.
+/// Maps values `low..=high` to pixels `from..=to`, clamping both ways. The pixels may descend.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Axis {
-    /// The amount at the first pixel.
     pub low: f64,
-    /// The amount at the last pixel.
     pub high: f64,
-    /// Whether equal ratios are equally long.
     pub log: bool,
-    /// The first pixel.
     pub from: f64,
-    /// The last pixel.
     pub to: f64,
 }
 
@@ -30,7 +24,7 @@ fn round_down(value: f64) -> f64 {
 }
 
 impl Axis {
-    /// An axis that holds all values and ends at round amounts; a straight one begins at zero.
+    /// An axis with round bounds that covers all values. A linear axis starts at zero.
     #[must_use]
     pub fn fit(values: impl Iterator<Item = f64>, log: bool, from: f64, to: f64) -> Self {
         let known = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
@@ -57,13 +51,11 @@ impl Axis {
         }
     }
 
-    /// The pixel of an amount, held on the axis.
     #[must_use]
     pub fn at(self, value: f64) -> f64 {
         self.from + self.share(value.min(self.high)).clamp(0.0, 1.0) * (self.to - self.from)
     }
 
-    /// The amount at a pixel, held on the axis.
     #[must_use]
     pub fn value(self, pixel: f64) -> f64 {
         let share = ((pixel - self.from) / (self.to - self.from)).clamp(0.0, 1.0);
@@ -74,7 +66,7 @@ impl Axis {
         }
     }
 
-    /// Round amounts at least `gap` pixels apart.
+    /// Round values at least `gap` pixels apart.
     #[must_use]
     pub fn ticks(self, gap: f64) -> Vec<f64> {
         let room = ((self.to - self.from).abs() / gap).max(1.0);
@@ -84,7 +76,7 @@ impl Axis {
             return (0..=count.min(100)).map(|at| self.low + f64::from(at) * step).collect();
         }
         let decades = f64::log10(self.high / self.low);
-        // One, two or five of a decade, or every so many decades.
+        // Subdivide decades or skip some, depending on the space.
         let factors: &[f64] = match room / decades {
             many if many >= 3.0 => &[1.0, 2.0, 5.0],
             many if many >= 2.0 => &[1.0, 3.0],
@@ -110,24 +102,20 @@ fn round_up(value: f64) -> f64 {
     next.unwrap_or(power * 10.0)
 }
 
-/// A step between ticks; also below one.
+/// Unlike the timeline's step, this may be below one.
 fn step_of(least: f64) -> f64 {
     if least >= 1.0 { step(least) } else { round_up(least.max(1e-9)) }
 }
 
-/// What an axis counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Measure {
-    /// What it is, with its unit if ticks do not say it.
     pub title: &'static str,
-    /// The unit, as [`unit::amount`] takes it.
+    /// As accepted by `format_value` in the `unit` module.
     pub unit: &'static str,
-    /// Whether equal ratios are equally long.
     pub log: bool,
 }
 
 impl Measure {
-    /// An amount of it as people read it.
     #[must_use]
     pub fn told(self, value: f64) -> String {
         match value {
@@ -136,7 +124,6 @@ impl Measure {
         }
     }
 
-    /// The head of its column in a file.
     fn head(self) -> String {
         match self.unit {
             "" => self.title.to_owned(),
@@ -144,26 +131,24 @@ impl Measure {
         }
     }
 
-    /// An amount in that column, to the millionth of its unit.
+    /// Rounds to six decimals.
     fn cell(self, value: f64) -> String {
         let by = if self.unit == "%" { 1e8 } else { 1e6 };
         ((value * by).round() / 1e6).to_string()
     }
 }
 
-/// A line of a chart.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
-    /// Whose it is.
     pub name: String,
-    /// Its color, by its place in the sequence.
+    /// Palette index.
     pub color: usize,
-    /// Where and how much, from left to right; nothing where nothing was measured.
+    /// Sorted by x; `None` marks a gap in the data.
     pub points: Vec<(f64, Option<f64>)>,
 }
 
 impl Line {
-    /// What held at a place: the last point not after it.
+    /// The value of the last point at or before `x`, or else of the first point.
     #[must_use]
     pub fn value_at(&self, x: f64) -> Option<f64> {
         let after = self.points.partition_point(|point| point.0 <= x);
@@ -171,36 +156,28 @@ impl Line {
     }
 }
 
-/// What a chart shows.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plot {
-    /// What one learns from it, in a line.
     pub title: String,
-    /// What runs to the right.
     pub across: Measure,
-    /// What runs upwards.
     pub up: Measure,
-    /// The lines.
     pub lines: Vec<Line>,
-    /// Stretches to shade: from and to.
+    /// The x ranges during which faults are active.
     pub shades: Vec<(f64, f64)>,
-    /// What is expected.
     pub bands: Vec<Band>,
 }
 
-/// What a text expects of the lines of a chart.
+/// The range of values that the scenario expects.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Band {
-    /// The name of the one line that it is about; nothing if it is about all.
+    /// `None` applies to all series.
     pub of: Option<String>,
-    /// The least.
     pub low: f64,
-    /// The most; it may be infinite.
+    /// May be infinite.
     pub high: f64,
 }
 
 impl Plot {
-    /// What it shows and what is expected, in words.
     #[must_use]
     pub fn legend(&self) -> String {
         let told = |Band { of, low, high }: &Band| {
@@ -221,25 +198,23 @@ impl Plot {
         }
     }
 
-    /// The axes on a sheet of that width and height.
     #[must_use]
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> (Axis, Axis) {
         let points = || self.lines.iter().flat_map(|line| &line.points);
         let mut across = Axis::fit(points().map(|point| point.0), self.across.log, left, right);
-        // A run ends where it does, not at a round moment.
+        // End the x axis at the last point instead of rounding up.
         across.high = points().map(|point| point.0).fold(0.0, f64::max).max(across.low * 2.0);
         across.high = across.high.max(f64::MIN_POSITIVE);
         let up = Axis::fit(points().filter_map(|point| point.1), self.up.log, bottom, top);
         (across, up)
     }
 
-    /// Whether it is a cloud of points, each with a name.
     #[must_use]
     pub fn is_cloud(&self) -> bool {
         self.lines.iter().all(|line| line.points.len() == 1)
     }
 
-    /// Where each line ends, in pixels.
+    /// The last point of each series, in pixels.
     #[must_use]
     pub fn ends(&self, across: Axis, up: Axis) -> Vec<(f64, f64)> {
         let end = |line: &Line| {
@@ -249,7 +224,8 @@ impl Plot {
         self.lines.iter().map(end).collect()
     }
 
-    /// How many later lines run over a line for a while: as much broader it has to be to be seen beneath them.
+    /// Counts later series that share a segment with this one, which must be drawn wider to stay
+    /// visible.
     #[must_use]
     pub fn covered(&self, at: usize) -> usize {
         let Some(own) = self.lines.get(at) else { return 0 };
@@ -261,7 +237,7 @@ impl Plot {
         self.lines[at + 1..].iter().filter(covers).count()
     }
 
-    /// What stands at a place, in words: all lines, or the nearest point of a cloud.
+    /// Cursor text: every series' value at an x value, or the nearest scatter point.
     #[must_use]
     pub fn read(&self, at: f64) -> String {
         let told = |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.up.told(y));
@@ -286,8 +262,7 @@ impl Plot {
         format!("{}: {}", self.across.told(at), lines.collect::<Vec<_>>().join(", "))
     }
 
-    /// The points as a table: a line for each place and a column for each line, empty where that has no point there. Of a
-    /// cloud, a line for each point.
+    /// CSV rows: one per x value with a column per series, or one per scatter point.
     #[must_use]
     pub fn table(&self) -> Vec<Vec<String>> {
         let (across, up) = (self.across, self.up);
@@ -318,7 +293,7 @@ impl Plot {
     }
 }
 
-/// The path of a line; a gap where nothing was measured, a dot for a point alone.
+/// An SVG path with gaps for missing data and dots for isolated points.
 #[must_use]
 pub fn path(points: &[(f64, Option<f64>)], across: Axis, up: Axis) -> String {
     let mut path = String::new();
@@ -337,7 +312,7 @@ pub fn path(points: &[(f64, Option<f64>)], across: Axis, up: Axis) -> String {
     path
 }
 
-/// Places for names that want to stand at `wanted`, none closer than `gap` to the next, all between `low` and `high`.
+/// Shifts labels so that they are at least `gap` apart within `low..=high`, preserving order.
 #[must_use]
 pub fn apart(wanted: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
     let mut order: Vec<usize> = (0..wanted.len()).collect();
@@ -356,8 +331,8 @@ pub fn apart(wanted: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
     places
 }
 
-/// Places for the names of a cloud's points: beside the point if there is room, else above, below or a little off;
-/// nothing where every place is taken. The places are of the left edge and the middle; none lies on the numbers of the axis.
+/// Greedily places each label near its point, within the horizontal bounds. Returns the left edge
+/// and vertical center, or `None` if no candidate position is free.
 #[must_use]
 pub fn cloud(
     points: &[(f64, f64)],
@@ -381,12 +356,10 @@ pub fn cloud(
     points.iter().zip(widths).map(place).collect()
 }
 
-/// How many shades a field of squares has.
 pub const SHADES: usize = 5;
 
-/// A path for each shade of a field: rows of squares by how much of the most they have, the palest first. What has
-/// nothing has no square. Shades are for equal parts of the most, or, if amounts lie far apart, each for up to half of
-/// the next.
+/// One SVG path per shade, lightest first; zero cells are omitted. Shades divide the maximum
+/// equally or, with `log`, by successive halving.
 #[must_use]
 pub fn field(
     rows: &[&[u64]],
@@ -405,7 +378,7 @@ pub fn field(
         };
         let mut from = 0;
         while from < cells.len() {
-            // Equal neighbours are one square.
+            // Merge adjacent cells of the same shade.
             let of = shade(cells[from]);
             let same = cells[from..].iter().take_while(|cell| shade(**cell) == of).count();
             if of > 0 {

@@ -1,19 +1,16 @@
-//! The lines between nodes: flights on straight chords, streams as ribbons.
+//! Geometry of messages and data streams between nodes.
 
 use super::point::{Point, short};
 
-/// A straight way from one node to another, trimmed at their edges and shifted a little to its own
-/// right, so that both directions of a pair are apart.
+/// A segment between the edges of two nodes, offset to its right so that opposite directions do not
+/// overlap.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Chord {
-    /// Where it leaves the sender's edge.
     pub start: Point,
-    /// Where it meets the receiver's edge.
     pub end: Point,
 }
 
 impl Chord {
-    /// The chord between two round marks with the given radii.
     #[must_use]
     pub fn between(from: Point, from_radius: f64, to: Point, to_radius: f64, shift: f64) -> Self {
         let length = from.distance(to);
@@ -27,19 +24,17 @@ impl Chord {
         Self { start, end: Point::new(start.x + ux * room, start.y + uy * room) }
     }
 
-    /// The place at a share `t` of the way, held within the chord.
+    /// Interpolates along the chord, clamping `t` to `0..=1`.
     #[must_use]
     pub fn at(self, t: f64) -> Point {
         self.start.toward(self.end, t.clamp(0.0, 1.0))
     }
 
-    /// The direction in degrees, for turning an arrow head.
     #[must_use]
     pub fn turn(self) -> f64 {
         f64::atan2(self.end.y - self.start.y, self.end.x - self.start.x).to_degrees()
     }
 
-    /// The chord as a path.
     #[must_use]
     pub fn path(self) -> String {
         format!(
@@ -51,8 +46,7 @@ impl Chord {
         )
     }
 
-    /// The chord as a path that gives way to `center`: bent away from it, so that a stream does not
-    /// cover what stands in the middle.
+    /// A quadratic curve that bends away from `center`, or toward it if `bend` is negative.
     #[must_use]
     pub fn bow(self, center: Point, bend: f64) -> String {
         let middle = self.start.toward(self.end, 0.5);
@@ -69,7 +63,7 @@ impl Chord {
     }
 }
 
-/// How far along a flight is, given when it was sent and when it is due.
+/// The fraction of a message's transit time that has elapsed.
 #[must_use]
 pub fn progress(sent: u64, due: u64, now: u64) -> f64 {
     if now <= sent {
@@ -81,14 +75,12 @@ pub fn progress(sent: u64, due: u64, now: u64) -> f64 {
     (now - sent) as f64 / (due - sent) as f64
 }
 
-/// The radius of a flight that carries `bytes`: a kilobyte is small, a megabyte is not.
 #[must_use]
 pub fn flight_radius(bytes: u64) -> f64 {
     let size = f64::log10(bytes.max(1) as f64);
     (1.6 + size * 0.72).clamp(2.2, 6.6)
 }
 
-/// The width of a stream of `rate` bytes a second beside a fastest one.
 #[must_use]
 pub fn stream_width(rate: f64, fastest: f64) -> f64 {
     if fastest <= 0.0 {

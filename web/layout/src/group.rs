@@ -1,23 +1,22 @@
-//! Where a group of replicas stands: nodes in a circle, clients beside it, the logs below.
+//! Layout of a replica group: nodes on an ellipse, clients to the left, logs below.
 
 use std::f64::consts::TAU;
 
 use super::place::{Place, Spot, overlaps};
 use super::point::{Frame, Point, short};
 
-/// The height of one row of the logs, and of what stands above and below the rows: the head, a bar to
-/// scroll by, the legend.
 const ROW: f64 = 27.0;
+/// Header, scroll bar and legend.
 const ROWS_BESIDE: f64 = 54.0;
-/// A round of less height than this, its title with it, has no room for what it says.
+/// Includes the title.
 const ROUND: f64 = 230.0;
-/// A round of less height than this is better off without logs below it.
+/// The logs are dropped if they would leave the ring less than this.
 const ROUND_LEAST: f64 = 130.0;
-/// What a crown needs above the topmost node of a miniature.
+/// Space for the leader's crown in a thumbnail.
 const CROWN: f64 = 8.0;
 
-/// Divides a box: for the round, and for the logs of so many nodes. They stand below it, or beside it
-/// in a box that is wide and too low for both; where many groups share the stage there are none.
+/// Returns the ring and log areas. Logs go below the ring, beside it in a wide and short frame, or
+/// get zero height if they do not fit.
 #[must_use]
 pub fn parts(frame: Frame, rows: usize) -> (Frame, Frame) {
     let wanted = rows as f64 * ROW + ROWS_BESIDE;
@@ -28,52 +27,49 @@ pub fn parts(frame: Frame, rows: usize) -> (Frame, Frame) {
         let logs = Frame { x: frame.x + left, y, width: frame.width - left, height: low };
         return (Frame { width: left, ..frame }, logs);
     }
-    // On a phone the words below the logs take a second line, and the round gives way a little.
+    // On a phone the legend wraps to a second line.
     let low = match frame.width < 480.0 {
         true => (wanted + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
         false => wanted.min(frame.height * 0.5),
     };
-    // Of many groups none has room for its logs; a round that can be read is worth more.
     let low = if rows > 0 && frame.height - low < ROUND_LEAST { 0.0 } else { low };
     let high = frame.height - low;
     let logs = Frame { y: frame.y + high, height: low, ..frame };
     (Frame { height: high, ..frame }, logs)
 }
 
-/// The first of `count` nodes stands at twelve o'clock, the others follow clockwise.
+/// Evenly spaced, clockwise from twelve o'clock.
 #[must_use]
 pub fn angles(count: usize) -> Vec<f64> {
     let part = TAU / count.max(1) as f64;
     (0..count).map(|index| part * index as f64).collect()
 }
 
-/// Fits a round of `count` nodes into a box, wider than high where the box is; `title` pixels at its
-/// top are kept free, with `words` there is room for two lines at every node, and with `clients` for
-/// them on the left.
+/// Fits `count` nodes on an ellipse, reserving `title` pixels on top and optionally space for
+/// labels and clients. The result's `radius` and `band` hold the x and y radii.
 #[must_use]
 pub fn fit(frame: Frame, title: f64, count: usize, words: bool, clients: bool) -> Place {
     let aside = match clients {
         true if words && frame.width < 520.0 => 44.0_f64.min(frame.width * 0.3),
         true if words => 60.0,
-        // In a miniature a client takes the edge, and the round what is left.
         true => edge(frame) + 12.0,
         _ => 0.0,
     };
     let frame = Frame { x: frame.x + aside, width: frame.width - aside, ..frame };
-    // A miniature has no title above it, but a crown all the same.
+    // A thumbnail has no title but still needs space for the crown.
     let title = if words { title } else { title + CROWN };
     let (width, height) = (frame.width, (frame.height - title).max(60.0));
     let part = TAU / count.max(1) as f64;
     let roomy = words && (width >= 520.0 || count <= 3 && width >= 300.0);
     let beside = if roomy { 92.0 } else { 8.0 };
     let wanted = (width.min(height) * 0.095).clamp(if words { 11.0 } else { 8.0 }, 24.0);
-    // A crown stands on a leader, an arc around who waits.
+    // Leave space for the leader's crown and the timer arcs.
     let tall = (height / 2.0 - wanted - 12.0).clamp(12.0, 190.0);
     let wide = (width / 2.0 - wanted - beside).max(18.0).min((tall * 1.5).max(120.0));
     let (tall, wide) = if count == 1 { (0.0, 0.0) } else { (tall, wide) };
     let center = Point::new(frame.x + width / 2.0, frame.y + title + height / 2.0);
     let angles = angles(count);
-    // Neighbors must not touch, with the arcs around them: where a round is flat, those above and below.
+    // Size nodes by the closest pair, so that their timer arcs do not touch.
     let apart = angles.windows(2).map(|pair| {
         let (one, two) = (on(center, (wide, tall), pair[0]), on(center, (wide, tall), pair[1]));
         one.distance(two)
@@ -103,18 +99,15 @@ pub fn fit(frame: Frame, title: f64, count: usize, words: bool, clients: bool) -
     }
 }
 
-/// How far from the left edge clients stand: further where there is room.
 fn edge(frame: Frame) -> f64 {
     (frame.width * 0.1).clamp(12.0, 30.0)
 }
 
-/// The point of an ellipse at an angle from twelve o'clock.
 fn on(center: Point, (wide, tall): (f64, f64), angle: f64) -> Point {
     let round = Point::default().polar(angle, 1.0);
     Point::new(center.x + round.x * wide, center.y + round.y * tall)
 }
 
-/// Places of so many clients: one below the other at the left edge.
 #[must_use]
 pub fn beside(frame: Frame, title: f64, count: usize) -> Vec<Point> {
     let height = frame.height - title;
@@ -124,7 +117,7 @@ pub fn beside(frame: Frame, title: f64, count: usize) -> Vec<Point> {
         .collect()
 }
 
-/// The part of a circle around zero that a share stands for, from twelve o'clock, as a path.
+/// A fraction of a circle around the origin, starting at twelve o'clock.
 #[must_use]
 pub fn arc(radius: f64, share: f64) -> String {
     let turn = share.clamp(0.0, 0.999) * TAU;
@@ -143,7 +136,7 @@ pub fn arc(radius: f64, share: f64) -> String {
     )
 }
 
-/// A line along those nodes of a round that belong together; neighbors are joined.
+/// Arcs along the member nodes; adjacent members are joined.
 #[must_use]
 pub fn bracket(center: Point, radii: (f64, f64), belongs: &[bool]) -> String {
     let part = TAU / belongs.len().max(1) as f64;
@@ -153,7 +146,7 @@ pub fn bracket(center: Point, radii: (f64, f64), belongs: &[bool]) -> String {
         let next = belongs[(index + 1) % belongs.len()];
         let middle = part * index as f64;
         let start = on(center, radii, middle - part * 0.3);
-        // One that joins its neighbor reaches over to where that one begins.
+        // Extend to the start of the next member's arc.
         let reach = if next && belongs.len() > 1 { 0.7 } else { 0.3 };
         let end = on(center, radii, middle + part * reach);
         let large = u8::from(part * (0.3 + reach) > TAU / 2.0);
@@ -170,8 +163,7 @@ pub fn bracket(center: Point, radii: (f64, f64), belongs: &[bool]) -> String {
     path
 }
 
-/// The columns that are shown of logs that end at `last` and begin behind `least`: at most `most`,
-/// the last ones.
+/// The inclusive index range of the log tail to display.
 #[must_use]
 pub fn window(least: u64, last: u64, most: u64) -> (u64, u64) {
     let last = last.max(1);
@@ -179,7 +171,7 @@ pub fn window(least: u64, last: u64, most: u64) -> (u64, u64) {
     (first, last)
 }
 
-/// Which entries are shown of the longest log, in words; nothing if all of them are.
+/// Empty if all entries are visible.
 #[must_use]
 pub fn shown(first: u64, last: u64, longest: u64) -> String {
     match first == 1 && longest <= last {

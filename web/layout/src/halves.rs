@@ -1,38 +1,30 @@
-//! The same measures before and after a moment, and what changed.
+//! Compares metrics before and after a point in time.
 
 use super::unit;
 
-/// How operations fared in a part of a run; times in microseconds.
+/// Operation statistics for part of a run. Times are in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Half {
-    /// How long the part is.
     pub span: f64,
-    /// Operations that were answered.
     pub answered: f64,
-    /// Operations that nobody answered.
     pub failed: f64,
-    /// How long an answer took on average.
+    /// Mean latency.
     pub mean: f64,
-    /// The times that half, 99 % and 99.9 % of the answers did not exceed; nothing without an answer.
+    /// Latency p50, p99 and p99.9; `None` without responses.
     pub times: Option<[f64; 3]>,
 }
 
-/// A measure on both sides.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// What it is.
     pub name: &'static str,
-    /// Before the moment.
     pub before: String,
-    /// After it.
     pub after: String,
-    /// By how much the second differs from the first.
     pub change: String,
-    /// Whether that is worse or better; nothing where it is neither, or may be chance.
+    /// `None` if the change is neutral or may be noise.
     pub worse: Option<bool>,
 }
 
-/// A measure: its name, its unit, its amount, which way is worse, and how many answers it takes to judge.
+/// Name, unit, accessor, direction of regression and minimum sample size.
 type Measured = (&'static str, &'static str, fn(&Half) -> Option<f64>, Option<Worse>, f64);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,13 +42,11 @@ const MEASURES: [Measured; 6] = [
     ("p99.9", "us", |it| it.times.map(|times| times[2]), Some(Worse::More), 1_000.0),
 ];
 
-/// The share of the operations that were answered.
 fn answered(it: &Half) -> Option<f64> {
     let all = it.answered + it.failed;
     (all > 0.0).then(|| it.answered / all)
 }
 
-/// By how much an amount differs from another: in per cent, or how many times as much.
 fn change(before: f64, after: f64) -> String {
     let ratio = after / before;
     match () {
@@ -69,7 +59,7 @@ fn change(before: f64, after: f64) -> String {
     }
 }
 
-/// All measures of both sides. A difference of a twentieth is a difference, and of the share of answers any.
+/// A change counts as better or worse above 5%, or 0.1 percentage points for the success rate.
 #[must_use]
 pub fn rows(before: &Half, after: &Half) -> Vec<Row> {
     let row = |(name, sign, of, worse, least): &Measured| {
@@ -124,7 +114,7 @@ mod tests {
                 ("same", None),
                 ("+2 %", None),
                 ("−25 %", Some(false)),
-                // The slowest of a few hundred is chance.
+                // Too few samples for p99.9.
                 ("10 times", None),
             ]
         );

@@ -1,124 +1,96 @@
-//! A history laid out: a bar an operation, lanes by client, a point in time for each place in the order.
+//! Layout of an operation history: one bar per operation, grouped by client, with linearization
+//! points.
 
 use serde::{Deserialize, Serialize};
 
 use super::timeline::Scale;
 
-/// One operation, as it is drawn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bar {
-    /// Whose it is.
     pub client: String,
-    /// What it asked for and what it was told.
+    /// Request and response.
     pub told: String,
-    /// The answer alone.
     pub answer: String,
-    /// When it was called.
+    /// Invocation time.
     pub from: u64,
-    /// When it returned; nothing if it stays open.
+    /// Completion time; `None` if the operation never returned.
     pub to: Option<u64>,
-    /// What its call is known by.
     pub called: u32,
-    /// What its end is known by.
     pub returned: u32,
-    /// Its place in the order that was found.
+    /// Position in the linearization.
     pub number: Option<u32>,
-    /// What the key holds after it.
+    /// The key's value after the operation.
     pub state: String,
-    /// It fits no order.
+    /// The operation cannot be linearized.
     pub culprit: bool,
-    /// It is one of those that prove the violation.
     pub proves: bool,
-    /// It only reads.
     pub reads: bool,
 }
 
-/// A history, or the part of it that is looked at, with what the judge says.
+/// The checker's verdict and the displayed part of the history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Story {
-    /// `linearizable`, `not linearizable`, `unknown`; of transactions, their isolation.
+    /// `linearizable`, `not linearizable`, `unknown`, or an isolation level for transactions.
     pub verdict: String,
-    /// Whether it is linearizable, or strictly serializable, if that is known.
+    /// Whether the history is linearizable or strictly serializable, if known.
     pub holds: Option<bool>,
-    /// A sentence about it.
     pub reason: String,
-    /// How many operations there are in all.
+    /// Total over all keys.
     pub operations: u32,
-    /// How many keys there are.
     pub keys: u32,
-    /// Keys to choose from, each with the number of its operations.
+    /// Selectable keys with their operation counts.
     pub busiest: Vec<(String, u32)>,
-    /// The key that is looked at, or the keys that batches join.
+    /// The displayed key, or the set of keys connected by batches.
     pub key: String,
-    /// How many keys these are.
+    /// Number of keys in `key`.
     pub joined: u32,
-    /// How many operations it has.
     pub of_key: u32,
-    /// How many operations prove the violation.
     pub smallest: u32,
-    /// The bars.
     pub bars: Vec<Bar>,
 }
 
-/// A bar in its place.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Place {
-    /// Its left edge.
     pub x: f64,
-    /// Its width.
     pub width: f64,
-    /// Its upper edge.
     pub y: f64,
-    /// So many letters fit before the next bar of its lane.
+    /// Label length that fits before the next bar in the lane.
     pub letters: usize,
-    /// Whether its words end with it, because the edge is too near for them to begin there.
+    /// Right-aligns the label, for bars near the right edge.
     pub ends: bool,
-    /// Where it takes effect, if it has a place in the order and there is room to say so.
+    /// The x of the linearization point, if there is one and it fits.
     pub point: Option<f64>,
 }
 
-/// A client's lanes: its name and the middle of the first.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// The client.
     pub client: String,
-    /// The middle of its first lane.
+    /// Center of the bars in the first lane.
     pub y: f64,
-    /// Its upper edge.
     pub top: f64,
 }
 
-/// The whole picture.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Picture {
-    /// Time to pixels, from the left edge of the bars.
     pub scale: Scale,
-    /// The clients, from top to bottom.
     pub rows: Vec<Row>,
-    /// The bars, in the order in which they came.
+    /// In the order of the input bars.
     pub places: Vec<Place>,
-    /// How high it all is.
     pub height: f64,
 }
 
-/// The height of a lane, of a bar in it, and where in the lane it begins: words stand above.
 pub const LANE: f64 = 40.0;
-/// The height of a bar.
 pub const BAR: f64 = 16.0;
-/// The radius of the circle that has a bar's place in the order.
 pub const RADIUS: f64 = 9.0;
-/// Room above a bar for its words.
 const WORDS: f64 = 18.0;
-/// A bar is at least so wide, so that it can be hit, unless the next one of its client begins before.
+/// Keeps bars clickable, unless the client's next bar starts sooner.
 const WIDTH_MIN: f64 = 22.0;
-/// What a client does next begins at least so much further on.
+/// Minimum distance between the starts of consecutive bars.
 const STEP: f64 = 4.0;
-/// The mean width of a letter.
 const LETTER: f64 = 6.4;
-/// The mean width of a bold one.
 const BOLD: f64 = 7.2;
 
-/// Lays bars out over a width; `top` is kept free for the axis.
+/// Reserves `top` pixels for the axis.
 #[must_use]
 pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
     let start = bars.iter().map(|bar| bar.from).min().unwrap_or(0);
@@ -126,7 +98,7 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
     let margin = ((last - start) / 24).max(1);
     let scale = Scale::new(start.saturating_sub(margin), last + margin, width);
     let edges = |bar: &Bar| {
-        // What begins at the very edge is still seen whole.
+        // Keep bars at the right edge fully visible.
         let x = scale.x(bar.from).min(scale.width - WIDTH_MIN - 2.0).max(0.0);
         let end = bar.to.map_or(scale.width, |to| scale.x(to));
         (x, end.max(x + WIDTH_MIN))
@@ -141,19 +113,20 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
     let mut rows = Vec::new();
     let mut lanes = 0;
     for client in clients {
-        // When what lies in each lane of this client ended; a lost call may lie under the next one.
+        // End time and index of each lane's last bar. A call that never returned overlaps later
+        // ones.
         let mut ends: Vec<(u64, usize)> = Vec::new();
         let head = top + lanes as f64 * LANE;
         rows.push(Row { client: client.to_owned(), y: head + WORDS + BAR / 2.0, top: head });
         for (at, bar) in bars.iter().enumerate().filter(|(_, bar)| bar.client == client) {
             let (mut x, mut end) = edges(bar);
-            // By time, not by what is drawn: else short operations would seem to overlap.
+            // Compare times, not pixels, or widened short operations would look concurrent.
             let free = ends.iter().position(|(before, _)| *before <= bar.from);
             let until = bar.to.unwrap_or(u64::MAX);
             let lane = free.unwrap_or(ends.len());
             match free {
                 Some(lane) => {
-                    // What stood before it has its words cut where this one begins.
+                    // Clip the previous bar and its label.
                     let before: &mut Place = &mut places[ends[lane].1];
                     x = x.max(before.x + STEP);
                     end = end.max(x + STEP);
@@ -165,7 +138,7 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
             }
             let y = head + lane as f64 * LANE + WORDS;
             let right = ((scale.width - x) / LETTER) as usize;
-            // Before it there is room back to what stands there.
+            // A right-aligned label may extend back to the previous bar.
             let before = places
                 .iter()
                 .zip(bars)
@@ -184,13 +157,13 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
     ordered.sort_by_key(|at| bars[*at].number);
     let mut moment = 0;
     for at in ordered {
-        // Each takes effect as early as the order lets it, which is never after its return.
+        // Use the earliest linearization point that the order allows; it is never after the return.
         moment = bars[at].from.max(moment).min(bars[at].to.unwrap_or(u64::MAX));
         let place = &mut places[at];
         let edge = (place.width / 2.0).min(RADIUS);
         place.point = Some(scale.x(moment).clamp(place.x + edge, place.x + place.width - edge));
     }
-    // The circle of a narrow bar gives way to the next one of its lane, as long as it touches its bar.
+    // Shift overlapping points left, and hide those that no longer touch their bar.
     let mut next = vec![f64::INFINITY; lanes];
     for place in places.iter_mut().rev() {
         let next = &mut next[((place.y - top) / LANE) as usize];
@@ -201,13 +174,13 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
     Picture { scale, rows, places, height: top + lanes as f64 * LANE + 8.0 }
 }
 
-/// Names with numbers in the order of these.
+/// Sorts `c2` before `c10`.
 fn natural(name: &str) -> (String, u64) {
     let letters = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
     (letters.to_owned(), name[letters.len()..].parse().unwrap_or(0))
 }
 
-/// Words that fit, cut with a mark if they must be.
+/// Truncates with an ellipsis, or to nothing if fewer than three characters fit.
 #[must_use]
 pub fn cut(words: &str, letters: usize) -> String {
     let count = words.chars().count();
@@ -241,7 +214,7 @@ mod tests {
         assert!((second.y - third.y).abs() < 0.1 && (open.y - second.y - LANE).abs() < 0.1);
         assert!(first.y > open.y && picture.height > first.y + BAR);
         assert!((open.x + open.width - 600.0).abs() < 0.1, "what stays open reaches the edge");
-        // The words of the second end where the third begins, those of the third at the edge.
+        // Labels extend to the next bar or to the edge.
         assert_eq!(second.letters, ((third.x - second.x - STEP) / LETTER) as usize);
         assert_eq!(third.letters, ((600.0 - third.x) / LETTER) as usize);
     }

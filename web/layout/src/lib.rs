@@ -1,7 +1,6 @@
-//! Pure geometry: numbers and words in, shapes and sentences out; no screen, no engine.
+//! Geometry and text formatting for the web UI.
 //!
-//! Everything here runs natively, so everything here is tested natively. A layout never knows a
-//! color and never reads a clock.
+//! The functions are pure and independent of the DOM and the engine, so they are tested natively.
 
 pub mod answer;
 pub mod beside;

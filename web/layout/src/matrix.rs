@@ -1,27 +1,23 @@
-//! What went from whom to whom, as rows and columns.
+//! Transfer counts by source (row) and destination (column).
 
-/// Amounts from each giver, a row, to each taker, a column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Matrix {
-    /// Who gave something.
     pub givers: Vec<String>,
-    /// Who took something.
     pub takers: Vec<String>,
-    /// A row for each giver.
     pub rows: Vec<Vec<u32>>,
-    /// What rows and columns had no room for.
+    /// Total of the pairs that did not fit.
     pub rest: u32,
 }
 
 impl Matrix {
-    /// The pairs in rows and columns of at most so many, those that are first in `order` first.
+    /// Keeps at most `limit` rows and columns, in the given order.
     #[must_use]
     pub fn of(pairs: &[(String, String, u32)], order: &[&str], most: usize) -> Self {
         let pairs = || pairs.iter().filter(|pair| pair.2 > 0);
         let names = |pick: fn(&(String, String, u32)) -> &String| {
             let known = order.iter().filter(|name| pairs().any(|pair| pick(pair) == *name));
             let mut names: Vec<String> = known.take(most).map(|name| (*name).to_owned()).collect();
-            // Who has left is in no order any more.
+            // Nodes that have left the cluster are not in `order`.
             for name in pairs().map(pick).filter(|name| !order.contains(&name.as_str())) {
                 if names.len() < most && !names.contains(name) {
                     names.push(name.clone());
@@ -42,7 +38,6 @@ impl Matrix {
         Self { givers, takers, rows, rest }
     }
 
-    /// The largest amount of a pair.
     #[must_use]
     pub fn most(&self) -> u32 {
         self.rows.iter().flatten().copied().max().unwrap_or_default()

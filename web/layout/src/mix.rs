@@ -1,21 +1,16 @@
-//! Nemesis mixes: names for troubles that go together.
+//! Preset fault combinations for the nemesis.
 
-/// Troubles that go together.
 #[derive(Debug)]
 pub struct Mix {
-    /// Its name on the page.
     pub name: &'static str,
-    /// The calamities, as the text has them.
+    /// Scenario keywords, separated by spaces.
     pub words: &'static str,
-    /// What it tries, in a sentence.
     pub means: &'static str,
-    /// Whether only a replicated store knows such troubles.
     pub grouped: bool,
-    /// What such a store suffers besides.
+    /// Appended for replicated stores; includes the leading space.
     pub more: &'static str,
 }
 
-/// What one can choose from.
 pub const MIXES: [Mix; 8] = [
     Mix {
         name: "Crashes",
@@ -75,7 +70,6 @@ pub const MIXES: [Mix; 8] = [
     },
 ];
 
-/// The calamities of a mix for a text.
 #[must_use]
 pub fn words(mix: &Mix, grouped: bool) -> String {
     let more = if grouped { mix.more } else { "" };

@@ -1,33 +1,29 @@
-//! Where everything of one ring stands in its box: the circle, the nodes, the clients, the words.
+//! Fits a ring, its nodes and their labels into a rectangle.
 
 use std::f64::consts::TAU;
 
 use super::point::{Frame, Point};
 use super::ring;
 
-/// The measures of one ring in its box.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Place {
-    /// The middle of the ring.
     pub center: Point,
-    /// The middle line of the band of arcs.
+    /// Radius of the ownership band's center line.
     pub radius: f64,
-    /// How wide the band is.
+    /// Width of the ownership band.
     pub band: f64,
-    /// The radius of a node's mark.
     pub node_radius: f64,
-    /// How far the marks of neighbors are apart at least, from middle to middle.
+    /// Minimum distance between node centers.
     pub apart: f64,
-    /// The places of the nodes, in the order they were given.
+    /// In input order.
     pub nodes: Vec<Spot>,
-    /// Whether there is room for a line of figures at every node.
     pub roomy: bool,
-    /// The line above which the title stands, close to the ring.
+    /// The y above which the title is drawn.
     pub top: f64,
 }
 
 impl Place {
-    /// How large a name is written on a node's mark; none if it would reach into that of the next.
+    /// `None` if the name would overlap its neighbor's.
     #[must_use]
     pub fn name_size(&self, name: &str) -> Option<f64> {
         let size = (self.node_radius * 0.62).clamp(7.0, 14.0);
@@ -35,25 +31,20 @@ impl Place {
     }
 }
 
-/// The place of a node and of its words.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Spot {
-    /// The middle of its mark.
     pub at: Point,
-    /// Its angle around the ring.
     pub angle: f64,
-    /// Where its words begin.
     pub words: Point,
-    /// Which end of the words stands there: `start`, `middle` or `end`.
+    /// The label's SVG `text-anchor`.
     pub anchor: &'static str,
 }
 
-/// How wide and how high the two lines at a node are.
+/// Width and height of a two-line node label.
 const WORDS: (f64, f64) = (68.0, 27.0);
 
-/// Fits a ring of nodes that want to stand at `wanted` angles into a box; `title` pixels at its top
-/// are kept free. Words stand beside the nodes or stacked above and below them, whichever leaves more room; there are
-/// none where they would lie over each other.
+/// Places nodes near `angles`, reserving `title` pixels on top. Labels go beside the nodes or above
+/// and below them, whichever leaves the larger ring, and are omitted if they would overlap.
 #[must_use]
 pub fn fit(frame: Frame, title: f64, wanted: &[f64]) -> Place {
     let side = frame.width.min(frame.height - title);
@@ -69,7 +60,7 @@ pub fn fit(frame: Frame, title: f64, wanted: &[f64]) -> Place {
     laid(frame, title, wanted, None)
 }
 
-/// Whether the words at a node lie over those of another, or over its mark.
+/// Whether any label overlaps another label or node.
 #[must_use]
 pub fn overlaps(nodes: &[Spot], radius: f64) -> bool {
     let (width, height) = WORDS;
@@ -94,7 +85,7 @@ pub fn overlaps(nodes: &[Spot], radius: f64) -> bool {
         .any(|(at, one)| nodes.iter().enumerate().any(|(to, other)| to != at && meets(one, other)))
 }
 
-/// The same with words that are stacked, beside the nodes, or not there.
+/// `stacked` is `None` for a layout without labels.
 fn laid(frame: Frame, title: f64, wanted: &[f64], stacked: Option<bool>) -> Place {
     let count = wanted.len().max(1) as f64;
     let (width, height) = (frame.width, (frame.height - title).max(80.0));
@@ -113,7 +104,7 @@ fn laid(frame: Frame, title: f64, wanted: &[f64], stacked: Option<bool>) -> Plac
     let radius = (orbit - node_radius - band * 0.5 - (side * 0.016).max(4.0)).max(16.0);
     let orbit = orbit.max(radius + band);
     let center = Point::new(frame.x + width / 2.0, frame.y + title + height / 2.0);
-    // Stacked words need room between neighbors; words beside a node do not.
+    // Only stacked labels need space between neighbors.
     let words_between = if stacked == Some(true) { 44.0 } else { 8.0 };
     let gap = (node_radius * 2.0 + words_between) / orbit;
     let reach = orbit + node_radius + if roomy { 36.0 } else { 8.0 };
@@ -130,8 +121,7 @@ fn laid(frame: Frame, title: f64, wanted: &[f64], stacked: Option<bool>) -> Plac
     Place { center, radius, band, node_radius, apart, nodes, roomy, top }
 }
 
-/// Words stand outside the circle: to the right on the right half, to the left on the left half,
-/// above or below near the poles, and everywhere if they are stacked.
+/// Labels go outside the ring: to the side, or above or below when stacked or near the poles.
 fn beside(at: Point, angle: f64, node_radius: f64, stacked: bool) -> (Point, &'static str) {
     let (sin, cos) = (angle.sin(), angle.cos());
     if stacked || sin.abs() < 0.3 {
@@ -143,8 +133,7 @@ fn beside(at: Point, angle: f64, node_radius: f64, stacked: bool) -> (Point, &'s
     (Point::new(at.x + reach * sin.signum(), at.y - cos * 2.0 - 3.0), anchor)
 }
 
-/// Places of things that share the middle of a ring, such as clients and a controller: one stands in
-/// the middle, more stand on a small circle.
+/// Positions for clients and controllers: the center for one, a small circle for more.
 #[must_use]
 pub fn inside(center: Point, radius: f64, count: usize) -> Vec<Point> {
     match count {
@@ -152,7 +141,7 @@ pub fn inside(center: Point, radius: f64, count: usize) -> Vec<Point> {
         1 => vec![center],
         _ => {
             let orbit = (radius * 0.34).clamp(11.0, 90.0);
-            // A quarter turn off, so that two stand beside each other and their names do not touch.
+            // Two nodes end up side by side, so that their names do not touch.
             ring::evenly(count).into_iter().map(|angle| center.polar(angle, orbit)).collect()
         }
     }
@@ -201,7 +190,7 @@ mod tests {
                 worded += usize::from(place.roomy);
             }
         }
-        // Where there is room they are there.
+        // Guards against passing by omitting all labels.
         assert!(worded > 30, "{worded} of 64 have words");
     }
 

@@ -1,11 +1,10 @@
-//! Placements compared: how even the load is, and how much moves. All that place keys by a map share this.
+//! Compares placement strategies by load balance and data movement.
 
 use super::answer::row;
 use super::beside::{Cell, Figure, Mark, cells, compare};
 use super::chart::{Line, Measure, Plot};
 use super::yardstick::{ANSWERS, Curve, Yardstick};
 
-/// Where they place keys.
 pub const PLACES: Yardstick = Yardstick {
     heads: &[
         ("balance", "max/mean load"),
@@ -25,24 +24,24 @@ pub const PLACES: Yardstick = Yardstick {
     ..ANSWERS
 };
 
-/// How uneven the load is.
 pub const SPREAD: Curve = Curve("spread", "coefficient of variation", "", 1.0);
-/// The quantity by whose root that falls, in theory.
+/// In theory, load variation falls with the square root of this parameter.
 pub const EVENS: &str = "vnodes";
 
-/// What the field calls a figure, if that is not our word.
+/// The standard term for a metric whose keyword differs from it.
 #[must_use]
 pub fn term(word: &str) -> Option<&'static str> {
     PLACES.curves[..2].iter().find(|curve| curve.0 == word).map(|curve| curve.1)
 }
 
-/// A node that happens to get too few keys moves fewer than it should: within this part of the least, none is better.
+/// Movement within a tenth of the minimum ties for best, because a node may get too few keys by
+/// chance.
 const NEARLY: i64 = 10;
 
-/// The fullest node of a placement that is lopsided has more than so many times the mean, in millionths.
+/// Max/mean load, in millionths.
 const LOPSIDED: i64 = 2_000_000;
 
-/// Who leaves all keys on one node moves none, and is not the best for it.
+/// Excludes badly imbalanced placements: leaving all keys on one node moves none.
 pub(super) fn mark(heads: &mut [Figure]) {
     let balance = cells(heads, "balance").to_vec();
     let moved = heads.iter_mut().find(|figure| figure.word == "moved" && !balance.is_empty());
@@ -63,7 +62,6 @@ pub(super) fn mark(heads: &mut [Figure]) {
     }
 }
 
-/// Who is best by the figures that tell them apart, two at most.
 fn of_places(heads: &[Figure], names: &[String]) -> String {
     let best = heads.iter().filter_map(|figure| {
         let marked =
@@ -81,7 +79,7 @@ fn of_places(heads: &[Figure], names: &[String]) -> String {
     best.take(2).collect::<Vec<_>>().join(" ")
 }
 
-/// What a change of the map moved, against how even the load is; nothing where only one of them is known.
+/// Scatter plot of keys moved against balance; `None` unless both were measured.
 #[must_use]
 pub fn moved(heads: &[Figure], names: &[String]) -> Option<Plot> {
     let find = |word: &str| heads.iter().find(|figure| figure.word == word);
@@ -106,7 +104,6 @@ mod tests {
     use super::*;
     use crate::beside::{Measured, side_by_side};
 
-    /// The marks of what three placements moved.
     fn marks(moved: [i64; 3], balance: [i64; 3]) -> Vec<Option<Mark>> {
         let shown = moved.map(|it| it.to_string());
         let metrics =

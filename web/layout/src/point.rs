@@ -1,18 +1,15 @@
-//! Points, boxes and the few pieces of circle arithmetic that every picture needs.
+//! Points, rectangles and coordinate formatting.
 
 use std::f64::consts::{FRAC_PI_2, TAU};
 
-/// A place on the stage, in pixels, y downwards.
+/// In pixels, with y pointing down.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Point {
-    /// Pixels from the left.
     pub x: f64,
-    /// Pixels from the top.
     pub y: f64,
 }
 
 impl Point {
-    /// The point at `x`, `y`.
     #[must_use]
     pub const fn new(x: f64, y: f64) -> Self {
         Self { x, y }
@@ -26,13 +23,11 @@ impl Point {
         Self::new(self.x + turned.cos() * radius, self.y + turned.sin() * radius)
     }
 
-    /// The point a share `t` of the way to `other`.
     #[must_use]
     pub fn toward(self, other: Self, t: f64) -> Self {
         Self::new(self.x + (other.x - self.x) * t, self.y + (other.y - self.y) * t)
     }
 
-    /// The distance to `other`.
     #[must_use]
     pub fn distance(self, other: Self) -> f64 {
         let (x, y) = (self.x - other.x, self.y - other.y);
@@ -40,28 +35,22 @@ impl Point {
     }
 }
 
-/// A box on the stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Frame {
-    /// Left edge.
     pub x: f64,
-    /// Top edge.
     pub y: f64,
-    /// Width.
     pub width: f64,
-    /// Height.
     pub height: f64,
 }
 
 impl Frame {
-    /// The middle of the box.
     #[must_use]
     pub fn center(self) -> Point {
         Point::new(self.x + self.width / 2.0, self.y + self.height / 2.0)
     }
 }
 
-/// Splits a stage into `count` boxes, in rows and columns such that the smallest side is largest.
+/// Splits an area into a grid of `count` cells, maximizing the shorter side of a cell.
 #[must_use]
 pub fn split(width: f64, height: f64, count: usize) -> Vec<Frame> {
     if count == 0 {
@@ -91,20 +80,19 @@ fn side(width: f64, height: f64, count: usize, columns: usize) -> f64 {
     (width / columns as f64).min(height / count.div_ceil(columns) as f64)
 }
 
-/// The angle of a position on a ring of 2^64 places.
+/// Maps a position in the 64-bit hash space to radians.
 #[must_use]
 pub fn angle(position: u64) -> f64 {
     position as f64 / 18_446_744_073_709_551_616.0 * TAU
 }
 
-/// A number as short as a picture needs it: a tenth of a pixel.
+/// Rounds to a tenth of a pixel.
 #[must_use]
 pub fn short(value: f64) -> String {
     fixed(value, 1)
 }
 
-/// A number with at most so many decimals, and none that are zero. Numbers that no screen can show
-/// are held to what an `i64` can.
+/// Formats without trailing zeros. The scaled value saturates at the range of `i64`.
 #[must_use]
 pub fn fixed(value: f64, decimals: u32) -> String {
     let mut text = String::with_capacity(8);
@@ -112,7 +100,8 @@ pub fn fixed(value: f64, decimals: u32) -> String {
     text
 }
 
-/// Appends the same to a text. Paths have thousands of numbers, and `format!` is slow at them.
+/// Appends like `format_fixed`. Paths contain thousands of numbers, for which `format!` is too
+/// slow.
 pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
     let parts = (value * 10_i64.pow(decimals) as f64).round() as i64;
     let (mut left, mut decimals) = (parts.unsigned_abs(), decimals as usize);

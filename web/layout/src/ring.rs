@@ -1,23 +1,20 @@
-//! The ring: who owns which arc, where the nodes stand around it, and the paths that show it.
+//! Hash ring geometry: ownership slices, node angles and SVG paths.
 
 use std::f64::consts::TAU;
 use std::fmt::Write as _;
 
 use super::point::{Point, angle, push_fixed, short};
 
-/// A stretch of the ring that belongs to one owner, as angles; `end` may exceed a full turn.
+/// A clockwise arc with one owner, in radians. The angles may lie outside `0..TAU`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Slice {
-    /// Where it begins.
     pub start: f64,
-    /// Where it ends, clockwise.
     pub end: f64,
-    /// The index of its owner.
     pub owner: usize,
 }
 
-/// The slices of a ring whose `points` are (position, owner), by position: a key belongs to the first point at
-/// or after it, so each point owns the stretch that ends at it. Neighbors of one owner are joined.
+/// `tokens` are (position, owner), sorted by position. Each token owns the arc that ends at it.
+/// Adjacent arcs with the same owner are merged.
 #[must_use]
 pub fn slices(points: &[(u64, usize)]) -> Vec<Slice> {
     let Some(&(last, _)) = points.last() else { return Vec::new() };
@@ -37,14 +34,14 @@ pub fn slices(points: &[(u64, usize)]) -> Vec<Slice> {
     result
 }
 
-/// The slices of a table whose owners have these shares of it, one behind the other.
+/// One slice per owner, proportional to its share.
 #[must_use]
 pub fn shared_slices(shares: &[u32]) -> Vec<Slice> {
     let pieces: Vec<(usize, u32)> = shares.iter().copied().enumerate().collect();
     piece_slices(&pieces)
 }
 
-/// The slices of pieces in their order, of each its owner and how wide it is.
+/// Consecutive slices from (owner, width) pairs.
 #[must_use]
 pub fn piece_slices(pieces: &[(usize, u32)]) -> Vec<Slice> {
     let all: u64 = pieces.iter().map(|piece| u64::from(piece.1)).sum();
@@ -60,7 +57,7 @@ pub fn piece_slices(pieces: &[(usize, u32)]) -> Vec<Slice> {
         .collect()
 }
 
-/// The angle at a share of all that `owner` has, slice by slice.
+/// The angle at `fraction` of the combined length of `owner`'s slices.
 #[must_use]
 pub fn along(slices: &[Slice], owner: usize, share: f64) -> f64 {
     let own = || slices.iter().filter(|slice| slice.owner == owner);
@@ -68,7 +65,7 @@ pub fn along(slices: &[Slice], owner: usize, share: f64) -> f64 {
     for slice in own() {
         let width = slice.end - slice.start;
         if left <= width {
-            // A little away from the borders, so that one sees whose it is.
+            // Inset from the boundaries so that the owner is unambiguous.
             return slice.start + width * 0.03 + left * 0.94;
         }
         left -= width;
@@ -76,7 +73,6 @@ pub fn along(slices: &[Slice], owner: usize, share: f64) -> f64 {
     own().next_back().map_or(0.0, |slice| slice.end)
 }
 
-/// The share of the circle that `owner` has.
 #[must_use]
 pub fn share(slices: &[Slice], owner: usize) -> f64 {
     slices
@@ -87,7 +83,6 @@ pub fn share(slices: &[Slice], owner: usize) -> f64 {
         / TAU
 }
 
-/// One path for everything that `owner` has, as a band between two radii.
 #[must_use]
 pub fn band(slices: &[Slice], owner: usize, center: Point, inner: f64, outer: f64) -> String {
     let mut path = String::new();
@@ -99,7 +94,7 @@ pub fn band(slices: &[Slice], owner: usize, center: Point, inner: f64, outer: f6
 
 /// Appends one sector of a band to a path. A sector thinner than a twentieth of a pixel is left out.
 pub fn sector(path: &mut String, center: Point, inner: f64, outer: f64, start: f64, end: f64) {
-    // A whole turn keeps a gap that is more than the two digits behind the point leave out.
+    // A full circle needs a gap that survives rounding to two decimals, or SVG omits the arc.
     let end = end.min(start + TAU - 0.04 / outer.max(1.0));
     if (end - start) * outer < 0.05 {
         return;
@@ -124,7 +119,6 @@ pub fn sector(path: &mut String, center: Point, inner: f64, outer: f64, start: f
     path.push('Z');
 }
 
-/// Short strokes across the ring, one for each position.
 #[must_use]
 pub fn ticks(positions: &[u64], center: Point, inner: f64, outer: f64) -> String {
     let mut path = String::with_capacity(positions.len() * 28);
@@ -134,17 +128,16 @@ pub fn ticks(positions: &[u64], center: Point, inner: f64, outer: f64) -> String
     path
 }
 
-/// Appends a stroke across the ring, at an angle from one radius to another.
+/// Appends a radial line.
 pub fn spoke(path: &mut String, center: Point, angle: f64, inner: f64, outer: f64) {
     let (a, b) = (center.polar(angle, inner), center.polar(angle, outer));
     let _ = write!(path, "M{} {}L{} {}", short(a.x), short(a.y), short(b.x), short(b.y));
 }
 
-/// How many hues tell nodes apart.
+/// Size of the node color palette.
 pub const HUES: usize = 12;
 
-/// What each hue has, as bands between two radii: for owners too many for a path each. Of slices that are
-/// too many to be told apart nothing is drawn.
+/// One path per hue, for large clusters. Empty if slices average less than a pixel.
 #[must_use]
 pub fn bands_by_hue(slices: &[Slice], center: Point, inner: f64, outer: f64) -> [String; HUES] {
     let mut paths: [String; HUES] = Default::default();
@@ -156,8 +149,8 @@ pub fn bands_by_hue(slices: &[Slice], center: Point, inner: f64, outer: f64) -> 
     paths
 }
 
-/// A histogram around the circle: `weights` are bins clockwise from twelve o'clock, the fullest one
-/// reaches `depth` pixels inwards from `radius`.
+/// A circular histogram, clockwise from twelve o'clock. A bin of `max_weight` extends `depth`
+/// pixels inward from `radius`.
 #[must_use]
 pub fn density(weights: &[f64], center: Point, radius: f64, depth: f64, fullest: f64) -> String {
     let mut path = String::new();
@@ -177,8 +170,8 @@ pub fn density(weights: &[f64], center: Point, radius: f64, depth: f64, fullest:
     path
 }
 
-/// Where `wanted` angles go so that neighbors stay `gap` apart: each moves as little as it can and
-/// the order around the circle is kept. When there is no room for that, all stand evenly.
+/// Iteratively pushes neighbors `gap` apart, preserving their cyclic order. The gap is capped at
+/// even spacing.
 #[must_use]
 pub fn spread(wanted: &[f64], gap: f64) -> Vec<f64> {
     let count = wanted.len();
@@ -186,7 +179,7 @@ pub fn spread(wanted: &[f64], gap: f64) -> Vec<f64> {
         return wanted.to_vec();
     }
     let gap = gap.min(TAU / count as f64 * 0.999);
-    // Nodes are few: an insertion is all the sorting they need.
+    // Insertion sort; there are few nodes.
     let mut order: Vec<usize> = Vec::with_capacity(count);
     for index in 0..count {
         let place = order.iter().take_while(|&&other| wanted[other] <= wanted[index]).count();
@@ -217,7 +210,7 @@ pub fn spread(wanted: &[f64], gap: f64) -> Vec<f64> {
     result
 }
 
-/// Angles of `count` nodes that stand evenly, the first a little right of twelve o'clock.
+/// Starts half a step clockwise from twelve o'clock.
 #[must_use]
 pub fn evenly(count: usize) -> Vec<f64> {
     let part = TAU / count.max(1) as f64;

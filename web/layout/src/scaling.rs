@@ -1,22 +1,21 @@
-//! Universal scalability: what more of something brings, less what it waits for itself and what it must agree on.
+//! Fits Gunther's Universal Scalability Law (USL) to (N, throughput) samples.
 //!
-//! Gunther's law has throughput X(N) = λN / (1 + σ(N − 1) + κN(N − 1)). Written as N / X it is linear in 1, N − 1 and
-//! N(N − 1), so that least squares find its parts.
+//! The model is X(N) = λN / (1 + σ(N − 1) + κN(N − 1)). N / X is linear in 1, N − 1 and N(N − 1),
+//! so linear least squares yields the coefficients.
 
 use super::unit;
 
-/// The parts of the law.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Scaling {
-    /// What one alone brings.
+    /// Throughput at N = 1.
     pub lambda: f64,
-    /// The share of the work that waits in line.
+    /// Contention: the serialized fraction of the work.
     pub sigma: f64,
-    /// What agreeing costs, for each pair.
+    /// Coherency cost per pair.
     pub kappa: f64,
 }
 
-/// Solves three equations with three unknowns; nothing if they say too little.
+/// Gauss-Jordan elimination with partial pivoting; `None` if the system is singular.
 fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
     for at in 0..3 {
         let best =
@@ -35,26 +34,25 @@ fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
     Some([0, 1, 2].map(|at| rows[at][3] / rows[at][at]))
 }
 
-/// Amounts that bring so nearly the same say nothing of a law.
+/// Throughputs within this ratio count as equal.
 const FLAT: f64 = 1.05;
-/// A law that misses what was measured by more than this share does not fit.
+/// Models with a larger relative error are rejected.
 const MISS: f64 = 0.35;
-/// One that misses by more than this is said to be rough.
+/// A larger relative error adds a caveat to the description.
 const ROUGH: f64 = 0.1;
-/// One that misses by no more than this meets it.
 const CLOSE: f64 = 0.01;
 
 fn is_flat(points: &[(f64, f64)]) -> bool {
     points.iter().all(|one| points.iter().all(|other| one.1 <= other.1 * FLAT))
 }
 
-/// True if the greatest amount brings clearly less than another one.
+/// Whether throughput at the largest N is clearly below the maximum.
 fn falls(points: &[(f64, f64)]) -> bool {
     let last = points.iter().max_by(|one, other| one.0.total_cmp(&other.0));
     last.is_some_and(|last| points.iter().any(|other| other.1 > last.1 * FLAT))
 }
 
-/// From which amount on more bring the same, if two at least do.
+/// The smallest N from which throughput is flat over at least two samples.
 fn level(points: &[(f64, f64)]) -> Option<f64> {
     let is_level = |from: &f64| {
         let rest: Vec<_> = points.iter().copied().filter(|point| point.0 >= *from).collect();
@@ -63,7 +61,8 @@ fn level(points: &[(f64, f64)]) -> Option<f64> {
     points.iter().map(|point| point.0).filter(is_level).reduce(f64::min)
 }
 
-/// The law with only these of its parts whose relative errors are the least; nothing if one would be negative.
+/// Minimizes squared relative error using only the enabled terms; `None` if a coefficient is
+/// negative.
 fn with_parts(known: &[(f64, f64)], parts: [bool; 3]) -> Option<Scaling> {
     let mut rows = [[0.0; 4]; 3];
     for (n, x) in known {
@@ -81,8 +80,7 @@ fn with_parts(known: &[(f64, f64)], parts: [bool; 3]) -> Option<Scaling> {
     (one > 0.0 && line >= 0.0 && pairs >= 0.0).then_some(law)
 }
 
-/// The law that fits amounts and what they brought best; nothing for fewer than three, where all bring the same, or where
-/// none fits.
+/// The best model; `None` for fewer than three samples, flat throughput or a poor fit.
 #[must_use]
 pub fn fit(points: &[(f64, f64)]) -> Option<Scaling> {
     let known: Vec<_> = points.iter().copied().filter(|(n, x)| *n > 0.0 && *x > 0.0).collect();
@@ -92,16 +90,16 @@ pub fn fit(points: &[(f64, f64)]) -> Option<Scaling> {
     let miss = |law: &Scaling| law.miss(&known);
     let parts = [[true, false, false], [true, true, false], [true, false, true], [true; 3]];
     let laws = parts.into_iter().filter_map(|parts| with_parts(&known, parts));
-    // What has not been seen to fall has no peak among what was run, unless the law meets all of it.
+    // Accept a peak within the measured range only if a decline was observed or the fit is close.
     let is_within = |peak: f64| known.iter().any(|point| point.0 >= peak);
     let laws = laws
         .filter(|law| falls(&known) || miss(law) <= CLOSE || !law.peak().is_some_and(is_within));
-    // Of two that are as good, the simpler one.
+    // Ties go to the simpler model.
     let best = laws.reduce(|best, law| if miss(&law) < miss(&best) - 1e-9 { law } else { best });
     best.filter(|law| miss(law) <= MISS)
 }
 
-/// How throughput goes with what varies, in a sentence; nothing for fewer than three amounts.
+/// Summarizes how throughput scales; `None` for fewer than three samples.
 #[must_use]
 pub fn told(points: &[(f64, f64)], varied: &str) -> Option<String> {
     let best = points.iter().max_by(|one, other| one.1.total_cmp(&other.1));
@@ -122,7 +120,7 @@ pub fn told(points: &[(f64, f64)], varied: &str) -> Option<String> {
             "Throughput levels off at {rate}: more than {from} {varied} bring nothing.{law}"
         ));
     }
-    // Where two bring less than one, the parts of the law are no shares of anything.
+    // The coefficients are not meaningful as fractions if X(2) ≤ X(1).
     let Some(law) = fit(points).filter(|law| law.at(2.0) > law.at(1.0)) else {
         let at = unit::count(best.0);
         return Some(match points.iter().all(|point| best.0 <= point.0) {
@@ -143,19 +141,18 @@ pub fn told(points: &[(f64, f64)], varied: &str) -> Option<String> {
 }
 
 impl Scaling {
-    /// The greatest share by which it misses what was measured.
+    /// The largest relative error.
     fn miss(self, points: &[(f64, f64)]) -> f64 {
         let known = points.iter().filter(|point| point.1 > 0.0);
         known.map(|(n, x)| (self.at(*n) / x - 1.0).abs()).fold(0.0, f64::max)
     }
 
-    /// Its parts, as the beginning of a sentence.
     fn told(self) -> String {
         let (sigma, kappa) = (unit::percent(self.sigma), unit::percent(self.kappa));
         format!("Universal scalability: {sigma} of the work waits in line, each pair costs {kappa}")
     }
 
-    /// The end of that sentence, which says so if it fits badly.
+    /// Ends the sentence begun by `describe`, noting a rough fit.
     fn doubt(self, points: &[(f64, f64)]) -> String {
         match self.miss(points) {
             miss if miss > ROUGH => {
@@ -165,13 +162,12 @@ impl Scaling {
         }
     }
 
-    /// What so many bring.
     #[must_use]
     pub fn at(self, n: f64) -> f64 {
         self.lambda * n / (1.0 + self.sigma * (n - 1.0) + self.kappa * n * (n - 1.0))
     }
 
-    /// With how many the most comes; nothing if more always brings more.
+    /// The N that maximizes throughput; `None` without a coherency cost.
     #[must_use]
     pub fn peak(self) -> Option<f64> {
         (self.kappa > 1e-9).then(|| ((1.0 - self.sigma).max(0.0) / self.kappa).sqrt())

@@ -1,27 +1,21 @@
-//! The map of seeds: which of them get a cell, and how often each expectation fails.
+//! The result grid of a seed sweep.
 
-/// So many seeds get a cell in their order.
 pub const CELLS_MAX: usize = 1_000;
-/// Behind them so many failing ones get a cell too.
+/// Failing seeds shown beyond the first `MAX_CELLS`.
 pub const LATE_MAX: usize = 200;
 
-/// What became of a seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// Every expectation held.
     Held,
-    /// Some did not.
     Failed,
-    /// Some were not decided.
+    /// Some expectation was undecided.
     Unknown,
-    /// All held but for laws that nothing put to the test.
+    /// Nothing failed, but some invariant was never exercised.
     Untested,
-    /// It has not been run yet.
     Ahead,
 }
 
 impl Fate {
-    /// A class and a sign.
     #[must_use]
     pub fn looks(self) -> (&'static str, &'static str) {
         match self {
@@ -34,7 +28,6 @@ impl Fate {
     }
 }
 
-/// The places of the seeds that get a cell.
 #[must_use]
 pub fn drawn(fates: &[Fate]) -> Vec<usize> {
     let failing = |at: &usize| fates[*at] == Fate::Failed;
@@ -42,7 +35,7 @@ pub fn drawn(fates: &[Fate]) -> Vec<usize> {
     (0..fates.len().min(CELLS_MAX)).chain(late).collect()
 }
 
-/// How often each expectation fails, in the order in which they were met.
+/// Failure counts per expectation, in order of first occurrence.
 #[must_use]
 pub fn tally<'a>(broken: impl Iterator<Item = &'a String>) -> Vec<(String, usize)> {
     let mut counts: Vec<(String, usize)> = Vec::new();

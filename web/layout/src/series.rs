@@ -1,30 +1,27 @@
-//! Measured lines: scales with a baseline at zero, paths in steps, areas and expected bands.
+//! Step and area paths for time series.
 
 use std::fmt::Write as _;
 
 use super::point::short;
 use super::timeline::Scale;
 
-/// The height of a chart: amounts from `low` to `high` over `height` pixels, growing upwards.
+/// Maps `low..=high` upward over `height` pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rise {
-    /// The amount at the bottom.
     pub low: f64,
-    /// The amount at the top.
     pub high: f64,
-    /// Pixels between them.
     pub height: f64,
 }
 
 impl Rise {
-    /// A rise from zero to a round number that is not below any value or band edge.
+    /// A scale from zero to a round upper bound of `values`.
     #[must_use]
     pub fn fit(values: impl Iterator<Item = f64>, height: f64) -> Self {
         let top = values.filter(|value| value.is_finite()).fold(0.0_f64, f64::max);
         Self { low: 0.0, high: round_up(top), height: height.max(1.0) }
     }
 
-    /// The pixel of an amount, from the top.
+    /// In pixels from the top.
     #[must_use]
     pub fn y(self, value: f64) -> f64 {
         let share = (value - self.low) / (self.high - self.low).max(f64::MIN_POSITIVE);
@@ -47,8 +44,8 @@ pub fn round_up(value: f64) -> f64 {
     power * 10.0
 }
 
-/// A line through `points` that holds each value until the next: what was measured, nothing
-/// between. Points that fall on one pixel become the highest and the lowest of them.
+/// A step line, without interpolation. Points in one pixel column are reduced to their maximum,
+/// minimum and last value.
 #[must_use]
 pub fn steps(points: &[(u64, f64)], scale: Scale, rise: Rise) -> String {
     let mut path = String::new();
@@ -81,7 +78,7 @@ pub fn steps(points: &[(u64, f64)], scale: Scale, rise: Rise) -> String {
     path
 }
 
-/// The area under [`steps`], down to the baseline.
+/// The area between `step_path` and zero.
 #[must_use]
 pub fn area(points: &[(u64, f64)], scale: Scale, rise: Rise) -> String {
     let line = steps(points, scale, rise);
@@ -94,7 +91,7 @@ pub fn area(points: &[(u64, f64)], scale: Scale, rise: Rise) -> String {
     format!("{line}H{}V{}H{}Z", short(right), short(base), short(left))
 }
 
-/// The value that holds at `time`: that of the last point not after it.
+/// The value of the last point at or before `time`.
 #[must_use]
 pub fn value_at(points: &[(u64, f64)], time: u64) -> Option<f64> {
     let after = points.partition_point(|point| point.0 <= time);

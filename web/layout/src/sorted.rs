@@ -1,25 +1,22 @@
-//! The load of nodes in the order of their load: how even a placement is, at one look.
+//! Plots sorted node loads to show how balanced a placement is.
 
 use super::chart::{Line, Measure, Plot};
 
-/// The keys of one placement's nodes.
 pub struct Placement {
-    /// Its name.
     pub name: String,
-    /// The keys of each node.
+    /// Key count per node.
     pub keys: Vec<u32>,
-    /// The most that a node may hold, if there is a bound.
+    /// Per-node capacity under bounded loads.
     pub bound: Option<u32>,
 }
 
-/// So much further on there is the same color with dashes.
+/// Added to a palette index to get the same color, dashed.
 const DASHED: usize = 8;
 
-/// More lines than this are no picture.
 const LINES_MAX: usize = 8;
 
-/// A line for each placement, from its fullest node to its emptiest, and one for each bound. Nothing where there is no
-/// order to be seen.
+/// One descending line per placement and one line per bound. `None` with fewer than three nodes, no
+/// keys or too many placements.
 #[must_use]
 pub fn plot(placements: &[Placement]) -> Option<Plot> {
     let most = placements.iter().map(|it| it.keys.len()).max()?;

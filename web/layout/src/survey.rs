@@ -1,18 +1,16 @@
-//! Keys on paper: a lens on the ring, a map of pieces, bars of ranges and of nodes.
+//! Geometry for placement analysis: ring zoom, partition grids and bar charts.
 
 use std::fmt::Write as _;
 
 use super::point::{Frame, Point, short};
 
-/// Pieces that a map shows at most; of more, every so many-th is shown.
+/// Larger partition maps are sampled.
 pub const CELLS_MAX: usize = 4_096;
 
-/// A lens on a ring: how many times it magnifies, and the angle that it is held over.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Lens {
-    /// How many times larger than the whole.
     pub zoom: f64,
-    /// The angle that stays where it is.
+    /// The angle in focus.
     pub angle: f64,
 }
 
@@ -23,19 +21,19 @@ impl Default for Lens {
 }
 
 impl Lens {
-    /// The lens, turned closer by a factor over an angle; from one to 512 times.
+    /// Zooms toward `angle`, between 1× and 512×.
     #[must_use]
     pub fn closer(self, factor: f64, angle: f64) -> Self {
         let zoom = (self.zoom * factor).clamp(1.0, 512.0);
-        // Far away there is nothing to hold it over.
+        // Reset the focus when fully zoomed out.
         if zoom < 1.01 { Self::default() } else { Self { zoom, angle } }
     }
 
-    /// The middle and the radius of a ring under the lens.
+    /// The center and radius of the zoomed ring.
     #[must_use]
     pub fn on(self, center: Point, radius: f64) -> (Point, f64) {
         let large = radius * self.zoom;
-        // What is looked at moves to the middle as one comes closer.
+        // The focus moves toward the center as the zoom grows.
         let held = center.polar(self.angle, radius / self.zoom.max(1.0));
         let rim = Point::default().polar(self.angle, large);
         if self.zoom <= 1.0 {
@@ -45,7 +43,7 @@ impl Lens {
     }
 }
 
-/// How many columns a map of `count` cells has in a box, so that its cells are about square.
+/// The column count that makes cells roughly square.
 #[must_use]
 pub fn columns(count: usize, frame: Frame) -> usize {
     let mut columns = 1;
@@ -57,7 +55,7 @@ pub fn columns(count: usize, frame: Frame) -> usize {
     columns
 }
 
-/// One path for the cells of `owner`, runs joined, row by row.
+/// One path for all of `owner`'s cells, merging horizontal runs.
 #[must_use]
 pub fn cells(owners: &[usize], owner: usize, columns: usize, frame: Frame) -> String {
     let rows = owners.len().div_ceil(columns.max(1)).max(1);
@@ -85,7 +83,6 @@ pub fn cells(owners: &[usize], owner: usize, columns: usize, frame: Frame) -> St
     path
 }
 
-/// The cell under a point.
 #[must_use]
 pub fn cell_at(point: Point, count: usize, columns: usize, frame: Frame) -> Option<usize> {
     let rows = count.div_ceil(columns.max(1)).max(1);
@@ -96,8 +93,7 @@ pub fn cell_at(point: Point, count: usize, columns: usize, frame: Frame) -> Opti
     (at < count).then_some(at)
 }
 
-/// Bars of the given amounts beside each other, standing on the box's lower edge; the highest
-/// reaches its top.
+/// Bottom-aligned bars, scaled so that the largest fills the frame's height.
 #[must_use]
 pub fn bars(amounts: &[u32], frame: Frame) -> Vec<Frame> {
     let most = f64::from(amounts.iter().copied().max().unwrap_or(0).max(1));
@@ -118,17 +114,17 @@ pub fn bars(amounts: &[u32], frame: Frame) -> Vec<Frame> {
         .collect()
 }
 
-/// The angle of a point around a middle, clockwise from twelve o'clock, in whole turns of 1.
+/// The angle of `point` as a fraction of a turn, clockwise from twelve o'clock.
 #[must_use]
 pub fn turn_of(point: Point, center: Point) -> f64 {
     let (x, y) = (point.x - center.x, point.y - center.y);
-    // A step of Newton's would do; the circle is small, so halving the interval is enough.
+    // Bisect within the half circle that contains the point.
     let (mut low, mut high) = (0.0, 1.0);
     let side = if x >= 0.0 { 0.0 } else { 0.5 };
     for _ in 0..40 {
         let middle = (low + high) / 2.0;
         let arm = Point::default().polar((side + middle / 2.0) * std::f64::consts::TAU, 1.0);
-        // Positive while the arm has not yet passed the point.
+        // The cross product is positive until the arm passes the point.
         if arm.x * y - arm.y * x > 0.0 {
             low = middle;
         } else {
@@ -138,7 +134,7 @@ pub fn turn_of(point: Point, center: Point) -> f64 {
     side + low / 2.0
 }
 
-/// The nearest of some positions on the circle of 2^64 places; they need no order.
+/// Index of the nearest position on the 64-bit ring. The input need not be sorted.
 #[must_use]
 pub fn nearest(positions: impl Iterator<Item = u64>, wanted: u64) -> Option<usize> {
     let apart = |one: u64| one.wrapping_sub(wanted).min(wanted.wrapping_sub(one));

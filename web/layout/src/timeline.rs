@@ -1,47 +1,41 @@
-//! The time axis: moments to pixels and back, ticks at round times, and crowds of marks thinned.
+//! The time axis: pixel mapping, ticks and grouping of dense marks.
 
 use super::{point, unit};
 
-/// A stretch of time laid over a width of pixels.
+/// Maps `start..=end`, in microseconds, onto `width` pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Scale {
-    /// The moment at the left edge, in microseconds.
     pub start: f64,
-    /// The moment at the right edge.
     pub end: f64,
-    /// Pixels between them.
     pub width: f64,
 }
 
 impl Scale {
-    /// A scale that is never empty.
+    /// Widens the scale to at least one microsecond and one pixel.
     #[must_use]
     pub fn new(start: u64, end: u64, width: f64) -> Self {
         let start = start as f64;
         Self { start, end: (end as f64).max(start + 1.0), width: width.max(1.0) }
     }
 
-    /// The pixel of a moment.
     #[must_use]
     pub fn x(self, time: u64) -> f64 {
         (time as f64 - self.start) / (self.end - self.start) * self.width
     }
 
-    /// The moment under a pixel, held within the scale.
+    /// Clamps to the scale's range.
     #[must_use]
     pub fn time(self, x: f64) -> u64 {
         let share = (x / self.width).clamp(0.0, 1.0);
         (self.start + share * (self.end - self.start)).round() as u64
     }
 
-    /// Whether a moment is on the scale.
     #[must_use]
     pub fn holds(self, time: u64) -> bool {
         self.start <= time as f64 && time as f64 <= self.end
     }
 
-    /// The scale seen `factor` times closer, with the moment under `x` staying where it is, and
-    /// never wider than `limit` microseconds from zero.
+    /// The time range after zooming by `factor` around pixel `x`, kept within `0..=limit`.
     #[must_use]
     pub fn zoom(self, x: f64, factor: f64, limit: u64) -> (u64, u64) {
         let limit = limit.max(1) as f64;
@@ -52,16 +46,13 @@ impl Scale {
     }
 }
 
-/// A tick of the axis.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tick {
-    /// Its pixel.
     pub x: f64,
-    /// Its moment as people read it.
     pub label: String,
 }
 
-/// Ticks at round moments, at least `gap` pixels apart.
+/// Ticks at round times, at least `gap` pixels apart.
 #[must_use]
 pub fn ticks(scale: Scale, gap: f64) -> Vec<Tick> {
     let step = step((scale.end - scale.start) / (scale.width / gap).max(1.0));
@@ -72,7 +63,7 @@ pub fn ticks(scale: Scale, gap: f64) -> Vec<Tick> {
             let moment = (index as f64 * step).round();
             let label = match moment {
                 0.0 => "0".to_owned(),
-                // As many decimals as tell it from its neighbours.
+                // Use enough decimals to distinguish adjacent ticks.
                 1e6.. => {
                     let decimals = (0..6).find(|places| step * 10_f64.powi(*places) >= 1e6);
                     format!("{} s", point::fixed(moment / 1e6, decimals.unwrap_or(6) as u32))
@@ -84,7 +75,7 @@ pub fn ticks(scale: Scale, gap: f64) -> Vec<Tick> {
         .collect()
 }
 
-/// The smallest of 1, 2 or 5 times a power of ten that is not below `least`.
+/// Rounds up to 1, 2 or 5 times a power of ten, and to at least 1.
 #[must_use]
 pub fn step(least: f64) -> f64 {
     let least = least.max(1.0);
@@ -97,20 +88,17 @@ pub fn step(least: f64) -> f64 {
     power * 10.0
 }
 
-/// Marks that would stand closer than they can be told apart, taken together.
+/// Consecutive marks that are too close to draw separately.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Crowd {
-    /// The pixel of the first.
     pub x: f64,
-    /// How far the last stands from it.
     pub width: f64,
-    /// The index of the first.
+    /// Index of the first mark.
     pub first: usize,
-    /// How many there are.
     pub count: usize,
 }
 
-/// Gathers `times`, which ascend, into crowds of marks closer than `gap` pixels.
+/// Groups marks closer than `gap` pixels. `times` must be sorted.
 #[must_use]
 pub fn crowds(times: &[u64], scale: Scale, gap: f64) -> Vec<Crowd> {
     let mut result: Vec<Crowd> = Vec::new();
@@ -130,8 +118,7 @@ pub fn crowds(times: &[u64], scale: Scale, gap: f64) -> Vec<Crowd> {
     result
 }
 
-/// Words along the axis: of labels that begin at `xs`, which fit before the next mark, or before
-/// the `end` of the axis.
+/// Whether each label, starting at its x, ends before the next mark or `end`.
 #[must_use]
 pub fn fitting(xs: &[f64], widths: &[f64], end: f64) -> Vec<bool> {
     let next = xs.iter().skip(1).copied().chain([end]);

@@ -1,27 +1,23 @@
-//! The space-time picture: one line of life a node, one slanted stroke a message.
+//! Space-time diagram geometry: a lifeline per node and a segment per message.
 
 use super::timeline::Scale;
 
-/// A message between two lines of life.
+/// Runs from the send to the delivery or loss.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Stroke {
-    /// Where it left.
     pub x1: f64,
-    /// The line it left.
     pub y1: f64,
-    /// Where it arrived, or where it was lost.
     pub x2: f64,
-    /// The line it meant to reach.
     pub y2: f64,
 }
 
-/// The height of the line of life at `index` of `count` lines in `height` pixels.
 #[must_use]
 pub fn life(index: usize, count: usize, height: f64) -> f64 {
     (index as f64 + 0.5) * height / count.max(1) as f64
 }
 
-/// The stroke of a message; one that was lost ends so far `short` of its line of life, where no other is.
+/// `sent` and `due` are (time, y). A lost message ends `shortfall` pixels before the receiver's
+/// lifeline.
 #[must_use]
 pub fn stroke(scale: Scale, sent: (u64, f64), due: (u64, f64), short: f64) -> Stroke {
     let (x1, x2) = (scale.x(sent.0), scale.x(due.0));

@@ -1,8 +1,9 @@
-//! Amounts as people read them: the unit that leaves two to four digits.
+//! Human-readable formatting of numbers, durations and sizes.
 
 use super::point::fixed;
 
-/// A number with at most three significant digits, and all digits below a thousand.
+/// Rounds to about three significant digits, keeping the whole integer part and at most two
+/// decimals.
 #[must_use]
 pub fn digits(value: f64) -> String {
     if !value.is_finite() {
@@ -21,7 +22,6 @@ pub fn digits(value: f64) -> String {
     )
 }
 
-/// A whole number with thin groups: `100,000`.
 #[must_use]
 pub fn grouped(value: u64) -> String {
     let plain = value.to_string();
@@ -35,13 +35,13 @@ pub fn grouped(value: u64) -> String {
     text
 }
 
-/// So many rows: `1 row`, `2,000 rows`.
+/// `1 row`, `2,000 rows`.
 #[must_use]
 pub fn rows(count: u64) -> String {
     grouped(count) + if count == 1 { " row" } else { " rows" }
 }
 
-/// A count: grouped while it is short, then in thousands and millions.
+/// `9,999`, `100 k`, `2.5 M`.
 #[must_use]
 pub fn count(value: f64) -> String {
     let size = value.abs();
@@ -58,7 +58,7 @@ pub fn count(value: f64) -> String {
     }
 }
 
-/// A span of microseconds: `950 µs`, `1.25 ms`, `12.5 s`, `3 min 20 s`.
+/// Formats a duration: `950 µs`, `1.25 ms`, `12.5 s`, `3 min 20 s`.
 #[must_use]
 pub fn time(micros: f64) -> String {
     let size = micros.abs();
@@ -80,7 +80,7 @@ pub fn time(micros: f64) -> String {
     }
 }
 
-/// A moment among others, to the millisecond, so that two that differ do not read alike: `1.502 s`.
+/// Keeps millisecond precision below 100 s: `1.502 s`.
 #[must_use]
 pub fn moment(micros: u64) -> String {
     match micros {
@@ -90,14 +90,14 @@ pub fn moment(micros: u64) -> String {
     }
 }
 
-/// A moment on the run's clock, with as many decimals as fit a playhead: `2.041 350 s`.
+/// Keeps microsecond precision: `2.041 350 s`.
 #[must_use]
 pub fn clock(micros: u64) -> String {
     let (seconds, rest) = (micros / 1_000_000, micros % 1_000_000);
     format!("{seconds}.{:03} {:03} s", rest / 1000, rest % 1000)
 }
 
-/// An amount of bytes: `512 B`, `18.4 kB`, `1.02 GB`.
+/// `512 B`, `18.4 kB`, `1.02 GB`.
 #[must_use]
 pub fn bytes(value: f64) -> String {
     for (limit, unit) in [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")] {
@@ -108,7 +108,7 @@ pub fn bytes(value: f64) -> String {
     format!("{} B", digits(value))
 }
 
-/// A share as per cent.
+/// Never rounds up to 100%.
 #[must_use]
 pub fn percent(share: f64) -> String {
     let value = share * 100.0;
@@ -119,7 +119,7 @@ pub fn percent(share: f64) -> String {
     }
 }
 
-/// An amount in a unit given by its sign: `us`, `bytes`, `%`, `/s`, or nothing for a count.
+/// `unit` is `us`, `bytes`, `%`, `/s`, a plural noun, or empty for a plain count.
 #[must_use]
 pub fn amount(value: f64, unit: &str) -> String {
     match unit {
@@ -135,7 +135,6 @@ pub fn amount(value: f64, unit: &str) -> String {
     }
 }
 
-/// One of many: an entry of entries, a key of keys.
 fn single(many: &str) -> String {
     match many.strip_suffix("ies") {
         Some(stem) => format!("{stem}y"),
@@ -143,7 +142,7 @@ fn single(many: &str) -> String {
     }
 }
 
-/// A statement's moment as the language writes it: `1.2s`, `340ms`, `15us`; exact, never rounded.
+/// An exact time in scenario syntax: `1.2s`, `340ms`, `15us`.
 #[must_use]
 pub fn written(micros: u64) -> String {
     if micros.is_multiple_of(1000) {
@@ -157,7 +156,7 @@ pub fn written(micros: u64) -> String {
     format!("{micros}us")
 }
 
-/// A line cut to so many letters, the last of them a mark that more was there.
+/// The ellipsis counts toward `max_chars`.
 #[must_use]
 pub fn cut(words: String, letters: f64) -> String {
     let most = letters.max(0.0) as usize;

@@ -1,20 +1,18 @@
-//! What clusters are compared by. Here are the ways that all with clients share; a tenant may bring its own.
+//! Defines the metrics by which clusters are compared. Labs may supply their own definitions.
 
 use super::beside::Figure;
 
-/// A way to compare clusters.
 #[derive(Debug)]
 pub struct Yardstick {
-    /// What one asks first, each word with the head of its column: speed, cost and truth stand together, so that they are seen
-    /// without scrolling.
+    /// Name and column header of each metric in the main table, which should show speed, cost and
+    /// correctness without scrolling.
     pub heads: &'static [(&'static str, &'static str)],
-    /// Whether one of these is news also where it is zero for all.
+    /// Keeps primary metrics that are zero for every cluster.
     pub keeps_zeros: bool,
-    /// Whether it is for clusters whose clients do not work by themselves, too.
     pub always: bool,
-    /// What is drawn where a quantity varies.
+    /// Plotted in a parameter sweep.
     pub curves: [Curve; 3],
-    /// The answer in words, if it has a better one than how fast requests were answered.
+    /// Overrides the default latency summary.
     pub answer: fn(&Asked<'_>) -> Option<String>,
 }
 
@@ -24,28 +22,24 @@ impl PartialEq for Yardstick {
     }
 }
 
-/// A measure that has a curve: its word, what it is, its unit, and how much of that unit one of the figure is.
+/// Metric name, title, unit, and the factor that converts the metric to that unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Curve(pub &'static str, pub &'static str, pub &'static str, pub f64);
 
-/// What an answer is made of.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Asked<'a> {
-    /// What one asks first.
     pub heads: &'a [Figure],
-    /// The clusters.
+    /// Cluster names.
     pub names: &'a [String],
-    /// The words of the numbers that the text expects something of.
+    /// Names of the metrics in the scenario's expectations.
     pub wanted: &'a [String],
-    /// Whether a sentence about these tells the clusters apart.
+    /// A summary of the `expected` metrics already distinguishes the clusters.
     pub is_told: bool,
-    /// Whether another run is laid over this one.
+    /// Another run is overlaid for comparison.
     pub is_laid: bool,
-    /// Whether something went wrong, as the text says it does.
     pub is_caught: bool,
 }
 
-/// How they answer.
 pub const ANSWERS: Yardstick = Yardstick {
     heads: &[
         ("throughput", "answers"),
@@ -65,7 +59,6 @@ pub const ANSWERS: Yardstick = Yardstick {
     answer: |_| None,
 };
 
-/// How they answer reads.
 pub const READS: Yardstick = Yardstick {
     heads: &[
         ("throughput", "answers"),

@@ -14,7 +14,7 @@ use super::{REPORT_INTERVAL_MS, now_ms, respond};
 /// Small, so that a statement's result is read before later ones displace it.
 const EVENTS_PER_STEP: u32 = 50;
 
-// `Patience` takes a function pointer, which cannot capture this state.
+// `ExecutionBudget` takes a function pointer, which cannot capture this state.
 thread_local! {
     static ROWS: Cell<u64> = const { Cell::new(0) };
     static STARTED_MS: Cell<f64> = const { Cell::new(0.0) };

@@ -1,4 +1,4 @@
-//! Taking things along: the text, the trace, the picture as SVG or PNG, and the link.
+//! File downloads, SVG and PNG export, and clipboard access.
 
 pub mod boxes;
 pub mod tables;
@@ -13,7 +13,7 @@ use web_sys::{
     Blob, BlobPropertyBag, Element, HtmlAnchorElement, HtmlCanvasElement, HtmlImageElement, Url,
 };
 
-/// The properties of marks that a style sheet decides, to be written into an exported picture.
+/// Computed styles copied into an exported SVG, which has no style sheet.
 const STYLES: [&str; 18] = [
     "fill",
     "fill-opacity",
@@ -24,7 +24,7 @@ const STYLES: [&str; 18] = [
     "stroke-dashoffset",
     "stroke-linecap",
     "stroke-linejoin",
-    // The ground around words lies under them, or it hides them.
+    // Keeps text halos behind the text.
     "paint-order",
     "opacity",
     "font-family",
@@ -36,7 +36,6 @@ const STYLES: [&str; 18] = [
     "transform",
 ];
 
-/// Offers `content` as a file.
 pub fn file(name: &str, kind: &str, content: &str) {
     let parts = js_sys::Array::of1(&JsValue::from_str(content));
     if let Some(url) = address_of(&parts, kind) {
@@ -66,36 +65,30 @@ fn offer(name: &str, url: &str) {
     );
 }
 
-/// What the stage can show: the nodes, the messages over time, or what the clients saw.
 const DRAWINGS: &str = ".lab .stage:not(.small) .stage-drawing, .lab .spacetime svg, .lab .history-bars svg, .lab .chart-drawing svg";
 
-/// A drawing as a picture of its own.
+/// A self-contained SVG document.
 #[derive(Clone, Debug)]
 pub struct Picture {
-    /// The drawing as SVG.
     pub text: String,
     width: f64,
     height: f64,
 }
 
-/// What stands around a drawing that is taken along.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Around<'a> {
-    /// The line above it.
     pub title: &'a str,
-    /// The line under it.
     pub foot: &'a str,
-    /// Where the line under it leads.
+    /// Target of the footer's hyperlink.
     pub link: &'a str,
 }
 
-/// Room for a line above or under a drawing.
 const LINE: f64 = 28.0;
-/// A letter of such a line is no wider on average.
+/// Upper estimate of the mean caption character width, in pixels.
 const LETTER: f64 = 7.5;
 const SVG: &str = "http://www.w3.org/2000/svg";
 
-/// What the stage shows as a picture; `over` gives the marks of what stands over its drawing.
+/// Captures the visible drawing; `overlay_svg` converts its HTML overlays to SVG.
 #[must_use]
 pub fn picture(over: impl Fn(&Element) -> String) -> Option<Picture> {
     let source = document().query_selector(DRAWINGS).ok()??;
@@ -111,7 +104,7 @@ pub fn picture(over: impl Fn(&Element) -> String) -> Option<Picture> {
     let room = legend.as_ref().map_or(0.0, |it| f64::from(it.scroll_height()));
     let mut picture =
         Picture::of(&source, Around { title: &title, foot: &foot, link: &link }, (room, ""))?;
-    // The legend is no part of the drawing.
+    // Overlays and the legend are HTML outside the SVG element.
     let mut marks = source.closest(".stage").ok()?.map_or_else(String::new, |it| over(&it));
     let top = source.get_bounding_client_rect().height();
     marks.extend(legend.map(|it| boxes::legend(&it, top)));
@@ -120,7 +113,7 @@ pub fn picture(over: impl Fn(&Element) -> String) -> Option<Picture> {
 }
 
 impl Picture {
-    /// That of a drawing, with its colors written in, and under it so much room and these words.
+    /// Copies an SVG element with its styles inlined, adding blank space and a wrapped note below.
     #[must_use]
     pub fn of(source: &Element, around: Around<'_>, (room, words): (f64, &str)) -> Option<Self> {
         let copy: Element = source.clone_node_with_deep(true).ok()?.unchecked_into();
@@ -183,7 +176,7 @@ fn write_styles(source: &Element, copy: &Element) {
                     .then(|| format!("{name}:{value};"))
             })
             .collect();
-        // Not as an attribute, which the page's own policy would refuse.
+        // The Content Security Policy forbids setting the `style` attribute.
         copy.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&line);
     }
     let (from, to) = (source.children(), copy.children());
@@ -194,7 +187,6 @@ fn write_styles(source: &Element, copy: &Element) {
     }
 }
 
-/// The name of a file about something, without its ending.
 #[must_use]
 pub fn named(about: &str) -> String {
     let words =
@@ -202,14 +194,13 @@ pub fn named(about: &str) -> String {
     words.take(6).fold("shardlab".to_owned(), |name, word| name + "-" + &word.to_ascii_lowercase())
 }
 
-/// Offers a picture about something as an SVG file.
 pub fn svg(picture: Option<&Picture>, about: &str) {
     if let Some(picture) = picture {
         file(&(named(about) + ".svg"), "image/svg+xml", &picture.text);
     }
 }
 
-/// Offers a picture as a PNG file, twice as fine as on the screen.
+/// Rasterizes at twice the on-screen size.
 pub fn png(picture: Option<&Picture>, about: &str) {
     let name = named(about) + ".png";
     let Some(Picture { text, width, height }) = picture.cloned() else { return };
@@ -245,7 +236,7 @@ pub fn png(picture: Option<&Picture>, about: &str) {
     image.set_src(&url);
 }
 
-/// Puts words on the clipboard; says whether that could be asked for at all.
+/// Returns whether the Clipboard API is available; does not await the write.
 pub fn copy(words: &str) -> bool {
     let clipboard = js_sys::Reflect::get(&window().navigator(), &JsValue::from_str("clipboard"));
     let allowed = clipboard.is_ok_and(|clipboard| !clipboard.is_undefined());

@@ -12,9 +12,8 @@ use shardlab_runtime::lab::Registry;
 
 /// The labs that the application offers.
 pub struct Labs {
-    /// Their engines.
     pub engines: Registry,
-    /// Their views, in the order in which layers and panels appear.
+    /// In the order in which layers and panels appear.
     pub views: &'static [&'static Bench],
 }
 
@@ -37,56 +36,54 @@ pub fn use_labs() -> &'static Labs {
     expect_context()
 }
 
-/// What a tenant brings.
+/// The views and UI settings that a lab contributes.
 pub struct Bench {
-    /// The parties of a run that are its own.
+    /// Indices of the session's clusters that belong to this lab.
     pub parties: fn(&Session) -> Vec<usize>,
-    /// Draws them; nobody asks unless there are some.
+    /// Called only if the lab has a cluster in the session.
     pub stage: fn(Ground) -> Layers,
-    /// The height that it needs under the drawings of a stage of that width.
+    /// Height needed below the drawings, given the stage width.
     pub foot: fn(f64) -> f64,
-    /// The word on the switch for a stage that shows it, if there is a better one than "Nodes".
+    /// Replaces "Nodes" on the stage mode switch.
     pub word: Option<&'static str>,
-    /// A line with which one may begin.
+    /// A scenario line suggested as a starting point.
     pub first: &'static str,
-    /// Which form of a message carries what.
     pub legend: &'static [(Form, &'static str)],
-    /// The figures whose course it shows, the first one first; none if it takes no time.
+    /// Metrics plotted over time, default first. Empty if the lab does not simulate time.
     pub courses: &'static [&'static str],
-    /// Its panels in the inspector.
+    /// Panels in the inspector.
     pub panels: &'static [Panel],
-    /// Its panels before the verdicts.
+    /// Panels shown above the verdicts.
     pub results: &'static [Panel],
-    /// Its panels that help with keys in any run, also without a party of its own.
+    /// Key tools, offered even if the lab has no cluster in the session.
     pub tools: &'static [Panel],
-    /// The inspector of a chosen thing, if that is one of its own kind.
+    /// The inspector for a selection, if this lab handles it.
     pub inspect: fn(Player, &Chosen) -> Option<AnyView>,
-    /// What it adds to the inspector of a node, if the node is one of its own.
+    /// Returns `None` for nodes of other labs.
     pub node: fn(Player, &NodeFact) -> Option<NodeDetails>,
-    /// Its charts among the results.
+    /// Charts in the results view.
     pub charts: fn(Player) -> AnyView,
-    /// Lays one of its parties out as a sheet, if it has no place in the drawing.
+    /// Renders a cluster as HTML instead of drawing it on the stage.
     pub sheet: Option<fn(Player, usize, bool) -> AnyView>,
-    /// Says why a run halts and what can be done, if an event of its own may take too long for the page.
+    /// Explains a halt before an event that would block the page, and offers ways to continue.
     pub halted: Option<fn(Player) -> AnyView>,
-    /// What it has over the drawing of a stage, as SVG for an exported picture.
+    /// Converts the lab's HTML overlay to SVG for export.
     pub picture: fn(&web_sys::Element) -> String,
-    /// A lane of the timeline for each of its parties.
+    /// A timeline lane per cluster.
     pub lane: Option<Lane>,
-    /// Words that one may run until, the best ones first.
+    /// Most useful first.
     pub until: &'static [&'static str],
-    /// Words of which every line may speak: who waits for one waits for an event of that kind.
+    /// "Run until" terms that must match the event's kind, because any event's text may mention
+    /// them.
     pub roles: &'static [&'static str],
-    /// Keys of the reader's own can be looked up in it.
     pub places: bool,
-    /// Its figures are read while it runs, not as a whole.
+    /// Metrics are read at the current time rather than over the whole run.
     pub runs_on: bool,
-    /// What its parties are compared by whose clients work by themselves, if not by how they answer.
+    /// Overrides the default latency comparison for clusters with a workload.
     pub yardstick: Option<&'static Yardstick>,
 }
 
 impl Bench {
-    /// Nothing but its parties.
     pub const PLAIN: Self = Self {
         parties: |_| Vec::new(),
         stage: |_| Layers::default(),
@@ -112,58 +109,50 @@ impl Bench {
         yardstick: None,
     };
 
-    /// True if some of them are in that run.
     #[must_use]
     pub fn is_in(&self, session: &Session) -> bool {
         !(self.parties)(session).is_empty()
     }
 }
 
-/// What only its tenant knows of a node.
+/// Lab-specific additions to the node inspector.
 #[derive(Clone, PartialEq)]
 pub struct NodeDetails {
-    /// Its state: the class that colours it, and its word.
+    /// CSS class and label.
     pub state: (&'static str, &'static str),
-    /// What can be done to it beside what can be done to any node.
+    /// Offered in addition to the generic node actions.
     pub actions: Vec<Action>,
 }
 
-/// A lane of the timeline.
 #[derive(Clone, Copy)]
 pub struct Lane {
-    /// What it shows, in a word.
     pub title: &'static str,
-    /// That of a party, on a scale, as far as the run is known.
+    /// Takes the cluster index, the scale and the time simulated so far.
     pub view: fn(Player, usize, Memo<Scale>, Memo<u64>) -> AnyView,
 }
 
-/// A panel that folds.
+/// A collapsible panel.
 pub struct Panel {
-    /// The name that it is remembered under.
+    /// Local storage key.
     pub name: &'static str,
-    /// Its heading.
     pub title: &'static str,
-    /// Whether it begins open.
+    /// Whether the panel is initially expanded.
     pub open: bool,
-    /// What stands in it.
     pub view: fn(Player, RwSignal<Option<Notice>>) -> AnyView,
 }
 
-/// The ground that a stage gives a tenant.
 #[derive(Clone, Copy)]
 pub struct Ground {
-    /// The run.
     pub player: Player,
-    /// A small stage has no titles, no words at the nodes, and cannot be touched.
+    /// A non-interactive thumbnail without titles or labels.
     pub small: bool,
-    /// The tenant's parties that the stage has room for.
+    /// The lab's clusters that fit on the stage.
     pub parties: Memo<Vec<usize>>,
-    /// The boxes of all parties.
+    /// Bounds of all clusters, by cluster index.
     pub frames: Memo<Vec<Frame>>,
 }
 
 impl Ground {
-    /// The box of a party.
     #[must_use]
     pub fn frame(self, party: usize) -> Memo<Frame> {
         let frames = self.frames;
@@ -171,13 +160,10 @@ impl Ground {
     }
 }
 
-/// What a tenant draws, from the ground up.
+/// A lab's contribution to the stage, back to front.
 pub struct Layers {
-    /// Under the drawing.
     pub under: AnyView,
-    /// In the drawing.
     pub drawing: AnyView,
-    /// Over the drawing.
     pub over: AnyView,
 }
 

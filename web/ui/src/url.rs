@@ -1,26 +1,23 @@
-//! Addresses: a link is the text of a run, the moment and what is chosen, all after the `#`.
+//! Application state in the URL fragment: scenario, time, selection and stage mode.
 
 use leptos::prelude::window;
 
 use crate::player::{Chosen, StageMode};
 
-/// What an address asks for.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Address {
-    /// The packed text; empty for the start page.
+    /// The encoded scenario; empty for the start page.
     pub link: String,
-    /// The moment, in microseconds.
+    /// Simulated time, in microseconds.
     pub at: Option<u64>,
-    /// What is chosen.
     pub chosen: Vec<Chosen>,
-    /// What the stage shows, if it is not what the run shows by itself.
+    /// Overrides the scenario's default mode.
     pub sight: Option<StageMode>,
-    /// Whether only the stage is to be shown, paused.
+    /// Shows only the stage, paused.
     pub embed: bool,
 }
 
 impl Address {
-    /// Reads what stands after `#`, and whether the query asks for an embedded page.
     #[must_use]
     pub fn read(hash: &str, query: &str) -> Self {
         let mut address = Self { embed: query.contains("embed=1"), ..Self::default() };
@@ -40,7 +37,6 @@ impl Address {
         address
     }
 
-    /// Writes it back.
     #[must_use]
     pub fn write(&self) -> String {
         let mut text = format!("#{}", self.link);
@@ -61,32 +57,28 @@ impl Address {
     }
 }
 
-/// What stands after the `#` where one chooses a shard key.
 pub const CHOOSE: &str = "choose-key";
 
-/// What a link begins with that names a scenario of the gallery instead of carrying its text.
 const GALLERY: &str = "gallery=";
 
-/// The address of a scenario of the gallery. The lab puts one with the whole text in its place.
+/// The fragment of a gallery scenario. Once opened, it is replaced by a link with the full text.
 #[must_use]
 pub fn gallery(name: &str) -> String {
     format!("#{GALLERY}{name}")
 }
 
-/// The name of a scenario of the gallery, if a link names one.
 #[must_use]
 pub fn in_gallery(link: &str) -> Option<&str> {
     link.strip_prefix(GALLERY)
 }
 
-/// The address that the window shows.
 #[must_use]
 pub fn present() -> Address {
     let location = window().location();
     Address::read(&location.hash().unwrap_or_default(), &location.search().unwrap_or_default())
 }
 
-/// Puts an address in place of the present one, without a step in the history.
+/// Replaces the current history entry.
 pub fn replace(address: &Address) {
     if let Ok(history) = window().history() {
         let _ = history.replace_state_with_url(
@@ -97,7 +89,7 @@ pub fn replace(address: &Address) {
     }
 }
 
-/// Puts an address after the present one, so that "back" leads here.
+/// Adds a history entry.
 pub fn push(address: &Address) {
     if let Ok(history) = window().history() {
         let _ =
@@ -105,7 +97,6 @@ pub fn push(address: &Address) {
     }
 }
 
-/// The whole address with the scheme and the host, for a clipboard.
 #[must_use]
 pub fn whole(address: &Address) -> String {
     let location = window().location();

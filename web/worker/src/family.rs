@@ -1,4 +1,4 @@
-//! Messages for running a family: scenarios that differ in one parameter or in the seed.
+//! Messages for parameter sweeps: scenarios that differ in one parameter or in the seed.
 
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::session::MetricFact;
@@ -24,10 +24,9 @@ impl Job for FamilyJob {
     }
 }
 
-/// A response to a [`FamilyJob`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum FamilyResponse {
-    /// The number of members that will follow.
+    /// The number of results that will follow.
     Total(u32),
     /// The next finished run.
     Member(Member),
@@ -35,12 +34,11 @@ pub enum FamilyResponse {
     Done,
 }
 
-/// The way in which the members of a family differ.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub enum Variants {
-    /// One member for each value of the scenario's `vary` statement.
+    /// One variant for each value of the scenario's `vary` statement.
     Parameter,
-    /// One member for each seed from 1 to this number.
+    /// One variant for each seed from 1 to this number.
     Seeds(u32),
 }
 

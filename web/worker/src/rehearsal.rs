@@ -23,7 +23,6 @@ impl Job for RehearsalJob {
     }
 }
 
-/// A response to a [`RehearsalJob`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RehearsalResponse {
     /// The number of rows processed so far.

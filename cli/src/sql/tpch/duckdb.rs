@@ -1,11 +1,12 @@
-//! DuckDB as the oracle, through its Python module. It gets our rows: its own generator makes other addresses and comments.
+//! DuckDB as the oracle, through its Python module. We load our own rows because its generator
+//! produces different addresses and comments.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
 
 use super::{SCHEMA, Tables};
 
-/// Reads tables as CSV, and prints for each query the least of three times with the rows.
+/// Loads CSV tables, then prints each query's best time of three and its rows.
 const SCRIPT: &str = r#"
 import duckdb, json, sys, tempfile, time
 base = duckdb.connect(config={"threads": 1})
@@ -21,7 +22,6 @@ def timed(query):
 print(json.dumps([min(timed(query) for _ in range(3)) for query in sys.argv[2:]]))
 "#;
 
-/// Whether Python has DuckDB here.
 #[must_use]
 pub fn is_there() -> bool {
     Command::new("python3")

@@ -50,7 +50,7 @@ fn lines(rows: impl Iterator<Item = impl Display>) -> String {
     rows.map(|row| row.to_string() + "\n").collect()
 }
 
-/// The rows that dbgen makes.
+/// Generates the same rows as dbgen.
 pub fn generate(scale: f64) -> Result<Tables, SqlError> {
     if !(0.01..=0.4).contains(&scale) {
         return Err(SqlError::Scale(scale));
@@ -91,7 +91,8 @@ fn ask(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlError> {
     Ok(execute(cluster, text)?.pop().unwrap_or_default())
 }
 
-/// The first difference between our rows and DuckDB's. Its quotients are doubles; all else must have the same digits.
+/// The first mismatch with DuckDB's rows. DuckDB divides in floating point, so quotients get a
+/// tolerance; all other values must match exactly.
 #[must_use]
 pub fn difference(ours: &[Row], theirs: &[String]) -> Option<String> {
     let same = |(ours, theirs): (&Value, &str)| match (ours, theirs.parse::<f64>()) {
@@ -109,7 +110,7 @@ pub fn difference(ours: &[Row], theirs: &[String]) -> Option<String> {
     (ours.len() != theirs.len()).then(|| format!("{} rows instead of {}", ours.len(), theirs.len()))
 }
 
-/// Runs the queries; false if an answer is not DuckDB's.
+/// Returns `false` if a result differs from DuckDB's.
 pub fn tpch(args: &Tpch) -> Result<bool, SqlError> {
     let (tables, mut oracle, mut is_well) = (generate(args.scale)?, Vec::new(), true);
     if duckdb::is_there() {

@@ -15,7 +15,6 @@ use super::{StatementError, execute};
 
 /// A statement failed or returned a wrong result.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum WorkloadError {
     #[error(transparent)]
     Statement(#[from] StatementError),
@@ -80,12 +79,11 @@ pub struct Workload {
     pub print: bool,
 }
 
-/// What transactions of one kind have cost.
+/// Totals for one transaction type.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Cost {
-    /// How many ran.
     pub count: u64,
-    /// How many were rolled back, as the workload wants it.
+    /// Rollbacks that the workload prescribes.
     pub rolled_back: u64,
     /// How many committed on more than one shard.
     pub distributed: u64,
@@ -93,17 +91,15 @@ pub struct Cost {
     pub scatters: u64,
     /// Rounds between gateway and shards.
     pub rounds: u64,
-    /// Messages between them.
+    /// Messages between gateway and shards.
     pub messages: u64,
 }
 
-/// Rows as texts.
 pub type Rows = Vec<Vec<String>>;
 
-/// Sees each statement with its answer.
+/// Called with each statement and its result.
 pub type Watch<'w> = &'w mut dyn FnMut(&str, &Rows);
 
-/// The one client.
 struct Client<'w> {
     cluster: Cluster,
     rng: Rng,
@@ -116,7 +112,7 @@ struct Client<'w> {
 type Done = Result<(), WorkloadError>;
 
 impl Client<'_> {
-    /// What follows counts as one transaction of a kind.
+    /// Attributes subsequent statements to a new transaction of type `kind`.
     fn count(&mut self, kind: &'static str) {
         self.kind = Some(kind);
         self.costs.entry(kind).or_default().count += 1;
@@ -131,7 +127,7 @@ impl Client<'_> {
                 cost.messages += reply.traffic.messages;
                 cost.scatters += u64::from(reply.traffic.scatters);
                 cost.rolled_back += u64::from(reply.done == "ROLLBACK");
-                // A commit asks each shard that was changed twice, and gets two answers.
+                // A commit takes four messages per written shard.
                 cost.distributed += u64::from(reply.done == "COMMIT" && reply.traffic.messages > 4);
             }
             rows = reply
@@ -148,7 +144,7 @@ impl Client<'_> {
         self.ask(sql).map(drop)
     }
 
-    /// The first value of an answer that must have one.
+    /// Returns the first value; an empty result is an error.
     fn value(&mut self, sql: &str) -> Result<String, WorkloadError> {
         self.ask(sql)?
             .into_iter()

@@ -2,7 +2,7 @@
 
 use super::{Client, Done, Workload, WorkloadError};
 
-/// What each account has at first, in cents.
+/// In cents.
 const OPENING: i64 = 10_000;
 
 fn balance(client: &mut Client<'_>, table: &str, id: &str) -> Result<i64, WorkloadError> {
@@ -21,7 +21,7 @@ fn customer(client: &mut Client<'_>, all: u64) -> Result<String, WorkloadError> 
     client.value(&format!("select custid from accounts where name = 'c{number}'"))
 }
 
-/// How much money a transaction brings into the bank; none if an account has too little.
+/// Returns the change in the bank's total balance, or `None` on insufficient funds.
 fn transact(client: &mut Client<'_>, kind: &str, all: u64) -> Result<Option<i64>, WorkloadError> {
     let (id, amount) = (&customer(client, all)?, client.rng.between(1, 2_000) as i64);
     let both = |client: &mut Client<'_>| {

@@ -1,4 +1,5 @@
-//! TPC-C's five transactions (clauses 2.4 to 2.8) in the standard mix. Warehouses take turns among the shards.
+//! TPC-C's five transactions (clauses 2.4 to 2.8) in the standard mix. Warehouses are assigned to
+//! shards round-robin.
 
 use super::{Client, Done, Workload, WorkloadError};
 
@@ -58,12 +59,12 @@ pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
     BROKEN.iter().try_for_each(|sql| client.check(sql))
 }
 
-/// The standard's non-uniform number from 1 to `most`.
+/// TPC-C's NURand over `1..=max`.
 fn skewed(client: &mut Client<'_>, mask: u64, most: u64) -> u64 {
     (client.rng.between(0, mask) | client.rng.between(1, most)) % most + 1
 }
 
-/// Another warehouse in so many of a hundred cases, else the terminal's own.
+/// A remote warehouse with probability `percent`, otherwise the home warehouse.
 fn warehouse(client: &mut Client<'_>, at: &Terminal<'_>, percent: u64) -> u64 {
     let all = at.args.scale;
     if all > 1 && client.chance(percent) {

@@ -6,11 +6,10 @@ use serde_json::{Value, json};
 
 use super::{Count, Fate, SEEDS_SHOWN, Summary};
 
-/// So many remarks are shown.
 const REMARKS_SHOWN: usize = 20;
 
 impl Summary {
-    /// The summary as lines for a terminal, with what is missing.
+    /// The counts, followed by duplicate and missing seeds.
     #[must_use]
     pub fn shown(&self) -> String {
         let (mut text, missing) = (self.counts(), self.missing());
@@ -62,7 +61,6 @@ impl Summary {
         })
     }
 
-    /// The counts as lines for a terminal.
     #[must_use]
     pub fn counts(&self) -> String {
         let mut text = format!("{}: {} seeds", self.title, self.seeds.len());
@@ -133,7 +131,6 @@ fn list(numbers: &[u64]) -> String {
     listed(first, (numbers.len() - first.len()) as u64)
 }
 
-/// Some numbers, and how many more there are.
 fn listed(numbers: &[u64], more: u64) -> String {
     let first: Vec<String> = numbers.iter().map(u64::to_string).collect();
     let rest = if more > 0 { format!(" and {more} more") } else { String::new() };

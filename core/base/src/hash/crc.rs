@@ -2,10 +2,9 @@
 
 use crc::{CRC_16_XMODEM, Crc};
 
-/// A byte at a time, by a table of half a kilobyte: a survey looks a million keys up.
+/// Table-driven, because placement analysis hashes up to a million keys.
 static XMODEM: Crc<u16> = Crc::<u16>::new(&CRC_16_XMODEM);
 
-/// The checksum of some bytes.
 #[must_use]
 pub fn crc16(bytes: &[u8]) -> u16 {
     XMODEM.checksum(bytes)

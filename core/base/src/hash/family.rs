@@ -1,12 +1,12 @@
-//! The hash families that the products use, under one name each, so that a text can choose one.
+//! Hash functions that a scenario can select by name.
 
 use super::{Tail, cassandra_token, crc16, fnv1a_64, md5, murmur3, sip13, sip24, xxh3, xxh64};
 
-/// A hash family, taken with the seed and the key that its users take it with.
+/// A hash function with the seed or key that production systems use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Family {
-    /// XXH3 of 64 bits, seed 0: the lab's own hash.
+    /// 64-bit XXH3, seed 0; the default.
     Xxh3 = 0,
     /// XXH64, seed 0: Envoy, Vitess.
     Xxh64 = 1,
@@ -27,7 +27,6 @@ pub enum Family {
 }
 
 impl Family {
-    /// Every family, the lab's own first.
     pub const ALL: [Self; 9] = [
         Self::Xxh3,
         Self::Xxh64,
@@ -40,7 +39,7 @@ impl Family {
         Self::Crc16,
     ];
 
-    /// The word for it in a scenario.
+    /// The scenario keyword.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -56,13 +55,12 @@ impl Family {
         }
     }
 
-    /// The family that a scenario calls so.
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|family| family.name() == word)
     }
 
-    /// How many bits of the answer of [`Family::of`] the family fills.
+    /// Number of significant bits in the result of `hash_bytes`.
     #[must_use]
     pub const fn bits(self) -> u32 {
         match self {

@@ -1,12 +1,10 @@
-//! FNV-1a: one exclusive-or and one multiplication a byte, hence loved by small libraries.
+//! The FNV-1a hash.
 
-/// FNV-1a, 32 bits.
 #[must_use]
 pub fn fnv1a_32(bytes: &[u8]) -> u32 {
     bytes.iter().fold(0x811c_9dc5, |hash, &byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }
 
-/// FNV-1a, 64 bits.
 #[must_use]
 pub fn fnv1a_64(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| {

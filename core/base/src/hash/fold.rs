@@ -1,4 +1,4 @@
-//! The digest of a value, and how one is kept at hand of what is told to many.
+//! Platform-independent hashing for trace digests.
 
 use super::mix;
 use crate::wide::product;
@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use core::ops::Deref;
 
-/// A hasher with the same answer on every machine: sizes count as 64 bits, whatever the host has.
+/// A platform-independent hasher: `usize` is always hashed as 64 bits.
 pub type Fold = Words<Sum>;
 
 /// [`Hash`] restricted to the trace hasher, so that type-erased values can implement it with one
@@ -24,25 +24,20 @@ impl<T: Hash> Digest for T {
     }
 }
 
-/// What a value is to a hasher, word by word.
+/// Encodes hasher input as 64-bit words and feeds them to a sink.
 #[derive(Clone, Debug, Default)]
 pub struct Words<S>(S);
 
-/// What becomes of the words.
 pub trait Sink {
-    /// Takes the next word.
     fn take(&mut self, word: u64);
-    /// Takes many, each with its lowest byte first.
+    /// Words are little-endian.
     fn take_all(&mut self, words: &[[u8; 8]]);
-    /// One number for all that were taken.
     fn sum(&self) -> u64;
 }
 
-/// They are folded into one.
 #[derive(Clone, Debug, Default)]
 pub struct Sum(u64);
 
-/// The sum after one more word.
 #[inline(always)]
 fn folded(sum: u64, word: u64) -> u64 {
     let one = sum ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
@@ -69,7 +64,7 @@ impl Sink for Sum {
     }
 }
 
-/// They are written down, to be folded more than once.
+/// Records the words for later replay.
 impl Sink for Vec<u8> {
     fn take(&mut self, word: u64) {
         self.take_all(&[word.to_le_bytes()]);
@@ -141,16 +136,16 @@ impl<S: Sink> Hasher for Words<S> {
     }
 }
 
-/// A large value that is sent to many: each message that holds it counts with all of it, so what it is to a hasher is
-/// worked out once.
+/// A shared immutable value with cached hasher input, so that a broadcast traverses it once rather
+/// than once per message.
 #[derive(Debug)]
 pub struct Published<T>(Rc<(T, Vec<u8>)>);
 
-/// A value of more bytes than these counts by its digest: a map of a thousand nodes goes to a thousand nodes in one turn.
+/// Above this size only the digest is cached; otherwise broadcasting a cluster map takes quadratic
+/// time.
 const SPELLED_MAX: usize = 1 << 16;
 
 impl<T: Hash> Published<T> {
-    /// A value that does not change any more.
     #[must_use]
     pub fn new(value: T) -> Self {
         let mut words = Words(Vec::new());
@@ -176,7 +171,7 @@ impl<T> Deref for Published<T> {
     }
 }
 
-/// Counts as the value does, or as its digest.
+/// Hashes like the inner value, or as its digest above `MAX_CACHED_BYTES`.
 impl<T> Hash for Published<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write(&self.0.1);
@@ -206,7 +201,7 @@ mod tests {
 
     #[test]
     fn the_digest_is_pinned() {
-        // Old links and old golden files hold hashes made of these: they may never change.
+        // Shared links and golden files depend on these values; they must never change.
         assert_eq!(Fold::of(&(1_u32, "n1", 7_u64)), 15_717_688_703_185_704_811);
         assert_eq!(position("user:1"), 4_276_021_600_403_166_465);
         assert_ne!(Fold::of("ab"), Fold::of("ba"));

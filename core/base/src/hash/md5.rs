@@ -1,15 +1,13 @@
-//! MD5: broken for secrets, still the hash under many a ring.
+//! MD5, as used by many hash rings. Not for security.
 
 use md5::{Digest, Md5};
 
-/// The sixteen digest bytes.
 #[must_use]
 pub fn md5(bytes: &[u8]) -> [u8; 16] {
     Md5::digest(bytes).into()
 }
 
-/// The token of a partition key in Cassandra's old random partitioner: the digest as a signed number,
-/// without its sign.
+/// Token of Cassandra's `RandomPartitioner`: the absolute value of the signed digest.
 #[must_use]
 pub fn random_token(key: &[u8]) -> u128 {
     i128::from_be_bytes(md5(key)).unsigned_abs()

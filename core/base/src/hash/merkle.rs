@@ -1,8 +1,7 @@
-//! Merkle trees as in RFC 6962: one root over many leaves, so that two copies are compared by one
-//! hash and their differences are found in a few steps.
+//! Merkle tree hashing (RFC 6962).
 //!
-//! A leaf and an inner node are hashed with another first byte, so that neither can pass for the
-//! other; a tree is split at the largest power of two below its size.
+//! Leaves and inner nodes have distinct prefix bytes for domain separation. A tree splits at the
+//! largest power of two below its size.
 
 use alloc::vec::Vec;
 use sha2::{Digest, Sha256};
@@ -22,10 +21,10 @@ pub fn node(left: &Root, right: &Root) -> Root {
     Sha256::new().chain_update([1]).chain_update(left).chain_update(right).finalize().into()
 }
 
-/// The root over some leaves in their order; that of none is the hash of nothing.
+/// Root hash of the leaves; an empty tree hashes as the empty string.
 #[must_use]
 pub fn root<B: AsRef<[u8]>>(leaves: impl IntoIterator<Item = B>) -> Root {
-    // Full trees that wait for a neighbour of their size, largest first.
+    // Perfect subtrees awaiting a sibling of equal height, largest first.
     let mut waiting: Vec<(u32, Root)> = Vec::new();
     for bytes in leaves {
         let mut tree = (0, leaf(bytes.as_ref()));

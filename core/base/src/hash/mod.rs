@@ -1,7 +1,6 @@
-//! Hashing: where a key lies, and the one number that tells two runs apart.
+//! Hash functions for key placement and trace digests.
 //!
-//! One published hash a file, thin over a well-kept crate where there is one. None of them keeps a
-//! secret here; what counts is that every bit is the one that the products compute.
+//! Published hashes must match production systems bit for bit. None is used for security.
 
 mod crc;
 mod family;
@@ -22,7 +21,7 @@ pub use murmur3::{Tail, cassandra_token, murmur3};
 pub use siphash::{sip13, sip24};
 pub use xxhash::{xxh3, xxh3_128, xxh64};
 
-/// Spreads 64 bits over 64 bits, one to one (the finalizer of SplitMix64).
+/// The SplitMix64 finalizer, a bijection on `u64`.
 #[must_use]
 #[inline]
 pub const fn mix(bits: u64) -> u64 {
@@ -31,15 +30,15 @@ pub const fn mix(bits: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-/// Where a text lies among 2^64 places (XXH3).
+/// Position of a key on the 64-bit hash ring (XXH3).
 #[must_use]
 pub fn position(text: &str) -> u64 {
     twox_hash::XxHash3_64::oneshot(text.as_bytes())
 }
 
-/// The digest of an enum with fields: each variant counts by a tag of its own, so that variants can be
-/// moved and added without changing the hash of a run that never has them. (`#[repr(u8)]` would give
-/// them numbers too, and lay their fields out in the order of the text.)
+/// Implements `Hash` for an enum with explicit variant tags, so that adding or reordering variants
+/// preserves trace hashes. Explicit discriminants would need `#[repr(u8)]`, which disables field
+/// reordering.
 #[macro_export]
 macro_rules! tagged {
     ($T:ty $(where $P:ident: $Bound:ident)? {

@@ -1,8 +1,7 @@
-//! MurmurHash3 (x64, 128 bits), and the slip of the pen that every Cassandra cluster lives with.
+//! MurmurHash3 (x64, 128 bits), including Cassandra's variant.
 //!
-//! Cassandra reads the last `length % 16` bytes as signed ones, so a byte from 0x80 up is spread over
-//! all higher bits before it is mixed in. Whole blocks of sixteen bytes are read as the paper says,
-//! which is why the difference shows only in tails with such a byte.
+//! Cassandra sign-extends the last `length % 16` bytes, so it differs from the reference only if
+//! that tail contains a byte of 0x80 or above.
 
 /// How the bytes after the last whole block are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,10 +78,8 @@ pub fn murmur3(bytes: &[u8], seed: u64, tail: Tail) -> (u64, u64) {
     (h1, h2)
 }
 
-/// The token of a partition key in Cassandra's Murmur3 partitioner.
-///
-/// The empty key has the smallest number, which no other key may have: one that would is given the
-/// largest.
+/// Token of Cassandra's `Murmur3Partitioner`. `i64::MIN` is reserved for the empty key; other keys
+/// with that hash map to `i64::MAX`.
 #[must_use]
 pub fn cassandra_token(key: &[u8]) -> i64 {
     if key.is_empty() {

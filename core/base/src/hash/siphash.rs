@@ -1,9 +1,8 @@
-//! SipHash: a short hash with a key, so that nobody can choose names that collide.
+//! SipHash, a keyed hash that resists hash flooding.
 
 use core::hash::Hasher;
 use siphasher::sip::{SipHasher13, SipHasher24};
 
-/// SipHash 1-3: one round a word, three at the end.
 #[must_use]
 pub fn sip13(key: (u64, u64), bytes: &[u8]) -> u64 {
     let mut hasher = SipHasher13::new_with_keys(key.0, key.1);
@@ -11,7 +10,6 @@ pub fn sip13(key: (u64, u64), bytes: &[u8]) -> u64 {
     hasher.finish()
 }
 
-/// SipHash 2-4: two rounds a word, four at the end.
 #[must_use]
 pub fn sip24(key: (u64, u64), bytes: &[u8]) -> u64 {
     let mut hasher = SipHasher24::new_with_keys(key.0, key.1);

@@ -1,8 +1,7 @@
-//! XXH64 and XXH3: fast hashes for placing keys, not for keeping secrets.
+//! The non-cryptographic hashes XXH64 and XXH3.
 
 use twox_hash::{XxHash3_64, XxHash3_128, XxHash64};
 
-/// XXH64.
 #[must_use]
 pub fn xxh64(bytes: &[u8], seed: u64) -> u64 {
     XxHash64::oneshot(seed, bytes)
@@ -11,14 +10,13 @@ pub fn xxh64(bytes: &[u8], seed: u64) -> u64 {
 /// XXH3, 64 bits.
 #[must_use]
 pub fn xxh3(bytes: &[u8], seed: u64) -> u64 {
-    // Both give the same answer for seed 0; the unseeded way is the shorter one.
+    // Fast path; the result is the same.
     if seed == 0 {
         return XxHash3_64::oneshot(bytes);
     }
     XxHash3_64::oneshot_with_seed(seed, bytes)
 }
 
-/// XXH3, 128 bits.
 #[must_use]
 pub fn xxh3_128(bytes: &[u8], seed: u64) -> u128 {
     XxHash3_128::oneshot_with_seed(seed, bytes)

@@ -1,13 +1,11 @@
-//! Count-min: how often any key was seen, in a table far smaller than the keys.
+//! Count-min sketch for frequency estimation (Cormode and Muthukrishnan, 2005).
 //!
-//! Each row counts every key in one of its cells; the smallest cell of a key is the answer. It is
-//! never too low, and with a width of e/ε and a depth of ln(1/δ) it is too high by more than ε of the
-//! stream with a chance of at most δ (Cormode, Muthukrishnan, 2005).
+//! The estimate is the minimum of a key's counters, one per row, and is never too low. With width
+//! e/ε and depth ln(1/δ), its error exceeds ε times the stream length with probability at most δ.
 
 use crate::hash::mix;
 use alloc::vec::Vec;
 
-/// The table.
 #[derive(Clone, Debug)]
 pub struct CountMin {
     width: u32,
@@ -20,19 +18,18 @@ const WIDTH_MAX: u32 = 1 << 20;
 const DEPTH_MAX: u32 = 16;
 
 impl CountMin {
-    /// A table of that width and depth, both at least one.
     #[must_use]
     pub fn new(width: u32, depth: u32) -> Self {
         let (width, depth) = (width.clamp(1, WIDTH_MAX), depth.clamp(1, DEPTH_MAX));
         Self { width, depth, cells: alloc::vec![0; (width * depth) as usize], total: 0 }
     }
 
-    /// A table for an error of so many millionths of the stream, that is exceeded with a chance of so
-    /// many millionths.
+    /// Sizes the sketch for ε = `error` and δ = `probability`, both in millionths.
     #[must_use]
     pub fn within(error: u32, chance: u32) -> Self {
         let width = 2_718_282_u32.div_ceil(error.max(1));
-        // Each row divides what is left by e; counted finely, so that rounding costs no row.
+        // Computes ln(1/δ) by repeated division, with extra precision so that rounding loses no
+        // row.
         let (mut depth, mut left) = (0, 1_000_000_000_000_u64);
         while left > u64::from(chance.max(1)) * 1_000_000 {
             left = left / 1_000_000 * 367_879 + left % 1_000_000 * 367_879 / 1_000_000;
@@ -41,19 +38,17 @@ impl CountMin {
         Self::new(width, depth)
     }
 
-    /// Its width and its depth.
+    /// Returns `(width, depth)`.
     #[must_use]
     pub fn size(&self) -> (u32, u32) {
         (self.width, self.depth)
     }
 
-    /// How much was counted in all.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.total
     }
 
-    /// Counts the key with that hash so many times.
     pub fn add(&mut self, hash: u64, times: u32) {
         self.total += u64::from(times);
         for row in 0..self.depth {
@@ -62,7 +57,7 @@ impl CountMin {
         }
     }
 
-    /// How often the key with that hash was seen, at most.
+    /// Upper bound on the key's frequency.
     #[must_use]
     pub fn count(&self, hash: u64) -> u32 {
         (0..self.depth).map(|row| self.cells[self.cell(hash, row)]).min().unwrap_or(0)

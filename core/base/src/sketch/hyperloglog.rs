@@ -1,13 +1,11 @@
-//! HyperLogLog: how many different keys there are, from the longest runs of zeros in their hashes.
+//! HyperLogLog cardinality estimation (Flajolet et al., 2007).
 //!
-//! The first bits of a hash choose a register; the register keeps the longest run of zeros that it
-//! has seen in the rest. The relative error is 1.04/√m for m registers (Flajolet and others, 2007).
-//! The estimate is Ertl's (2017): one formula from no key to very many, made of IEEE additions,
-//! multiplications and divisions only, which give the same bits on every machine.
+//! The top bits of a hash select a register, which keeps the maximum leading-zero rank of the rest.
+//! The standard error is 1.04/√m for m registers. We use Ertl's estimator (2017), which needs only
+//! basic IEEE arithmetic and is therefore reproducible across platforms.
 
 use alloc::vec::Vec;
 
-/// The registers.
 #[derive(Clone, Debug)]
 pub struct HyperLogLog {
     precision: u32,
@@ -25,15 +23,14 @@ impl HyperLogLog {
         Self { precision, registers: alloc::vec![0; 1 << precision] }
     }
 
-    /// Sees the key with that hash.
     pub fn add(&mut self, hash: u64) {
         let register = (hash >> (64 - self.precision)) as usize;
-        // The bit behind the hash ends a run of zeros only.
+        // A sentinel bit bounds the run of zeros.
         let run = ((hash << self.precision) | 1 << (self.precision - 1)).leading_zeros() + 1;
         self.registers[register] = self.registers[register].max(run as u8);
     }
 
-    /// Sees everything that another sketch of the same precision has seen; false for another one.
+    /// Unions `other` into this sketch; returns false if the precisions differ.
     pub fn merge(&mut self, other: &Self) -> bool {
         if self.precision != other.precision {
             return false;
@@ -44,7 +41,6 @@ impl HyperLogLog {
         true
     }
 
-    /// The registers, to be sent elsewhere.
     #[must_use]
     pub fn registers(&self) -> &[u8] {
         &self.registers
@@ -57,7 +53,7 @@ impl HyperLogLog {
         }
     }
 
-    /// About how many different keys were seen.
+    /// Estimated number of distinct keys.
     #[must_use]
     pub fn count(&self) -> u64 {
         let mut counts = [0_u32; 65];
@@ -68,17 +64,17 @@ impl HyperLogLog {
         if counts[0] as usize == self.registers.len() {
             return 0;
         }
-        // Registers at the very top are left out of the correction: it takes 2^60 keys to fill them.
+        // Omits the correction for saturated registers, which matters only near 2^60 keys.
         let tail = counts[1..].iter().rev().fold(0.0, |sum, count| (sum + f64::from(*count)) * 0.5);
         let sum = registers * sigma(f64::from(counts[0]) / registers) + tail;
         (ALPHA * registers * registers / sum + 0.5) as u64
     }
 }
 
-/// x + Σ 2^(k-1) x^(2^k), for 0 ≤ x < 1: what the empty registers weigh.
+/// Correction for empty registers: x + Σ 2^(k-1) x^(2^k), for 0 ≤ x < 1.
 fn sigma(mut x: f64) -> f64 {
     let (mut sum, mut factor) = (x, 1.0);
-    // Squared so often, no double below one is more than nothing.
+    // Any double below 1 underflows to 0 within 64 squarings.
     for _ in 0..64 {
         x *= x;
         sum += x * factor;

@@ -1,8 +1,7 @@
-//! Small summaries of long streams: who is heavy, how often, how many there are.
+//! Streaming sketches for heavy hitters, frequency and cardinality.
 //!
-//! A million keys are counted in kilobytes. Each sketch takes the 64-bit hash of a key, so two keys
-//! with the same hash count as one; among a million keys that happens once in forty million streams.
-//! Every error is one-sided or has a published size, and a test holds each to it.
+//! Keys are identified by a 64-bit hash. Among a million keys, the probability of a collision is
+//! about one in forty million.
 
 mod count_min;
 mod hyperloglog;

@@ -1,44 +1,39 @@
-//! Space-saving: the heaviest keys of a stream, with a fixed number of counters.
+//! The Space-Saving top-k algorithm (Metwally, Agrawal and El Abbadi, 2005).
 //!
-//! A key that has no counter takes over the smallest one and starts from its count. So a count is
-//! never too low, is too high by at most what it took over, and every key with more than 1/k of the
-//! stream has a counter (Metwally, Agrawal, El Abbadi, 2005).
+//! An untracked key evicts the smallest counter and inherits its count. Counts overestimate by at
+//! most the inherited amount, and every key with more than 1/k of the stream is tracked.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// One counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Heavy {
-    /// The key.
     pub key: String,
-    /// How often it was seen, at most.
+    /// Upper bound on the key's frequency.
     pub count: u64,
-    /// How much of the count may be another key's.
+    /// Count inherited on eviction.
     pub over: u64,
 }
 
-/// The counters.
 #[derive(Clone, Debug)]
 pub struct SpaceSaving {
     most: usize,
     total: u64,
-    /// Counters never move; the heap below orders their places.
+    /// Indexes are stable; `heap` orders them.
     counters: Vec<Heavy>,
     hashes: Vec<u64>,
-    /// A binary heap of counts and their counters' places, the smallest count first.
+    /// Binary min-heap of `(count, counter index)`.
     heap: Vec<(u64, u32)>,
-    /// Where each counter is in the heap.
     at: Vec<u32>,
     found: Places,
 }
 
-/// Where the counter of a hash is: a row of slots, each with a counter's place and one more, or 0.
+/// Linear-probing hash table. A slot holds a counter index plus one, or 0 if empty.
 #[derive(Clone, Debug)]
 struct Places(Vec<u32>);
 
 impl Places {
-    /// Four slots a counter at least, so that most are found where they are looked for first.
+    /// Keeps the load factor at or below 1/4.
     fn new(counters: usize) -> Self {
         Self(alloc::vec![0; (counters * 4).next_power_of_two()])
     }
@@ -51,7 +46,7 @@ impl Places {
         (slot + 1) & (self.0.len() - 1)
     }
 
-    /// The slot of a hash: its own, or the empty one in which it would stand.
+    /// The slot holding `hash`, or the empty slot where it belongs.
     fn slot(&self, hash: u64, hashes: &[u64]) -> usize {
         let (slots, last) = (&self.0[..], self.0.len() - 1);
         let mut slot = hash as usize & last;
@@ -61,7 +56,7 @@ impl Places {
         slot
     }
 
-    /// Empties the slot of a hash, and moves those up that it had kept from their own.
+    /// Backward-shift deletion.
     fn remove(&mut self, hash: u64, hashes: &[u64]) {
         let mut hole = self.slot(hash, hashes);
         let mut slot = self.after(hole);
@@ -78,11 +73,9 @@ impl Places {
     }
 }
 
-/// More counters than this are not kept.
 const COUNTERS_MAX: usize = 65_536;
 
 impl SpaceSaving {
-    /// So many counters, one at least.
     #[must_use]
     pub fn new(counters: usize) -> Self {
         Self {
@@ -96,13 +89,11 @@ impl SpaceSaving {
         }
     }
 
-    /// How much was counted in all.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.total
     }
 
-    /// Counts a key, whose hash is given, so many times.
     pub fn add(&mut self, hash: u64, key: &str, times: u64) {
         self.total = self.total.saturating_add(times);
         let slot = self.found.slot(hash, &self.hashes);
@@ -125,7 +116,7 @@ impl SpaceSaving {
             let place = self.heap[0].1;
             let counter = &mut self.counters[place as usize];
             let over = counter.count;
-            // The room of the key before is taken over: of very many keys most come but once.
+            // Reuse the allocation: evictions dominate in long-tailed streams.
             counter.key.clear();
             counter.key.push_str(key);
             (counter.count, counter.over) = (over.saturating_add(times), over);
@@ -157,7 +148,6 @@ impl SpaceSaving {
         }
     }
 
-    /// Lays an entry where the one before it was, or further down, behind all that are smaller.
     fn sink(&mut self, mut at: usize, entry: (u64, u32)) {
         let (heap, places) = (&mut self.heap[..], &mut self.at[..]);
         loop {

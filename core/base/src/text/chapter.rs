@@ -1,38 +1,32 @@
-//! Words of the language with a line for each, to be looked up.
+//! Sections of the scenario language reference.
 
 use super::Entry;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A part of the book.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chapter {
-    /// What its words are about.
     pub title: &'static str,
-    /// Its words.
     pub entries: Vec<BookEntry>,
 }
 
-/// A word of the language.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BookEntry {
-    /// The word.
     pub word: &'static str,
-    /// What it means.
     pub meaning: &'static str,
-    /// A line that says it.
+    /// An example statement.
     pub line: String,
 }
 
 impl Chapter {
-    /// The first example behind the last colon of an option's meaning; its word if there is none.
+    /// The first example after the description's last colon, or else the keyword itself.
     #[must_use]
     pub fn example((word, meaning): Entry) -> &'static str {
         let examples = meaning.rsplit_once(": ").map_or(word, |(_, examples)| examples);
         examples.split(',').next().filter(|it| it.contains(word)).unwrap_or(word)
     }
 
-    /// These words, each with a line that says it.
+    /// `line` builds the example statement for each keyword.
     #[must_use]
     pub fn new(title: &'static str, words: &[Entry], line: impl Fn(Entry) -> String) -> Self {
         let lesson =

@@ -1,35 +1,30 @@
-//! Tables as text, by the rules of CSV: cells in quotation marks may hold commas, line ends and, doubled,
-//! quotation marks.
+//! Streaming CSV readers with delimiter detection, and a row writer.
 
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
-/// What may stand between cells.
 const MARKS: [u8; 3] = [b',', b';', b'\t'];
 
-/// What may stand before the first letter of a cell: the end of the row before, and a byte order mark.
+/// Bytes that may precede a cell: the previous line ending and a byte order mark.
 const BEFORE: &[u8] = b"\r\n\xef\xbb\xbf";
 
-/// Room for a cell at first; a longer one makes more.
 const ROOM: usize = 256;
 
-/// The cells of a table that comes in pieces.
 #[derive(Clone, Debug)]
 struct Cells {
     reader: Reader,
     text: Vec<u8>,
-    /// How much of the text is the present cell.
+    /// Length of the current cell in `text`.
     length: usize,
-    /// Whether the cell stands in quotation marks; unknown before its first letter.
+    /// `None` until the cell's first byte is seen.
     quoted: Option<bool>,
-    /// Whether the cell was read to its end.
     whole: bool,
 }
 
 impl Cells {
-    /// Reads a table that begins so. Of the marks, the one counts that the first row has most of.
+    /// Picks the most frequent delimiter in the first row of `first`.
     fn new(first: &[u8]) -> Self {
         let (mut counts, mut quoted) = ([0_u32; MARKS.len()], false);
         for byte in first {
@@ -46,12 +41,12 @@ impl Cells {
         Self { reader, text: vec![0; ROOM], length: 0, quoted: None, whole: false }
     }
 
-    /// Reads on to the end of a cell and says whether it ends its row; nothing if the piece is used up.
+    /// Reads a cell and returns whether it ends the row; `None` if the chunk is exhausted.
     fn next(&mut self, piece: &mut &[u8], is_last: bool) -> Option<bool> {
         if self.whole {
             (self.length, self.quoted, self.whole) = (0, None, false);
         }
-        // For the reader, nothing to read is the end of the table.
+        // `csv_core` treats empty input as end of file.
         while is_last || !piece.is_empty() {
             if self.quoted.is_none() {
                 let first = piece.iter().find(|byte| !BEFORE.contains(byte));
@@ -74,7 +69,7 @@ impl Cells {
         None
     }
 
-    /// The cell that was read; white space around it counts only in quotation marks.
+    /// The current cell, trimmed unless quoted.
     fn cell(&self) -> &[u8] {
         let text = &self.text[..self.length];
         if self.quoted == Some(true) { text } else { text.trim_ascii() }
@@ -92,23 +87,21 @@ impl Cells {
     }
 }
 
-/// The rows of a table that comes in pieces.
 #[derive(Clone, Debug)]
 pub struct Rows {
     cells: Cells,
     row: Vec<Vec<u8>>,
-    /// Whether the row was read to its end.
     whole: bool,
 }
 
 impl Rows {
-    /// Reads a table that begins so.
+    /// `first` is a prefix of the input, used to detect the delimiter.
     #[must_use]
     pub fn new(first: &[u8]) -> Self {
         Self { cells: Cells::new(first), row: Vec::new(), whole: false }
     }
 
-    /// The cells of the next row; nothing if the piece is used up. The last piece may be empty.
+    /// The next row, or `None` if the chunk is exhausted. The last chunk may be empty.
     pub fn next(&mut self, piece: &mut &[u8], is_last: bool) -> Option<&[Vec<u8>]> {
         if self.whole {
             self.row.clear();
@@ -121,32 +114,30 @@ impl Rows {
         Some(&self.row)
     }
 
-    /// How much of a row is under way: one that never ends has a quotation mark too many.
+    /// Length of the incomplete cell; grows without bound after an unclosed quote.
     #[must_use]
     pub fn underway(&self) -> usize {
         if self.cells.whole { 0 } else { self.cells.length }
     }
 }
 
-/// One column of a table that comes in pieces.
 #[derive(Clone, Debug)]
 pub struct Column {
     cells: Cells,
-    /// The column by its number from zero.
+    /// Zero-based column index.
     wanted: usize,
-    /// Its name, until the first row is read.
+    /// Header to look for; cleared after the first row.
     name: Option<String>,
     /// The number of the next cell in its row.
     at: usize,
     /// How many rows have ended.
     rows: usize,
-    /// The first row in which any cell had several lines, from one.
     tall: Option<usize>,
 }
 
 impl Column {
-    /// A column by its number from one, or by its name in the first row, which is then no part of it; `first`
-    /// is how the table begins.
+    /// Selects a column by one-based number or by name; the latter skips the header row. `first` is
+    /// a prefix of the input.
     #[must_use]
     pub fn new(first: &[u8], column: &str) -> Self {
         let number = column.parse::<usize>().ok();
@@ -155,7 +146,7 @@ impl Column {
         Self { cells: Cells::new(first), wanted, name, at: 0, rows: 0, tall: None }
     }
 
-    /// The next cell that is not empty; nothing if the piece is used up. The last piece may be empty.
+    /// The next non-empty cell, or `None` if the chunk is exhausted. The last chunk may be empty.
     pub fn next(&mut self, piece: &mut &[u8], is_last: bool) -> Option<&[u8]> {
         loop {
             let ends_row = self.cells.next(piece, is_last)?;
@@ -179,18 +170,18 @@ impl Column {
         Some(self.cells.cell())
     }
 
-    /// What is read next is the beginning of a row, as the rest of the last one was passed over.
+    /// Resets the column position after the caller skipped the rest of a row.
     pub fn begin_row(&mut self) {
         self.at = 0;
     }
 
-    /// The first row with a cell of several lines, from one. A quotation mark too many makes one of all rows up to the next.
+    /// One-based number of the first row with a multi-line cell, which suggests a stray quote.
     #[must_use]
     pub fn tall(&self) -> Option<usize> {
         self.tall
     }
 
-    /// How long the cell under way is: one that never ends has a quotation mark too many.
+    /// Length of the incomplete cell; grows without bound after an unclosed quote.
     #[must_use]
     pub fn underway(&self) -> usize {
         if self.cells.whole { 0 } else { self.cells.length }
@@ -203,14 +194,14 @@ pub fn column_of<'b>(table: &'b [u8], column: &str) -> impl Iterator<Item = Vec<
     core::iter::from_fn(move || column.next(&mut rest, true).map(<[u8]>::to_vec))
 }
 
-/// The first row of a table, of which the beginning is enough: the names of its columns, if it has such.
+/// The first row, given a prefix of the input.
 #[must_use]
 pub fn headings(first: &[u8]) -> Vec<String> {
     let row = Cells::new(first).first_row(first);
     row.iter().map(|cell| String::from_utf8_lossy(cell).into_owned()).collect()
 }
 
-/// Adds a row to a table. What is not empty stands in quotation marks, so that nothing in it parts cells.
+/// Appends a row, quoting every non-empty cell.
 pub fn push_row<C: AsRef<[u8]>>(table: &mut Vec<u8>, row: impl IntoIterator<Item = C>) {
     for (number, cell) in row.into_iter().enumerate() {
         if number > 0 {

@@ -1,11 +1,10 @@
-//! Words that are written from right to left: they keep their place in a sentence, and nothing turns around what
-//! stands beside them.
+//! Handling of Unicode bidirectional text.
 
 use alloc::string::String;
 
 use super::Line;
 
-/// Begins a stretch that has a direction of its own, and ends it.
+/// FIRST STRONG ISOLATE and POP DIRECTIONAL ISOLATE.
 const ISOLATE: (char, char) = ('\u{2068}', '\u{2069}');
 
 /// Letters from right to left: Hebrew, Arabic, Syriac, Thaana, N'Ko, Adlam and the scripts beside them.
@@ -14,24 +13,22 @@ fn is_from_right(letter: char) -> bool {
         | '\u{10800}'..='\u{10fff}' | '\u{1e800}'..='\u{1efff}')
 }
 
-/// An invisible mark of a statement that changes the order in which letters are shown. A text with one reads
-/// otherwise than it runs.
+/// Finds a control character that could make a statement display differently from how it parses.
 #[must_use]
 pub fn turning(line: &Line<'_>) -> Option<char> {
     let letters = line.tokens.iter().flat_map(|token| token.raw.chars()).chain(line.rest.chars());
     letters.into_iter().find(|it| matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'))
 }
 
-/// A sentence in which every stretch from right to left stands by itself: else a number behind a Hebrew key
-/// would be shown before it.
+/// Wraps each right-to-left run in isolates, so that it does not reorder adjacent numbers.
 #[must_use]
 pub fn isolated(sentence: String) -> String {
-    // The first of these letters begins with this byte, and no letter before it has one as great.
+    // Fast path: every RTL character has a UTF-8 lead byte of at least 0xd6.
     if sentence.bytes().all(|byte| byte < 0xd6) || !sentence.chars().any(is_from_right) {
         return sentence;
     }
     let mut shown = String::with_capacity(sentence.len() + 8);
-    // Behind the last letter of an open stretch.
+    // End offset of the current RTL run.
     let mut end = None;
     for letter in sentence.chars() {
         if is_from_right(letter) {
@@ -42,7 +39,7 @@ pub fn isolated(sentence: String) -> String {
             end = Some(shown.len());
             continue;
         }
-        // Words of one text may have blanks and stops between them.
+        // Spaces and punctuation do not end a run.
         let goes_on = letter.is_whitespace() || matches!(letter, '.' | ',' | '-' | '\'' | '"');
         if !goes_on && let Some(end) = end.take() {
             shown.insert(end, ISOLATE.1);

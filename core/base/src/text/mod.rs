@@ -1,7 +1,5 @@
-//! Reading a text of statements: lines into words, words into quantities, and what was not understood.
-//!
-//! Nothing here knows a word of the language. A room with words of its own reads them with a
-//! [`Reader`], which says what is wrong and where.
+//! Lexer, token reader and diagnostics for the scenario language. The runtime and the labs build
+//! their grammars on `Reader`.
 
 mod chapter;
 pub mod csv;
@@ -19,19 +17,17 @@ pub use word::{Entry, nearest};
 
 use alloc::string::String;
 
-/// Something that was not understood, with its place.
+/// An error or warning with its source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Its line, from one.
+    /// One-based.
     pub line: u32,
-    /// Its first byte.
+    /// Byte offset.
     pub start: u32,
-    /// The byte behind its last.
+    /// Exclusive byte offset.
     pub end: u32,
-    /// What is wrong, in a sentence.
     pub message: String,
-    /// What to put there instead.
+    /// Replacement text for the range.
     pub suggestion: Option<String>,
-    /// True for a hint that does not keep anything from running.
     pub mild: bool,
 }

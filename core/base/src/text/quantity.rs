@@ -1,32 +1,25 @@
 //! Numbers with units: `150ms`, `20 MB/s`, `5%`, `1kB`, `200/s`.
 
-/// What a number counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
-    /// Just so many.
     Plain,
-    /// Time.
     Time,
-    /// A share of a whole.
+    /// A fraction, such as `5%`.
     Share,
-    /// Bytes.
     Bytes,
-    /// Bytes a second.
     ByteRate,
-    /// So many a second.
+    /// Events per second.
     Rate,
 }
 
-/// A number in millionths of its unit: seconds, wholes, bytes, things.
+/// A value in millionths of its base unit, such as seconds or bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quantity {
-    /// The number, in millionths.
     pub millionths: i64,
-    /// What it counts.
     pub unit: Unit,
 }
 
-/// All unit words: the millionths in one of them, and what it counts.
+/// Suffix, scale in millionths, and dimension.
 const UNITS: [(&str, i64, Unit); 17] = [
     ("", 1_000_000, Unit::Plain),
     ("us", 1, Unit::Time),
@@ -47,13 +40,12 @@ const UNITS: [(&str, i64, Unit); 17] = [
     ("k", 1_000_000_000, Unit::Plain),
 ];
 
-/// True if the word is a unit that may stand apart from its number.
 #[must_use]
 pub fn is_unit(word: &str) -> bool {
     !word.is_empty() && UNITS.iter().any(|(name, _, _)| *name == word)
 }
 
-/// Which units there are, as a sentence behind a mistake, if a word is a number with a unit that is none.
+/// A hint listing the valid units, if `word` is a number with an unknown suffix.
 #[must_use]
 pub fn units_for(word: &str) -> Option<&'static str> {
     let number = word.trim_start_matches(['+', '-']);
@@ -65,7 +57,7 @@ pub fn units_for(word: &str) -> Option<&'static str> {
     )
 }
 
-/// The quantity that a word stands for; nothing if it is not one, or too large to count.
+/// Parses a quantity; `None` if malformed or out of range.
 #[must_use]
 pub fn quantity(word: &str) -> Option<Quantity> {
     let (negative, word) = match word.strip_prefix('-') {

@@ -1,4 +1,4 @@
-//! Reads the tokens of one line, and says what is wrong with them.
+//! Parsing primitives over the tokens of one statement.
 
 use super::Diagnostic;
 use super::quantity::{Quantity, Unit, is_unit, quantity, units_for};
@@ -9,33 +9,29 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// A problem was written down; the statement is left out.
+/// A diagnostic has been recorded and the statement is skipped.
 #[derive(Clone, Copy, Debug)]
 pub struct Refused;
 
-/// How many problems get a hint.
 const PROBLEMS_HINTED: usize = 50;
 
-/// What reading gives.
 pub type Read<T> = Result<T, Refused>;
 
-/// A place in the tokens of a line.
+/// A cursor over the tokens of a statement.
 #[derive(Debug)]
 pub struct Reader<'l, 't> {
     line: &'l Line<'t>,
     at: usize,
-    /// Up to where names were read last, and how many.
+    /// End position and length of the last name list.
     named: (usize, usize),
     problems: &'l mut Vec<Diagnostic>,
 }
 
 impl<'l, 't> Reader<'l, 't> {
-    /// The start of a line.
     pub fn new(line: &'l Line<'t>, problems: &'l mut Vec<Diagnostic>) -> Self {
         Self { line, at: 0, named: (0, 0), problems }
     }
 
-    /// The line.
     #[must_use]
     pub fn line(&self) -> &'l Line<'t> {
         self.line
@@ -47,13 +43,11 @@ impl<'l, 't> Reader<'l, 't> {
         self.at
     }
 
-    /// The next token, not yet read.
     #[must_use]
     pub fn peek(&self) -> Option<Token<'t>> {
         self.line.tokens.get(self.at).copied()
     }
 
-    /// The token behind the next one.
     #[must_use]
     pub fn peek_second(&self) -> Option<Token<'t>> {
         self.line.tokens.get(self.at + 1).copied()
@@ -65,14 +59,13 @@ impl<'l, 't> Reader<'l, 't> {
         self.peek().map_or("", |token| token.raw)
     }
 
-    /// Reads one token.
     pub fn take(&mut self) -> Option<Token<'t>> {
         let token = self.peek()?;
         self.at += 1;
         Some(token)
     }
 
-    /// Reads the next token if it is this one.
+    /// Consumes the next token if it is unquoted and equals `raw`.
     pub fn accept(&mut self, raw: &str) -> bool {
         let found =
             self.peek().is_some_and(|token| token.raw == raw && token.kind != TokenKind::Text);
@@ -80,7 +73,7 @@ impl<'l, 't> Reader<'l, 't> {
         found
     }
 
-    /// The place of the last token read, or of the whole line.
+    /// Byte range of the last token read, or of the statement if none was.
     #[must_use]
     pub fn span(&self) -> (u32, u32) {
         match self.at.checked_sub(1).and_then(|at| self.line.tokens.get(at)) {
@@ -89,7 +82,6 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// The place of the whole statement.
     #[must_use]
     pub fn whole(&self) -> (u32, u32) {
         let start = self.line.tokens.first().map_or(self.line.start, |token| token.start);
@@ -97,7 +89,6 @@ impl<'l, 't> Reader<'l, 't> {
         (start, end.max(self.line.rest_end))
     }
 
-    /// Says what is wrong at a place.
     pub fn complain(&mut self, span: (u32, u32), message: String, suggestion: Option<&str>) {
         self.problems.push(Diagnostic {
             line: self.line.number,
@@ -109,20 +100,20 @@ impl<'l, 't> Reader<'l, 't> {
         });
     }
 
-    /// Says something of the token just read that is no mistake.
+    /// Reports a warning at the last token read.
     pub fn remark(&mut self, message: String) {
         let ((start, end), line) = (self.span(), self.line.number);
         self.problems.push(Diagnostic { line, start, end, message, suggestion: None, mild: true });
     }
 
-    /// Refuses the token just read.
+    /// Reports an error at the last token read.
     pub fn refuse<T>(&mut self, message: String) -> Read<T> {
         let span = self.span();
         self.complain(span, message, None);
         Err(Refused)
     }
 
-    /// Refuses a word that is not in a list, and names the nearest that is.
+    /// Reports an unknown keyword and suggests the closest one.
     pub fn unknown<T>(&mut self, what: &str, token: Token<'_>, words: &[Entry]) -> Read<T> {
         let near = self.near(token.raw, words);
         let message = match near {
@@ -140,14 +131,14 @@ impl<'l, 't> Reader<'l, 't> {
         Err(Refused)
     }
 
-    /// The word that was probably meant. After so many problems nobody reads the hints, and a paste of
-    /// noise must not take long.
+    /// The closest keyword. Disabled after `MAX_SUGGESTIONS` diagnostics to bound the time spent on
+    /// garbage input.
     pub fn near(&self, word: &str, words: &[Entry]) -> Option<&'static str> {
         let few = self.problems.len() < PROBLEMS_HINTED;
         few.then(|| nearest(word, words.iter().map(|(word, _)| *word))).flatten()
     }
 
-    /// Refuses the word just read, which is not one of some, and names the nearest that is.
+    /// Rejects the last token, listing the alternatives and suggesting the closest.
     pub fn neither<T>(&mut self, word: &str, words: &[&str]) -> Read<T> {
         let few = self.problems.len() < PROBLEMS_HINTED;
         let near = few.then(|| nearest(word, words.iter().copied())).flatten();
@@ -160,9 +151,9 @@ impl<'l, 't> Reader<'l, 't> {
         Err(Refused)
     }
 
-    /// Reads one word of some. Names before it take every word that they do not know to be another's, so if
-    /// there is none of these words, the last name may be the one that was misspelt: it stands before a
-    /// number or at the end, and is not written as nodes are.
+    /// Reads one of `keywords`. A preceding name list swallows misspelled keywords, so on failure
+    /// its last name is blamed if it precedes a number or the end and does not look like a node
+    /// name.
     pub fn option(&mut self, words: &[&str]) -> Read<&'t str> {
         let next = self.peek();
         if let Some(token) = next.filter(|token| words.contains(&token.raw)) {
@@ -190,7 +181,6 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// Reads a word.
     pub fn word(&mut self, what: &str) -> Read<&'t str> {
         match self.take() {
             Some(token) if token.kind == TokenKind::Word => Ok(token.raw),
@@ -199,7 +189,7 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// Reads a word or a text in quotation marks.
+    /// Reads a word or a quoted string.
     pub fn text(&mut self, what: &str) -> Read<&'t str> {
         match self.take() {
             Some(token) if token.kind != TokenKind::Mark => Ok(token.said()),
@@ -215,7 +205,7 @@ impl<'l, 't> Reader<'l, 't> {
         Err(Refused)
     }
 
-    /// Reads a quantity; its unit may stand apart.
+    /// Reads a quantity; the unit may be a separate token.
     pub fn quantity(&mut self, what: &str) -> Read<Quantity> {
         let word = self.word(what)?;
         let apart = self.peek().filter(|token| token.kind == TokenKind::Word && is_unit(token.raw));
@@ -250,12 +240,11 @@ impl<'l, 't> Reader<'l, 't> {
         self.refuse(format!("This should be {what}."))
     }
 
-    /// Reads a length of time.
     pub fn time(&mut self, what: &str) -> Read<Span> {
         self.amount(&format!("{what}, such as 150ms"), Unit::Time).map(Span)
     }
 
-    /// Reads a share, in millionths.
+    /// Reads a fraction of at most 100%, in millionths.
     pub fn share(&mut self, what: &str) -> Read<u32> {
         match self.amount(&format!("{what}, such as 5%"), Unit::Share)? {
             share @ 0..=1_000_000 => Ok(share as u32),
@@ -284,7 +273,7 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// Reads bytes a second.
+    /// Reads a nonzero rate in bytes per second.
     pub fn byte_rate(&mut self, what: &str) -> Read<u64> {
         match self.amount(&format!("{what}, such as 20MB/s"), Unit::ByteRate)? / 1_000_000 {
             0 => self.refuse(String::from("A bandwidth is at least 1B/s.")),
@@ -325,12 +314,12 @@ impl<'l, 't> Reader<'l, 't> {
         }
     }
 
-    /// Reads names until something that is not one.
+    /// Reads a non-empty list of names.
     pub fn names(&mut self, what: &str) -> Read<Vec<String>> {
         let mut names = Vec::new();
         let number = |token: Token<'_>| quantity(token.raw.trim_end_matches('x')).is_some();
         while let Some(token) = self.peek() {
-            // A group may be called slow, too: only before how slow it is no name.
+            // `slow` is a valid group name, and a keyword only before a factor.
             let how = |token: Token<'_>| number(token) || token.raw == "none";
             let slow = || token.raw == "slow" && self.peek_second().is_some_and(how);
             let stops = token.kind != TokenKind::Word
@@ -346,7 +335,7 @@ impl<'l, 't> Reader<'l, 't> {
         if names.is_empty() { self.missing(what) } else { Ok(names) }
     }
 
-    /// Complains about what is left over.
+    /// Reports an error if tokens remain.
     pub fn finish(&mut self) {
         if let Some(token) = self.peek() {
             let word = token.raw.trim_matches('"');
@@ -356,7 +345,6 @@ impl<'l, 't> Reader<'l, 't> {
     }
 }
 
-/// Words that end a list of names.
 const STOPS: [&str; 24] = [
     "none",
     "learner",
@@ -384,7 +372,7 @@ const STOPS: [&str; 24] = [
     "weight",
 ];
 
-/// The two ends of a range with the same unit; a unit at the end counts for both.
+/// Parses `low..high`. A unitless lower bound inherits the unit of the upper bound.
 #[must_use]
 pub fn range(word: &str) -> Option<(Quantity, Quantity)> {
     let (low, high) = word.split_once("..")?;

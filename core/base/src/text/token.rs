@@ -1,38 +1,34 @@
-//! Lines into words, each with its place in the text.
+//! The scenario lexer.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What kind of token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenKind {
     /// A word, a name, a number with its unit.
     Word,
-    /// Something in quotation marks.
+    /// A quoted string.
     Text,
     /// `,` `:` `|` `->` or a comparison.
     Mark,
 }
 
-/// One token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Token<'t> {
-    /// What kind.
     pub kind: TokenKind,
-    /// As it stands in the text, with its quotation marks.
+    /// Source text, including quotes.
     pub raw: &'t str,
-    /// Its first byte.
+    /// Byte offset in the source.
     pub start: u32,
 }
 
 impl<'t> Token<'t> {
-    /// The byte behind its last one.
+    /// Exclusive end offset.
     #[must_use]
     pub fn end(&self) -> u32 {
         self.start + self.raw.len() as u32
     }
 
-    /// What it says, without quotation marks.
     #[must_use]
     pub fn said(&self) -> &'t str {
         match self.kind {
@@ -45,38 +41,37 @@ impl<'t> Token<'t> {
     }
 }
 
-/// A statement's line, with the lines that go on with it.
+/// A logical line: one statement with its indented continuation lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Line<'t> {
-    /// The number of its first line in the text, from one.
+    /// One-based number of the first physical line.
     pub number: u32,
-    /// Where it starts.
+    /// Byte offset in the source.
     pub start: u32,
-    /// Its tokens; none on a line that is empty or only a comment.
+    /// Empty for blank and comment-only lines.
     pub tokens: Vec<Token<'t>>,
-    /// The rest of the line behind its first word, for words that take it as it is.
+    /// Verbatim text after one of `RAW_KEYWORDS`.
     pub rest: String,
-    /// The byte behind that rest, in the text; 0 for other words.
+    /// End offset of `rest`; 0 for other keywords.
     pub rest_end: u32,
     /// Its comment, without `#`.
     pub comment: Option<String>,
 }
 
-/// Marks that stand alone wherever they are.
+/// Tokens that need no surrounding whitespace.
 const MARKS: [&str; 9] = ["->", "<=", ">=", "!=", ",", "|", "=", "<", ">"];
 
-/// The mark at the start of a text.
 fn mark(text: &str) -> Option<&'static str> {
-    // Most letters begin none.
+    // Fast rejection on the first byte.
     let begins = |first: &u8| matches!(first, b'-' | b'<'..=b'>' | b'!' | b',' | b'|');
     text.as_bytes().first().filter(|first| begins(first))?;
     MARKS.into_iter().find(|mark| text.starts_with(mark))
 }
 
-/// Words whose line is taken as it stands, comment and all.
+/// Keywords that take the rest of the line verbatim, including `#`.
 pub const RAW_WORDS: [&str; 2] = ["title", "summary"];
 
-/// All lines of a text, in order.
+/// Tokenizes a scenario into logical lines.
 #[must_use]
 pub fn lines(text: &str) -> Vec<Line<'_>> {
     let mut lines: Vec<Line<'_>> = Vec::new();
@@ -117,7 +112,7 @@ fn scan(whole: &str, at: u32) -> Line<'_> {
     let mut line = Line { start: at, ..Line::default() };
     let mut place = 0;
     while let Some(next) = whole[place..].chars().next() {
-        // A mark of the order of bytes says nothing: some editors begin a text with it.
+        // Skip a leading byte order mark.
         if next.is_whitespace() || next == '\u{feff}' && at == 0 && place == 0 {
             place += next.len_utf8();
             continue;
@@ -150,13 +145,12 @@ fn scan(whole: &str, at: u32) -> Line<'_> {
     line
 }
 
-/// Any words as one token. Nothing if they have a quotation mark, for which the language has no way.
+/// Quotes a string; `None` if it contains a quote or newline, as the language has no escapes.
 #[must_use]
 pub fn quoted(words: &str) -> Option<String> {
     (!words.contains(['"', '\n'])).then(|| alloc::format!("\"{words}\""))
 }
 
-/// The same without quotation marks where a word needs none.
 #[must_use]
 pub fn spelled(words: &str) -> Option<String> {
     let is_plain = |letter: char| letter.is_alphanumeric() || "._:/-".contains(letter);
@@ -165,13 +159,13 @@ pub fn spelled(words: &str) -> Option<String> {
     if is_word { Some(String::from(words)) } else { quoted(words) }
 }
 
-/// True if a colon before this text stands alone: no word goes on behind it.
+/// Whether a colon followed by `rest` is a separate token.
 fn ends_word(rest: &str) -> bool {
     rest.chars().next().is_none_or(|next| next.is_whitespace() || next == '"')
         || mark(rest).is_some()
 }
 
-/// How long the word at the start of a text is: up to a blank, a mark, or a colon at its end.
+/// Length of the leading word, up to whitespace, a quote, punctuation or a trailing colon.
 fn word_len(text: &str) -> usize {
     let mut len = 0;
     for (at, letter) in text.char_indices() {
@@ -224,7 +218,7 @@ mod tests {
             let lines = lines(text);
             let seed = lines.last().map(|line| line.tokens[0]);
             assert!(lines[0].rest == "One" || lines[0].comment.is_some());
-            // Elsewhere it is a letter like any other.
+            // Elsewhere a BOM is an ordinary character.
             let raw = if text.contains("One") { "seed" } else { "\u{feff}seed" };
             assert_eq!(seed.map(|token| token.raw), Some(raw));
         }

@@ -1,18 +1,18 @@
-//! Words with their meanings, and the one that was probably meant.
+//! Keyword descriptions and spelling suggestions.
 
-/// A word and its meaning in a line.
+/// A keyword and its one-line description.
 pub type Entry = (&'static str, &'static str);
 
-/// The nearest word of a list, if it is near enough to be meant; the first of several.
+/// The closest candidate within an edit-distance threshold; the first wins ties.
 #[must_use]
 pub fn nearest<'w>(word: &str, words: impl Iterator<Item = &'w str>) -> Option<&'w str> {
     let length = |word: &str| word.chars().take(LONGEST).count();
     let own = length(word);
-    // What is found must be nearer than this.
+    // Exclusive bound on the distance.
     let mut limit = 2 + word.chars().count() / 3;
     let mut found = None;
     for known in words {
-        // So many letters must be added or dropped at least.
+        // The length difference is a lower bound on the distance.
         if length(known).abs_diff(own) >= limit {
             continue;
         }
@@ -24,10 +24,9 @@ pub fn nearest<'w>(word: &str, words: impl Iterator<Item = &'w str>) -> Option<&
     found
 }
 
-/// Of a longer word, only the beginning is compared.
 const LONGEST: usize = 24;
 
-/// How many letters must be added, dropped, changed or swapped.
+/// Optimal string alignment (restricted Damerau-Levenshtein) distance, ignoring ASCII case.
 fn distance(one: &str, two: &str) -> usize {
     let mut a = ['\0'; LONGEST];
     let mut b = ['\0'; LONGEST];

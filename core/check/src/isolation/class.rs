@@ -1,62 +1,59 @@
-//! Cycles of dependencies, by the names that they have.
+//! Classification of dependency cycles (Adya, 1999), with Elle's names.
 //!
-//! | name | a cycle |
-//! | --- | --- |
-//! | G0 | of `ww` alone |
-//! | G1c | of `ww` and `wr` |
-//! | G-single | with one `rw` |
-//! | G-nonadjacent | with several `rw`, of which no two follow each other |
-//! | G2 | with any |
-//! | G-cursor | of one `rw` and `ww`, all on one key |
-//! | G-monotonic | with one `rw`: a statement missed what an earlier one of its transaction had seen, or what that depends on |
-//! | G-MSR | the same within one statement, which therefore read no snapshot |
+//! - G0: only `ww` edges.
+//! - G1c: `ww` and `wr` edges.
+//! - G-single: exactly one `rw`.
+//! - G-nonadjacent: several `rw`, no two adjacent.
+//! - G2: any number of `rw`.
+//! - G-cursor: one `rw`, otherwise `ww`, all on one key.
+//! - G-monotonic: one `rw`; a statement misses a write that an earlier statement depends on.
+//! - G-MSR: the same within one statement, which therefore did not read a snapshot.
 //!
-//! The first five are called `-item` if no search for rows is needed for them. Each may need that a client sees its own transactions in their order (`-process`), or all see all in the order in
-//! which they were (`-realtime`). Adya's G-monotonic also counts what a transaction has overwritten as seen; here only reads
-//! do, as a history does not tell when a buffered write took its place.
+//! The suffix `-item` marks cycles without predicate edges; `-process` and `-realtime` mark those
+//! that need session or real-time order.
+//!
+//! Adya's G-monotonic also counts overwritten versions as observed. We count only reads, because a
+//! history does not record when a buffered write was installed.
 
 use super::graph::{Kind, Kinds};
 
-/// What a cycle is made of.
 pub(super) struct Class {
-    /// Its names: by dependencies alone, with the order of each client, with the order of all.
+    /// Anomaly names: with data edges only, with session order, with real-time order.
     pub(super) names: [&'static str; 3],
-    /// The kind of edge that there must be.
+    /// Kind of the required first edge.
     pub(super) first: Kind,
-    /// The kinds of the others.
+    /// Kinds allowed for the remaining edges.
     pub(super) others: Kinds,
-    /// How its `rw` lie, those of searches among them.
     pub(super) form: Form,
 }
 
-/// How the `rw` of a cycle lie to each other.
+/// Arrangement of a cycle's anti-dependencies (`rw`), including predicate ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
-    /// There is one at most.
+    /// At most one `rw`.
     Any,
-    /// There are several, and no two follow each other.
+    /// Several `rw`, no two adjacent.
     Apart,
-    /// Two follow each other.
+    /// Two adjacent `rw`.
     Joined,
-    /// A search follows the first one.
+    /// A predicate `rw` directly follows the first `rw`.
     Sought,
-    /// There is one, and all edges are about its key.
+    /// One `rw`, and all edges are on its key.
     OneKey,
-    /// There is one, and the cycle comes back to an earlier read of its transaction.
+    /// One `rw`, and the cycle closes at an earlier read of the same transaction.
     EarlierRead,
-    /// There is one, and the cycle comes back to the same statement.
+    /// One `rw`, and the cycle closes at the same statement.
     SameRead,
 }
 
 impl Form {
-    /// True if such a cycle is a special case of G-single.
     pub(super) fn is_special(self) -> bool {
         matches!(self, Self::OneKey | Self::EarlierRead | Self::SameRead)
     }
 }
 
 const PLAIN: Kinds = Kinds::WW.and(Kinds::WR);
-/// The same with what somebody has replaced, or let fit.
+/// All edges except session and real-time order.
 pub(super) const ANTI: Kinds = PLAIN.and(Kinds::RW).and(Kinds::SEARCH);
 
 pub(super) const CLASSES: [Class; 14] = [
@@ -98,7 +95,7 @@ pub(super) const CLASSES: [Class; 14] = [
         form: Form::Apart,
     },
     Class { names: ["G2", "", ""], first: Kind::Search, others: ANTI, form: Form::Joined },
-    // The search may be the second of two that follow each other.
+    // The predicate edge may be the second of the adjacent pair.
     Class { names: ["G2", "", ""], first: Kind::Rw, others: ANTI, form: Form::Sought },
     Class { names: ["G-cursor", "", ""], first: Kind::Rw, others: Kinds::WW, form: Form::OneKey },
     Class {

@@ -1,4 +1,5 @@
-//! The search for cycles. For each name the first cycle in the smallest knot is told, as short as it goes.
+//! Cycle detection by breadth-first search within strongly connected components, smallest component
+//! first. Reports one short cycle per anomaly class.
 
 use super::Anomaly;
 use super::class::{ANTI, CLASSES, Form};
@@ -9,21 +10,22 @@ use super::tell::told;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// How far a way has come: by a `rw` just now (or still to come, where two must follow each other), and by a second one.
+/// Path state bits. `AFTER_RW`: the last edge was `rw` (for adjacent shapes, the next must be too).
+/// `SECOND_RW`: the path has a second `rw`.
 const BY_RW: u8 = 1;
 const SECOND: u8 = 2;
 
-/// So many edges are followed before the search is given up.
+/// Edges traversed before the search gives up.
 const WORK_MAX: u64 = 200_000_000;
 
-/// The weakest levels that forbid cycles which need an order of each client, or of all: those with two `rw` that
-/// follow each other are allowed by more.
+/// Weakest level that forbids a cycle, indexed by order (session, real time) and by whether two
+/// `rw` are adjacent.
 const ORDERED: [[Level; 2]; 2] = [
     ["strong-session-snapshot-isolation", "strong-session-serializable"],
     ["strong-snapshot-isolation", "strict-serializable"],
 ];
 
-/// Adds the cycles of a history to what else was found, each name once; true if the search was given up.
+/// Appends at most one anomaly per class to `found`. Returns true if the work limit was hit.
 pub(super) fn find(history: &Transactions, graph: &Graph, found: &mut Vec<Anomaly>) -> bool {
     let all = ANTI.and(Kinds::PROCESS).and(Kinds::REALTIME);
     let mut work = 0;
@@ -31,7 +33,7 @@ pub(super) fn find(history: &Transactions, graph: &Graph, found: &mut Vec<Anomal
         return false;
     }
     let searches = graph.edges.iter().any(|edge| edge.kind == Kind::Search);
-    // Who sees all in their order sees its own so, too.
+    // Real-time order subsumes session order.
     let orders = [Kinds::NONE, Kinds::PROCESS, Kinds::REALTIME];
     for (order, extra) in orders.into_iter().enumerate() {
         for class in &CLASSES {
@@ -44,7 +46,7 @@ pub(super) fn find(history: &Transactions, graph: &Graph, found: &mut Vec<Anomal
             if class.form.is_special() && !found.iter().any(is_single) {
                 continue;
             }
-            // What forbids it is ruled out already: it says no more.
+            // Skip the class if the level that forbids it is already violated.
             let levels = order.checked_sub(1).map(|order| ORDERED[order]);
             let joined = usize::from(class.form == Form::Joined);
             if levels.is_some_and(|levels| is_missed(found, levels[joined])) {
@@ -76,19 +78,18 @@ fn is_missed(found: &[Anomaly], level: Level) -> bool {
     weakest.contains(&level) || stronger.contains(&level)
 }
 
-/// A search for the shortest way back.
 struct Search<'g> {
     graph: &'g Graph,
     kinds: Kinds,
     form: Form,
-    /// In which search a node was reached last, by how far the way had come; and by which edge.
+    /// Generation of the last visit, by node and path state.
     reached: Vec<[u32; 4]>,
     by: Vec<[(u32, u8); 4]>,
     round: u32,
-    /// In which knot a node is, by its number.
+    /// Component ID by node.
     knot: Vec<u32>,
     knots: u32,
-    /// No way leads back from below its goal, so the search stays near its first edge.
+    /// Topological heights. A node below the target cannot reach it, which keeps the search local.
     heights: Vec<u32>,
 }
 
@@ -108,7 +109,7 @@ impl<'g> Search<'g> {
         }
     }
 
-    /// A cycle in a knot with an edge of that kind.
+    /// Finds a cycle that starts with an edge of kind `first`.
     fn within(&mut self, knot: &[u32], first: Kind, work: &mut u64) -> Option<Vec<Edge>> {
         self.knots += 1;
         for node in knot {
@@ -132,7 +133,7 @@ impl<'g> Search<'g> {
         None
     }
 
-    /// How far a way has come by one more edge; nothing if it may not take it.
+    /// The path state after an edge, or `None` if the shape forbids the edge.
     fn onward(&self, state: u8, kind: Kind) -> Option<u8> {
         let by_rw = state & BY_RW != 0;
         match (self.form, kind) {
@@ -145,7 +146,7 @@ impl<'g> Search<'g> {
         }
     }
 
-    /// True if a cycle may end so.
+    /// Whether closing the cycle with `last` gives the required shape.
     fn ends(&self, state: u8, first: Edge, last: Edge) -> bool {
         let steps = last.step().zip(first.step()).filter(|_| last.kind == Kind::Wr);
         match self.form {
@@ -157,7 +158,7 @@ impl<'g> Search<'g> {
         }
     }
 
-    /// The shortest way from the end of an edge to its beginning, with that edge before it.
+    /// Finds the shortest cycle that starts with `first`.
     fn back(&mut self, first: Edge, work: &mut u64) -> Option<Vec<Edge>> {
         self.round += 1;
         let graph = self.graph;
@@ -165,7 +166,7 @@ impl<'g> Search<'g> {
         let mut line = VecDeque::from([(first.to, start)]);
         self.reached[first.to as usize][start as usize] = self.round;
         while let Some((node, state)) = line.pop_front() {
-            // From a hub one does not go back to where one came from.
+            // A hub must not make a transaction depend on itself.
             let came_from = graph.is_hub(node).then(|| match (node, state) == (first.to, start) {
                 true => first.from,
                 false => graph.edges[self.by[node as usize][state as usize].0 as usize].from,
@@ -183,7 +184,7 @@ impl<'g> Search<'g> {
                 }
                 let Some(now) = self.onward(state, edge.kind) else { continue };
                 if edge.to == first.from {
-                    // Twice through the same hub is a lost update, which has its own name.
+                    // Passing the same hub twice is a lost update, which is reported separately.
                     if node == first.to && graph.is_hub(node) || !self.ends(now, first, edge) {
                         continue;
                     }

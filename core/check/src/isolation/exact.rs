@@ -1,8 +1,8 @@
-//! Dependencies of a history whose versions are known, down to searches for rows.
+//! Isolation checking with a known version order, including predicate reads (Adya, 1999).
 //!
-//! Whoever ran the transactions can tell which version each of them saw, and in which order versions were written. Then
-//! nothing has to be inferred, and a search is judged by what it did not find, too: who lets another row fit comes behind
-//! it (a phantom).
+//! The engine reports which versions each statement saw and in which order versions were written,
+//! so nothing is inferred. A write that makes a row match an earlier predicate read is a predicate
+//! anti-dependency (a phantom).
 
 use super::graph::{Evidence, Graph, Kind};
 use super::{Anomaly, Dependence, Fate, Isolation, Link, Transaction, Transactions, cycle};
@@ -16,35 +16,34 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-/// One version of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version {
-    /// The place of the transaction that wrote it; nothing if it was there before all.
+    /// Transaction index; `None` for the initial version.
     pub by: Option<u32>,
-    /// The key.
     pub key: Symbol,
-    /// Its number: that of a later version of the key is higher.
+    /// Increases with each version of the key.
     pub number: u64,
-    /// What it holds; [`ABSENT`] if the row was deleted.
+    /// `ABSENT` for a deletion.
     pub value: Symbol,
-    /// False if its transaction took it back alone, and went on.
+    /// False if undone by a partial rollback.
     pub is_kept: bool,
 }
 
-/// A statement's look at rows: at some by their keys, or at all for those that fit. Those of a transaction come in their order.
+/// A statement's read, by key or by predicate. A transaction's reads must be listed in statement
+/// order.
 #[derive(Clone, Debug)]
 pub struct Look<F> {
-    /// The place of the transaction that looked.
+    /// Transaction index.
     pub by: u32,
-    /// The keys that it named; nothing if it searched among all.
+    /// `None` for a scan of all keys.
     pub keys: Option<Vec<Symbol>>,
-    /// Whether it was about a key, if it named keys, or whether a row fitted.
+    /// Whether a key and value match the read.
     pub fits: F,
-    /// The versions that it saw, by their keys and numbers; of other keys it saw that there is no row.
+    /// Visible versions as (key, number). Other keys were seen as absent.
     pub seen: Vec<(Symbol, u64)>,
 }
 
-/// A version as it counts: the last one that its transaction wrote of the key.
+/// A committed transaction's final version of a key.
 #[derive(Clone, Copy, Debug)]
 struct Installed {
     by: Option<u32>,
@@ -52,16 +51,17 @@ struct Installed {
     number: u64,
 }
 
-/// The versions of a key in their order, each with whether it is the last one of its writer; and those that count.
+/// A key's versions in order. The flag in `all` marks each writer's final version.
 #[derive(Clone, Debug, Default)]
 struct Chain {
     all: Vec<(Version, bool)>,
     installed: Vec<Installed>,
-    /// Where the last search in each of both ended.
+    /// Last search positions in `all` and `installed`.
     hints: [Cell<usize>; 2],
 }
 
-/// A binary search that begins where the last one ended: reads come roughly in the order of their versions.
+/// Like `partition_point`, but starts at the previous result: reads arrive roughly in version
+/// order.
 fn seek<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -> bool) -> usize {
     let (mut low, mut high, mut step) = (hint.get(), hint.get(), 1);
     while low > 0 && !is_before(&items[low - 1]) {
@@ -80,7 +80,7 @@ impl Chain {
         self.all.get(at).filter(|(it, _)| it.number == number).copied()
     }
 
-    /// How many of those that count have a lower number.
+    /// Counts the installed versions with a lower number.
     fn before(&self, number: u64) -> usize {
         seek(&self.installed, &self.hints[1], |it| it.number < number)
     }
@@ -91,11 +91,10 @@ struct Judge<'h> {
     versions: BTreeMap<Symbol, Rc<Chain>>,
     graph: Graph,
     anomalies: Vec<Anomaly>,
-    /// How many looks of each transaction were judged.
     steps: Vec<u32>,
 }
 
-/// Looks for everything that some level does not allow. The history's own accesses do not count.
+/// Finds anomalies from `versions` and `statements`. Ignores the accesses in `history`.
 #[must_use]
 pub fn judge_exact<F: Fn(Symbol, Symbol) -> bool>(
     history: &Transactions,
@@ -129,7 +128,8 @@ fn by_key(history: &Transactions, versions: &[Version]) -> BTreeMap<Symbol, Rc<C
     for version in versions {
         keys.entry(version.key).or_default().push(*version);
     }
-    // For which key a transaction was met last, from the newest version on.
+    // The key on which each transaction was last seen; identifies final writes in a newest-first
+    // scan.
     let mut met: Vec<Option<Symbol>> = alloc::vec![None; history.all.len()];
     let chain = |(key, mut all): (Symbol, Vec<Version>)| {
         if !all.is_sorted_by_key(|version| version.number) {
@@ -185,7 +185,6 @@ impl Judge<'_> {
         }
     }
 
-    /// Each version comes behind the one that it replaces.
     fn replacements(&mut self) {
         let (versions, graph) = (&self.versions, &mut self.graph);
         for (key, chain) in versions.iter() {
@@ -215,7 +214,7 @@ impl Judge<'_> {
             let seen = &seen[seen.partition_point(|(of, _)| *of < key)..];
             let seen = seen.iter().take_while(|(of, _)| *of == key).map(|(_, number)| *number);
             let newest = seen.clone().max();
-            // Who adds a row again that it still sees has two of that key.
+            // A transaction that reinserts a row it can still see observes two versions of the key.
             let is_there = |number: &u64| {
                 let fits = |it: &Version| it.value != ABSENT && (look.fits)(key, it.value);
                 Some(*number) != newest && chain.find(*number).is_some_and(|(it, _)| fits(&it))
@@ -227,7 +226,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Somebody who looked for rows saw that version of a key, or none.
+    /// Checks a statement's read of one key; `seen` is the visible version, if any.
     fn look_at<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         look: &Look<F>,
@@ -241,7 +240,7 @@ impl Judge<'_> {
             None => (None, true),
         };
         let counts = |value: Symbol| look.keys.is_some() || fits(value);
-        // What was taken back may have hidden a row that fitted.
+        // A rolled-back version may have hidden a matching row.
         let hides = |it: &Version| {
             let before = chain.before(it.number).checked_sub(1).map(|at| installed[at]);
             !(it.is_kept && self.has_committed(it.by)) && before.is_some_and(|it| fits(it.value))
@@ -261,11 +260,11 @@ impl Judge<'_> {
                 self.say("predicate-read-miss", (key, [look.by, look.by]), words);
             }
         }
-        // What it has written itself it need not look for.
+        // Reading one's own write adds no dependency.
         if version.is_some_and(|version| version.by == Some(look.by)) {
             return;
         }
-        // A version that was replaced by its own writer, or taken back, stands between those that count.
+        // Intermediate and rolled-back versions fall between installed ones.
         let next = version.map_or(0, |version| chain.before(version.number + 1));
         let (past, future) = installed.split_at(next);
         let between = version.filter(|it| past.last().is_none_or(|last| last.number != it.number));
@@ -274,7 +273,7 @@ impl Judge<'_> {
         self.place(look, key, (past, between, future));
     }
 
-    /// Who has read the last of some versions, or none, comes behind its writer and before the next one.
+    /// Orders the reader after the writer of the version it saw and before the next writer.
     fn place<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         look: &Look<F>,
@@ -293,7 +292,8 @@ impl Judge<'_> {
             }
             return;
         }
-        // It saw no row that fitted: whoever took the last one away comes before it, whoever brings one behind it.
+        // No row matched: the reader follows the write that removed the last match and precedes the
+        // next write that matches.
         let newest_first = || between.iter().chain(past.iter().rev());
         let mut pairs = newest_first().zip(newest_first().skip(1));
         if let Some((gone, _)) = pairs.find(|(after, before)| fits(before) && !fits(after)) {
@@ -304,7 +304,7 @@ impl Judge<'_> {
         }
     }
 
-    /// A version of somebody who did not keep it, or was not through with it.
+    /// Reports aborted reads (G1a) and intermediate reads (G1b).
     fn dirty(&mut self, reader: u32, version: &Version, is_last: bool) {
         let Some(by) = version.by else { return };
         let words = &self.history.words;
@@ -321,14 +321,14 @@ impl Judge<'_> {
         }
     }
 
-    /// Who reads a version by its key and writes the key has lost what others wrote between.
+    /// Reports a transaction that read a key and then overwrote an intervening write.
     fn lost_updates<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         versions: &[Version],
         looks: &[Look<F>],
     ) {
         let mut lost: Option<(Symbol, u32, u32)> = None;
-        // The last version that each transaction wrote, to bound the search for its own.
+        // Each transaction's highest version number bounds the search for its write.
         let mut last = alloc::vec![0; self.history.all.len()];
         for version in versions {
             if let Some(last) = version.by.and_then(|by| last.get_mut(by as usize)) {

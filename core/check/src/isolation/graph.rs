@@ -1,4 +1,5 @@
-//! A graph of dependencies: transactions, and hubs through which many depend on many.
+//! The transaction dependency graph. Synthetic hub nodes represent many-to-many dependencies with a
+//! linear number of edges.
 
 use super::history::{Fate, Transaction};
 use crate::history::OPEN;
@@ -6,22 +7,21 @@ use crate::symbol::{ABSENT, Symbol};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// How one transaction depends on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// It has replaced what the other one wrote.
+    /// The target overwrote the source's write.
     Ww,
-    /// It has read what the other one wrote.
+    /// The target read the source's write.
     Wr,
-    /// It has replaced what the other one read.
+    /// Anti-dependency: the target overwrote a version that the source read.
     Rw,
-    /// It came later, of the same client.
+    /// Session order.
     Process,
-    /// It came later.
+    /// The target began after the source ended.
     Realtime,
-    /// It goes on from a hub.
+    /// Continues the edge that entered a hub.
     Pass,
-    /// It let a row fit that the other one had looked for, and not found.
+    /// The target made a row match the source's predicate read.
     Search,
 }
 
@@ -31,7 +31,7 @@ impl Kind {
     }
 }
 
-/// Several kinds of dependencies.
+/// A bit set of `EdgeKind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Kinds(u8);
 
@@ -53,7 +53,7 @@ impl Kinds {
     }
 }
 
-/// One dependency, with the key and the value that show it.
+/// A dependency, with the key and value that witness it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edge {
     pub(super) from: u32,
@@ -61,13 +61,13 @@ pub(super) struct Edge {
     pub(super) kind: Kind,
     pub(super) key: Symbol,
     pub(super) value: Symbol,
-    /// Which of the reader's statements shows it, or [`LATE`].
+    /// Index of the reading statement, or `UNKNOWN_STEP`.
     step: u16,
-    /// See [`super::Link::source`]; [`NOBODY`] for none.
+    /// See `DependencyEdge::source`; `NO_SOURCE` if absent.
     source: u32,
 }
 
-/// Statements from this one on are not told apart.
+/// Statement indexes saturate at this value.
 const LATE: u16 = u16::MAX;
 const NOBODY: u32 = u32::MAX;
 
@@ -81,23 +81,23 @@ impl Edge {
     }
 }
 
-/// The read that shows a dependency.
+/// The read that witnesses a dependency.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Evidence {
     pub(super) key: Symbol,
     pub(super) value: Symbol,
-    /// Which statement of its transaction it was.
+    /// Statement index within the transaction.
     pub(super) step: usize,
     pub(super) source: Option<u32>,
 }
 
-/// The dependencies of a history. Nodes below `transactions` are these, the others are hubs.
+/// Nodes `0..transactions` are transactions; the rest are hubs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Graph {
     pub(super) transactions: u32,
     pub(super) nodes: u32,
     pub(super) edges: Vec<Edge>,
-    /// Where the edges of each node begin, once they are in order.
+    /// Start of each node's edges. Valid after `build_index`.
     starts: Vec<u32>,
 }
 
@@ -123,7 +123,7 @@ impl Graph {
         }
     }
 
-    /// Adds the order in which each client, and all of them, began and ended the transactions that count.
+    /// Adds session and real-time edges between the included transactions.
     pub(super) fn order(&mut self, all: &[Transaction], counts: impl Fn(usize) -> bool) {
         let mut last: BTreeMap<Symbol, u32> = BTreeMap::new();
         let mut moments: Vec<(u32, bool, u32)> = Vec::new();
@@ -140,7 +140,8 @@ impl Graph {
             }
         }
         moments.sort();
-        // A row of moments: whoever has ended leads to the next one, and that to whoever begins behind it.
+        // Time is a chain of hubs: each commit points to the next hub, and each hub to the
+        // transactions that begin after it.
         let (mut ended, mut moment): (Vec<u32>, Option<u32>) = (Vec::new(), None);
         for (_, ends, at) in moments {
             if ends {
@@ -167,7 +168,7 @@ impl Graph {
         node >= self.transactions
     }
 
-    /// Puts the edges in the order of the nodes that they leave.
+    /// Counting-sorts the edges by source node.
     pub(super) fn settle(&mut self) {
         self.starts = alloc::vec![0; self.nodes as usize + 2];
         for edge in &self.edges {
@@ -185,13 +186,12 @@ impl Graph {
         self.edges = placed;
     }
 
-    /// The places of the edges that leave a node.
+    /// A range of indexes into `edges`.
     pub(super) fn of(&self, node: u32) -> core::ops::Range<usize> {
         self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize
     }
 
-    /// Sets of nodes that all lead to each other by these kinds of edges, each of two transactions at least; the
-    /// smallest first.
+    /// Strongly connected components with at least two transactions, smallest first.
     pub(super) fn knots(&self, kinds: Kinds) -> Vec<Vec<u32>> {
         let mut knots = Vec::new();
         self.components(kinds, false, &mut |nodes| {
@@ -207,14 +207,16 @@ impl Graph {
         nodes.iter().filter(|it| !self.is_hub(**it)).count() > 1
     }
 
-    /// True if there is such a set. Most edges lead to later transactions, so a search from the last one stays shallow.
+    /// Most edges point to later transactions, so starting at the last one keeps the search
+    /// shallow.
     pub(super) fn has_knot(&self, kinds: Kinds) -> bool {
         let mut has = false;
         self.components(kinds, true, &mut |nodes| has |= self.is_knot(nodes));
         has
     }
 
-    /// A height for each node, such that no edge of these kinds leads upwards. Later transactions tend to lie lower.
+    /// Ranks nodes so that no edge of these kinds leads upwards. Later transactions tend to rank
+    /// lower.
     pub(super) fn heights(&self, kinds: Kinds) -> Vec<u32> {
         let (mut heights, mut next) = (alloc::vec![0; self.nodes as usize], 0);
         self.components(kinds, true, &mut |nodes| {
@@ -224,7 +226,7 @@ impl Graph {
         heights
     }
 
-    /// Names the strongly connected components, each after those that it leads to. Tarjan's way, without recursion.
+    /// Visits strongly connected components in reverse topological order (Tarjan, 1972; iterative).
     fn components(&self, kinds: Kinds, backwards: bool, found: &mut dyn FnMut(&[u32])) {
         const UNSEEN: u32 = u32::MAX;
         let count = self.nodes as usize;

@@ -1,25 +1,21 @@
-//! What clients did in transactions, and what they were told.
+//! Transaction histories: the input of the isolation checker.
 
 use crate::symbol::{Symbol, Symbols};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a transaction did with a key.
+/// A read or write within a transaction, as (key, value).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// It wrote a value behind what the key holds.
     Append(Symbol, Symbol),
-    /// It let the key hold a value.
     Write(Symbol, Symbol),
-    /// It read the whole list of a key.
     List(Symbol, Vec<Symbol>),
-    /// It read the value of a key; [`crate::ABSENT`] if there was none.
+    /// The value is `ABSENT` if the key did not exist.
     Value(Symbol, Symbol),
 }
 
 impl Access {
-    /// The key.
     #[must_use]
     pub fn key(&self) -> Symbol {
         match self {
@@ -30,7 +26,6 @@ impl Access {
         }
     }
 
-    /// What it wrote.
     #[must_use]
     pub fn written(&self) -> Option<Symbol> {
         match self {
@@ -40,47 +35,39 @@ impl Access {
     }
 }
 
-/// What became of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// All of it happened.
     Committed,
-    /// Nothing of it happened.
     Aborted,
-    /// Nobody was told: it may have happened, or not.
+    /// Indeterminate: the client received no result.
     Unknown,
 }
 
-/// One transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// Whose.
     pub client: Symbol,
-    /// When it began, in the order of all beginnings and ends.
+    /// Logical time: position among all calls and returns.
     pub call: u32,
-    /// When its client was told of its end, in the same order; [`crate::OPEN`] if never.
+    /// Logical time at which the client learned the outcome, or `OPEN`.
     pub back: u32,
-    /// What became of it.
     pub fate: Fate,
-    /// What it did, in its order. Reads of one that was not committed tell nothing.
+    /// In program order. Reads are meaningful only if the transaction committed.
     pub accesses: Vec<Access>,
-    /// What it is known by outside, such as a line of a file.
+    /// The number shown in reports, as in `T3`.
     pub place: u32,
 }
 
 impl Transaction {
-    /// How it is called in a sentence.
     #[must_use]
     pub fn name(&self) -> String {
         format!("T{}", self.place)
     }
 }
 
-/// A history of transactions, in the order in which they began.
+/// Transactions in start order.
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
-    /// The transactions.
     pub all: Vec<Transaction>,
-    /// Keys, values and names of clients.
+    /// Interned keys, values and client names.
     pub words: Symbols,
 }

@@ -1,12 +1,11 @@
-//! Levels of isolation, what each does not allow, and which ones it contains.
+//! The hierarchy of isolation levels and the anomalies that each forbids.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A level by its name.
 pub type Level = &'static str;
 
-/// What a level forbids beside what those forbid that it contains, and which these are.
+/// A level forbids its own anomalies and those of the weaker levels it implies.
 struct Rule {
     level: Level,
     forbids: &'static [&'static str],
@@ -17,7 +16,7 @@ const fn rule(level: Level, forbids: &'static [&'static str], contains: &'static
     Rule { level, forbids, contains }
 }
 
-/// Each behind those that it contains.
+/// Topologically sorted, weakest first.
 const RULES: [Rule; 16] = [
     rule(
         "read-uncommitted",
@@ -77,7 +76,7 @@ const RULES: [Rule; 16] = [
     ),
 ];
 
-/// The names of all levels, each behind those that it contains.
+/// All level names, topologically sorted, weakest first.
 pub const LEVELS: [Level; RULES.len()] = {
     let mut names = [""; RULES.len()];
     let mut at = 0;
@@ -88,7 +87,7 @@ pub const LEVELS: [Level; RULES.len()] = {
     names
 };
 
-/// The weakest levels that do not allow some of these, and the stronger ones that contain them.
+/// Returns the weakest violated levels, and the stronger levels that imply them.
 pub(super) fn missed<'a>(anomalies: impl Iterator<Item = &'a str>) -> (Vec<Level>, Vec<Level>) {
     let names: Vec<&str> = anomalies.collect();
     let (mut weakest, mut stronger): (Vec<Level>, Vec<Level>) = (Vec::new(), Vec::new());
@@ -103,7 +102,7 @@ pub(super) fn missed<'a>(anomalies: impl Iterator<Item = &'a str>) -> (Vec<Level
     (weakest, stronger)
 }
 
-/// Of levels that a history did not have, those that contain no other of them.
+/// The minimal elements of a set of violated levels.
 #[must_use]
 pub fn weakest(missed: &[Level]) -> Vec<Level> {
     let is_missed = |level: &Level| missed.contains(level);
@@ -137,7 +136,7 @@ const IMPLIES: [(&str, &[&str]); 18] = [
     ("future-read", &["G1c"]),
 ];
 
-/// The more general anomalies that one is a case of, the nearest first.
+/// The more general anomalies that `anomaly` implies, nearest first.
 #[must_use]
 pub fn implied(anomaly: &str) -> Vec<String> {
     let order =

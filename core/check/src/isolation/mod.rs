@@ -1,24 +1,14 @@
-//! Which isolation a history of transactions had: dependencies between them, and the cycles that no level allows.
+//! Isolation checker after Elle (Kingsbury and Alvaro, 2020), with the anomaly names of Adya
+//! (1999).
 //!
-//! ```text
-//! what was read and written ─▶ versions of each key in their order ─▶ dependencies ─▶ cycles ─▶ names ─▶ levels
-//! ```
+//! Infers each key's version order from reads, builds a dependency graph (`ww`, `wr`, `rw`, session
+//! and real-time edges), classifies its cycles and maps them to violated levels.
 //!
-//! | dependency | of two transactions |
-//! | --- | --- |
-//! | `ww` | the second one has replaced what the first one wrote |
-//! | `wr` | the second one has read what the first one wrote |
-//! | `rw` | the first one has read what the second one has replaced |
-//! | search | the second one let a row fit that the first one had looked for, and not found |
-//! | process, realtime | the second one began, of the same client or of any, when the first one had ended |
+//! A list read reveals the order of all earlier appends; register versions are ordered only where a
+//! writer read the previous one. The checker is therefore sound but incomplete. `check_exact` takes
+//! a known version order instead and also handles predicate reads.
 //!
-//! The method is that of Elle (Kingsbury and Alvaro, 2020), the names are those of Adya. Lists tell most: whoever
-//! reads one has seen all its versions. Of registers only those versions are in order whose writer has read the one
-//! before. A cycle that is found is there; what the order of versions does not tell is not found.
-//!
-//! Who ran the transactions and knows all versions has them judged by these (`exact`); then searches count, too.
-//!
-//! Work is linear in the history as long as it has no cycles, and bounded where it has.
+//! Work is linear for acyclic histories and bounded otherwise.
 
 mod class;
 mod cycle;
@@ -36,67 +26,60 @@ pub use level::{LEVELS, Level, implied, weakest};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Something that some level of isolation does not allow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
-    /// Its name, such as `G-single-item`.
+    /// For example `G-single-item`.
     pub name: &'static str,
-    /// What was seen, in a sentence.
     pub words: String,
-    /// The transactions of a cycle in their order, by their places, each with how the next one depends on it; the
-    /// last one leads to the first. Empty where there is no cycle.
+    /// The last step leads back to the first. Empty if the anomaly is not a cycle.
     pub cycle: Vec<Hop>,
-    /// The dependencies of which the cycle is made, in its order, or the one that is not allowed; empty if nobody could
-    /// tell.
+    /// The cycle's edges in order, or the single forbidden dependency. Empty if unknown.
     pub links: Vec<Link>,
 }
 
-/// One edge of a cycle, in words.
+/// A human-readable edge of a cycle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hop {
-    /// The place of the transaction that it leaves.
+    /// Index of the source transaction.
     pub from: u32,
-    /// How the next one depends on that.
     pub words: String,
-    /// What it follows from; empty if it was observed.
+    /// Premises of an inferred edge; empty if observed directly.
     pub because: Vec<String>,
 }
 
-/// How one transaction depends on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Dependence {
-    /// It has replaced what the other one wrote.
+    /// Write dependency (`ww`).
     Replaced,
-    /// It has read what the other one wrote.
+    /// Read dependency (`wr`).
     Read,
-    /// It has replaced what the other one read.
+    /// Item anti-dependency (`rw`).
     Outdated,
-    /// It let a row fit that the other one had looked for, and not found.
+    /// Predicate anti-dependency (a phantom).
     Appeared,
-    /// It came later.
+    /// Session or real-time order.
     Later,
 }
 
-/// One dependency: the second transaction comes after the first one.
+/// Transaction `to` must be serialized after `from`.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Link {
-    /// The place of the first one.
+    /// Transaction index.
     pub from: u32,
-    /// The place of the second one.
+    /// Transaction index.
     pub to: u32,
-    /// How the second one depends on it.
     pub how: Dependence,
-    /// The key that shows it; empty if none does.
+    /// Empty for session and real-time edges.
     pub key: String,
-    /// The value that the key had: what was written, or what the first one had read.
+    /// The value written, or the value that `from` read.
     pub value: String,
-    /// What it is derived from. Of an anti-dependency: the writer of the version that was read, unless that was there
-    /// before all. Of an inferred `ww`: the transaction whose read shows the order.
+    /// For `rw`, the writer of the version read, unless it is the initial one. For an inferred
+    /// `ww`, the transaction whose read reveals the order.
     pub source: Option<u32>,
 }
 
 impl Link {
-    /// The two dependencies that an anti-dependency follows from: a version was read, and a later one was written.
+    /// The `wr` and `ww` edges from which an anti-dependency is derived.
     #[must_use]
     pub fn premises(&self) -> Option<[Self; 2]> {
         let from = self
@@ -114,25 +97,24 @@ impl Link {
     }
 }
 
-/// What is found of a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Isolation {
-    /// What is not allowed everywhere, each kind once.
+    /// At most one of each kind.
     pub anomalies: Vec<Anomaly>,
-    /// How many transactions were committed.
+    /// Number of committed transactions.
     pub committed: usize,
-    /// The search was given up: there may be more.
+    /// The search hit its work limit, so `anomalies` may be incomplete.
     pub exhausted: bool,
 }
 
 impl Isolation {
-    /// The weakest levels that the history did not have, and the stronger ones that it therefore did not have.
+    /// Returns the weakest violated levels, and the stronger levels that imply them.
     #[must_use]
     pub fn missed(&self) -> (Vec<Level>, Vec<Level>) {
         level::missed(self.anomalies.iter().map(|anomaly| anomaly.name))
     }
 
-    /// True if nothing speaks against a level.
+    /// Whether no anomaly found violates `level`.
     #[must_use]
     pub fn allows(&self, level: Level) -> bool {
         let (weakest, stronger) = self.missed();
@@ -140,7 +122,7 @@ impl Isolation {
     }
 }
 
-/// Looks for everything that some level does not allow.
+/// Finds isolation anomalies, inferring version orders from reads.
 #[must_use]
 pub fn judge(history: &Transactions) -> Isolation {
     let found = versions::read(history);

@@ -1,4 +1,4 @@
-//! A cycle in words: each edge, and what a derived one follows from.
+//! Formats dependency cycles and the premises of inferred edges.
 
 use super::graph::{Edge, Kind};
 use super::history::Transactions;
@@ -8,7 +8,6 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A cycle in words.
 pub(super) fn told(history: &Transactions, name: &'static str, edges: &[Edge]) -> Anomaly {
     let count = history.all.len() as u32;
     let place = |node: u32| history.all.get(node as usize).map_or(0, |it| it.place);
@@ -16,7 +15,7 @@ pub(super) fn told(history: &Transactions, name: &'static str, edges: &[Edge]) -
     let mut edges = edges.iter().peekable();
     while let Some(edge) = edges.next() {
         let mut to = edge.to;
-        // A hub is no transaction: what counts is whom it leads to.
+        // Follow hubs to the next transaction.
         while to >= count {
             let Some(onward) = edges.next() else { break };
             to = onward.to;

@@ -1,4 +1,4 @@
-//! Small histories of each kind, and random ones beside a search through all orders.
+//! Examples of each anomaly, and a randomized comparison with brute force.
 
 use super::{Access, Fate, Isolation, LEVELS, Transaction, Transactions, judge};
 use crate::reader::transactions;
@@ -8,7 +8,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
-/// A history in short: `0 ok a1:1 r2:[]` is what process 0 did, one after the other.
+/// Checks sequential transactions in shorthand. `0 ok a1:1 r2:[]`: process 0 appends 1 to key 1,
+/// reads an empty key 2 and commits.
 fn history(lines: &[&str], list: bool) -> Isolation {
     let mut text = String::new();
     for (at, line) in lines.iter().enumerate() {
@@ -80,7 +81,7 @@ fn each_anomaly_has_its_name_and_rules_out_its_levels() {
         assert!(names(&told).contains(&found), "{lines:?}: {told:?}");
         assert!(told.missed().0.contains(&weakest), "{lines:?}: {:?}", told.missed());
     }
-    // Two that read the same and both write on: the one of lists is told by two names.
+    // On lists, a lost update is also reported as G2-item.
     let told = history(&["- ok a1:0", "- ok r1:[0] a1:1", "- ok r1:[0] a1:2"], true);
     assert_eq!(names(&told), ["lost-update", "G2-item"]);
     let told = history(&["- ok w1:0", "- ok r1:0 w1:1", "- ok r1:0 w1:2"], false);
@@ -100,7 +101,7 @@ fn a_cycle_tells_who_depends_on_whom_and_why() {
 
 #[test]
 fn the_order_of_one_client_and_of_all_are_levels_of_their_own() {
-    // A client does not see what it has written itself; another one does not see what was there before.
+    // A write is missed by its own client, or by another one.
     let own = history(&["0 ok a1:1", "0 ok r1:[]"], true);
     let others = history(&["0 ok a1:1", "1 ok r1:[]"], true);
     assert_eq!(
@@ -111,7 +112,7 @@ fn the_order_of_one_client_and_of_all_are_levels_of_their_own() {
     assert!(others.allows("strong-session-serializable") && !others.allows("strict-serializable"));
 }
 
-/// Whether some order of the committed transactions, which keeps that of their moments if it must, explains all reads.
+/// Tries every serial order of the committed transactions, respecting real time if `strict`.
 fn has_order(history: &Transactions, strict: bool) -> bool {
     let all: Vec<&Transaction> =
         history.all.iter().filter(|it| it.fate == Fate::Committed).collect();
@@ -150,7 +151,7 @@ fn has_order(history: &Transactions, strict: bool) -> bool {
     place(&all, 0, &mut alloc::vec![Vec::new(); 64], strict)
 }
 
-/// A few transactions on two lists: a run of some order, with a few reads that may be old.
+/// A serial execution on two lists, with occasional stale reads.
 fn random(rng: &mut Rng) -> Transactions {
     let mut words = Symbols::default();
     let keys = [words.take("x"), words.take("y")];
@@ -159,7 +160,7 @@ fn random(rng: &mut Rng) -> Transactions {
     let mut all = Vec::new();
     for number in 0..count {
         let mut own = state.clone();
-        // It may have begun before others had ended.
+        // Read from a stale snapshot.
         if rng.chance(400_000) {
             own.iter_mut()
                 .for_each(|list| list.truncate(rng.below(list.len() as u64 + 1) as usize));
@@ -184,7 +185,7 @@ fn random(rng: &mut Rng) -> Transactions {
         let (back, fate) = (2 * number as u32 + 1, Fate::Committed);
         all.push(Transaction { client, call, back, fate, accesses, place: number as u32 + 1 });
     }
-    // All that was written is read once, so that its order is known.
+    // A final read reveals the full version order.
     let accesses = keys.iter().zip(state).map(|(key, list)| Access::List(*key, list)).collect();
     let (call, back) = (100, 101);
     let client = words.take("last");
@@ -245,7 +246,7 @@ fn a_derived_edge_opens_into_those_that_it_follows_from() {
     assert_eq!((ends, links[1].premises()), (Some([(0, 2), (0, 1)]), None));
     let told = history(&["- ok w1:1", "- ok r1:1 w1:2 w2:1", "- ok r1:1 r2:1"], false);
     assert_eq!(told.anomalies[0].cycle[0].because, cycle[0].because);
-    // The second one read what it replaced itself: that is no edge.
+    // T2 overwrote the version it read, which adds no `rw` edge.
     assert_eq!(names(&told), ["G-single-item"]);
 }
 

@@ -1,5 +1,5 @@
-//! Versions of keys in their order, as far as reads tell it, and what follows from it: dependencies, and what no
-//! level above the weakest allows.
+//! Infers version orders and dependencies from reads, and detects the anomalies that need no cycle
+//! search.
 
 use super::Anomaly;
 use super::graph::{Evidence, Graph, Kind};
@@ -10,7 +10,6 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What reads tell of a history.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Found {
     pub(super) graph: Graph,
@@ -18,33 +17,32 @@ pub(super) struct Found {
     pub(super) committed: usize,
 }
 
-/// A transaction, and the read that shows how far it wrote or saw a list.
+/// A transaction, with evidence of the last list element it wrote or read.
 type Place = (u32, Evidence);
 
-/// A transaction, one of its statements, and the list that this read.
+/// Transaction index, statement index and the list read.
 type ListRead<'h> = (u32, usize, &'h [Symbol]);
 
-/// A write: by which transaction, and whether it wrote the key again later.
+/// A write is intermediate if its transaction writes the key again.
 #[derive(Clone, Copy, Debug)]
 struct Write {
     by: u32,
     again: bool,
 }
 
-/// Up to so many direct dependencies between those that read all of a list and those that wrote on, unseen; beyond
-/// them one hub serves all.
+/// Above this many edges from a list's last readers to its unobserved appenders, a hub replaces
+/// them.
 const DIRECT_MAX: usize = 4_096;
 
 struct Reader<'h> {
     history: &'h Transactions,
-    /// Of each key, by its number, the writes in the order of their values.
+    /// Indexed by key, then sorted by value.
     writes: Vec<Vec<(Symbol, Write)>>,
     committed: Vec<bool>,
     graph: Graph,
     anomalies: Vec<Anomaly>,
 }
 
-/// Reads a history.
 pub(super) fn read(history: &Transactions) -> Found {
     let count = history.all.len();
     let mut writes: Vec<Vec<_>> = Vec::new();
@@ -111,7 +109,7 @@ impl<'h> Reader<'h> {
         self.history.words.shown(word)
     }
 
-    /// Who was told nothing has committed if somebody has read what it wrote.
+    /// An indeterminate transaction committed if a committed one read its write.
     fn settle_fates(&mut self) {
         let mut seen = Vec::new();
         for (_, transaction) in self.transactions() {
@@ -130,11 +128,12 @@ impl<'h> Reader<'h> {
         }
     }
 
-    /// What is wrong with a transaction by itself, or with what it has read.
+    /// Checks each transaction's internal consistency and the origin of the values it read.
     fn each_alone(&mut self) {
         let all: Vec<_> = self.transactions().collect();
         for (at, transaction) in all {
-            // What it knows of each key: all of it, or only what it has written behind what was there.
+            // Per key: the whole expected value (true), or only the suffix this transaction
+            // appended (false).
             let mut known: BTreeMap<Symbol, (bool, Vec<Symbol>)> = BTreeMap::new();
             for (place, access) in transaction.accesses.iter().enumerate() {
                 self.foresees(at, access, &transaction.accesses[place + 1..]);
@@ -167,7 +166,7 @@ impl<'h> Reader<'h> {
         }
     }
 
-    /// Finds a read of what its own transaction writes only later.
+    /// Reports a read of a value that the same transaction writes later.
     fn foresees(&mut self, at: u32, read: &Access, later: &[Access]) {
         let (key, values) = match read {
             Access::List(key, values) => (*key, values.as_slice()),
@@ -194,8 +193,8 @@ impl<'h> Reader<'h> {
         }
     }
 
-    /// Finds versions of a register that follow each other in a cycle. `before` has, for a key and a writer, the writer of the
-    /// version that it replaced.
+    /// Reports a cycle in a register's version order. `before` maps (key, writer) to the previous
+    /// version's writer.
     fn cyclic(&mut self, before: &BTreeMap<(Symbol, u32), u32>) {
         let mut reached: BTreeMap<(Symbol, u32), u32> = BTreeMap::new();
         for &(key, start) in before.keys() {
@@ -224,7 +223,7 @@ impl<'h> Reader<'h> {
         });
     }
 
-    /// Looks at who wrote what a transaction has read.
+    /// Reports reads of unwritten, aborted (G1a) and intermediate (G1b) values.
     fn look(&mut self, at: u32, key: Symbol, values: &[Symbol]) {
         for (place, value) in values.iter().enumerate() {
             let Some(write) = self.writer(key, *value) else {
@@ -259,7 +258,7 @@ impl<'h> Reader<'h> {
         }
     }
 
-    /// Several that read the same version of a key and wrote the key: all but one have lost sight of the others.
+    /// Reports two transactions that read the same version and both wrote the key.
     fn lost(&mut self, mut updates: Vec<((Symbol, u32), u32)>) {
         updates.sort();
         updates.dedup();
@@ -308,7 +307,7 @@ impl<'h> Reader<'h> {
                     self.builds_on(key, *before, *after);
                 }
             }
-            // What was written and not read stands behind all that was.
+            // Unobserved appends follow all observed ones.
             let of_key = appends.get(&key).map(Vec::as_slice).unwrap_or_default();
             let mut unseen: Vec<u32> = of_key
                 .iter()
@@ -328,7 +327,7 @@ impl<'h> Reader<'h> {
                     });
                     continue;
                 }
-                // What it has written itself is no news to it.
+                // Ignore the reader's own trailing appends.
                 let own = |place: &usize| writers[*place] == Some(at);
                 let length =
                     (0..values.len()).rev().find(|place| !own(place)).map_or(0, |it| it + 1);
@@ -355,7 +354,8 @@ impl<'h> Reader<'h> {
         self.lost(updates);
     }
 
-    /// Those that wrote a list last, or have read all of it, come before those that wrote on and were not seen.
+    /// Orders unobserved appenders after the last observed writer and the readers of the longest
+    /// list.
     fn onward(&mut self, key: Symbol, (last, readers): (Option<Place>, &[Place]), unseen: &[u32]) {
         let from = readers.iter().map(|(at, read)| (*at, *read, Kind::Rw));
         let from = from.chain(last.map(|(at, read)| (at, read, Kind::Ww)));
@@ -377,7 +377,7 @@ impl<'h> Reader<'h> {
     }
 
     fn registers(&mut self) {
-        // Who has read a version of others, and who of them has then written the key.
+        // Per version: its external readers, and those of them that then wrote the key.
         let mut readers: BTreeMap<(Symbol, Symbol), Vec<(u32, usize)>> = BTreeMap::new();
         let mut heirs: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
         let mut writers: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
@@ -389,7 +389,7 @@ impl<'h> Reader<'h> {
                         first.insert(*key, Some(*value));
                         readers.entry((*key, *value)).or_default().push((at, step));
                     }
-                    // It reads the key again, and has not written it.
+                    // A repeated read before any own write.
                     Access::Value(key, value) if first.get(key) != Some(&None) => {
                         readers.entry((*key, *value)).or_default().push((at, step));
                     }
@@ -431,7 +431,7 @@ impl<'h> Reader<'h> {
                     }
                 }
             }
-            // Everything comes behind the absent value.
+            // Every write follows the initial, absent version.
             if value == ABSENT {
                 next = writers.get(&key).cloned().unwrap_or_default();
             }

@@ -1,30 +1,29 @@
-//! Appends: which of them can have written the end of a value that somebody saw.
+//! Rewrites appends into more constrained effects before the search.
 //!
-//! A value that must have been there, and that only one append can have completed, tells what that append
-//! found: the value without its end. So it is no append to anything but a change from one value to the
-//! other, and what it found must have been there too, and so on down. An append whose text is in no value
-//! that somebody looked for hides whatever it is put behind.
+//! If only one append can have produced an observed value, it must have found that value minus its
+//! suffix. It becomes a `Swap`, and the argument repeats for the prefix. An append whose text
+//! occurs in no observed value becomes `Set(UNOBSERVED)`.
 
 use super::key_history::{Act, KeyHistory, Open};
 use super::space::{HIDDEN, State};
 use crate::symbol::{Symbol, Symbols};
 use alloc::vec::Vec;
 
-/// Working out which append leads to which wanted value costs at most so much.
+/// The analysis is skipped if it needs more suffix lookups than this.
 const WORK_MAX: usize = 20_000_000;
 
-/// The texts that are appended, in their order, and those who append them.
+/// Maps appended texts to the operations that append them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Appends {
-    /// Each text, and where its appenders begin; the last one is behind all.
+    /// Sorted texts, each with its offset in `appenders`.
     texts: Vec<(Symbol, u32)>,
     appenders: Vec<u32>,
-    /// The lengths that there are.
+    /// Distinct text lengths.
     lengths: Vec<usize>,
 }
 
 impl Appends {
-    /// Those among some acts; `whose` is the number of each.
+    /// Indexes the appends among (effect, ID) pairs.
     pub(super) fn new(acts: impl Iterator<Item = (Act, u32)>, words: &Symbols) -> Self {
         let text = |word: Symbol| words.text(word);
         let mut all: Vec<(Symbol, u32)> = Vec::new();
@@ -36,7 +35,7 @@ impl Appends {
         all.sort_by(|one, two| (text(one.0), one.1).cmp(&(text(two.0), two.1)));
         let mut found = Self::default();
         for (at, (word, whose)) in (0..).zip(all) {
-            // The absent word appends nothing, as the empty text does.
+            // Appending `ABSENT` is the same as appending the empty string.
             if found.texts.last().is_none_or(|(last, _)| text(*last) != text(word)) {
                 found.texts.push((word, at));
                 found.lengths.push(text(word).len());
@@ -48,13 +47,13 @@ impl Appends {
         found
     }
 
-    /// What it costs to look for the ends of so many values.
+    /// Suffix lookups needed for this many values.
     fn work(&self, values: usize) -> usize {
         values.saturating_mul(self.lengths.len())
     }
 
-    /// Who appends what some text ends with, and what stands before that end. An append of nothing leads
-    /// to the empty text, from an absent key; to any other text it leads from that text only.
+    /// The appenders of each suffix of `text`, with the remaining prefix. Empty appends match only
+    /// the empty string, which they produce from an absent key.
     fn enders<'a>(&self, text: &'a str, words: &Symbols) -> impl Iterator<Item = (u32, &'a str)> {
         let least = text.len().min(1);
         let lengths =
@@ -78,7 +77,7 @@ impl Appends {
 }
 
 impl KeyHistory {
-    /// Which classes of appends may lead to which wanted state.
+    /// Sorted pairs of an append class and a required state that it may produce.
     pub(super) fn enders(&mut self, words: &Symbols) -> Vec<(u32, State)> {
         let appends = Appends::new(self.act_of.iter().copied().zip(0..), words);
         let mut found = Vec::new();
@@ -94,7 +93,7 @@ impl KeyHistory {
             let text = self.space.text(state as State, words).filter(|_| self.need[state] > 0);
             let mut all = text.into_iter().flat_map(|text| appends.enders(text, words)).peekable();
             while let Some((class, before)) = all.next() {
-                // Whether one can be it matters only where there is another.
+                // Feasibility matters only if there are several candidates.
                 let alone = all.peek().is_none()
                     && found.last().is_none_or(|(_, it)| *it != state as State);
                 if alone || self.can_hold(before, &appends, &written, words) {
@@ -106,7 +105,7 @@ impl KeyHistory {
         found
     }
 
-    /// The states that somebody writes as they are.
+    /// Marks the states produced by a `Set` or `Swap`.
     fn written<'a>(&self, acts: impl Iterator<Item = &'a Act>) -> Vec<bool> {
         let mut written = alloc::vec![false; self.space.len()];
         for act in acts {
@@ -117,7 +116,7 @@ impl KeyHistory {
         written
     }
 
-    /// False if nothing leads to a text, as far as one look tells.
+    /// A conservative one-step test: false only if nothing can produce `text`.
     fn can_hold(
         &mut self,
         text: &str,
@@ -131,7 +130,8 @@ impl KeyHistory {
         }
     }
 
-    /// The only append that may lead to a state that nobody writes as it is, and what it finds.
+    /// The only append that can produce `to`, and its prior state. `to` must not be written
+    /// directly.
     fn only_ender(
         &mut self,
         to: State,
@@ -155,8 +155,7 @@ impl KeyHistory {
         (!before.is_empty()).then(|| (whose as usize, self.space.beginning_with(before, words)))
     }
 
-    /// Binds appends to what they must have found, and knows those that hide whatever they follow. True
-    /// if some are left that may follow anything.
+    /// Applies the rewrites described above. Returns true if plain appends remain.
     pub(super) fn bind(&mut self, open: &mut [Open], words: &Symbols) -> bool {
         let mut acts: Vec<Act> = self.acts.clone();
         acts.extend(open.iter().map(|(_, _, act)| *act));
@@ -213,7 +212,7 @@ mod tests {
     use super::*;
     use crate::{Input, OPEN, Output, Record};
 
-    /// Operations of so many clients that are all open at once.
+    /// Builds a history in which all operations are concurrent.
     fn sheet(asked: &[(char, &str)]) -> (KeyHistory, Symbols) {
         let mut record = Record::new(None);
         let names: Vec<&str> =

@@ -1,5 +1,5 @@
-//! Why there is no order: the first return that no order allows, the order up to it, and the fewest
-//! operations that already have none.
+//! Explains a violation: bisects for the first non-linearizable return, linearizes the prefix
+//! before it, then shrinks the history to a minimal counterexample.
 
 use super::Hunt;
 use super::search::End;
@@ -8,29 +8,29 @@ use crate::history::{History, OPEN, Output};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
 
-/// A violation of one key, or of several that batches join. Operations are told by their places in the
-/// history.
+/// A linearizability violation. Operations are indexes into the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The keys: one where what it holds explains it, whatever batches do with others.
+    /// A single key if that suffices; otherwise all keys connected by batches.
     pub keys: Vec<Symbol>,
-    /// The operation with whose return no order was left; none had been missing before.
+    /// The operation whose return first makes the history non-linearizable.
     pub culprit: u32,
-    /// The longest legal prefix: an order of all that had returned before the culprit did. What returned
-    /// later or never is in it where it was needed.
+    /// A linearization of everything that returned before the culprit, with open operations where
+    /// needed.
     pub order: Vec<u32>,
-    /// Few operations that have no order on these keys either, the culprit among them, in the order of their calls.
+    /// A small non-linearizable subset that includes the culprit, in call order.
     pub smallest: Vec<u32>,
-    /// True if leaving out any further one that may be left out would leave an order.
+    /// Whether dropping any further removable operation makes the counterexample linearizable.
     pub is_smallest: bool,
 }
 
-/// Works a violation out, bit by bit.
+/// Builds a `Violation` incrementally.
 #[derive(Clone, Debug)]
 pub(super) struct Explanation {
     violation: Violation,
     operations: Vec<u32>,
-    /// The moments of the returns; with the `high`th there is no order, with the `low`th there was.
+    /// Sorted (return time, operation). Invariant: the first `low` are linearizable, the first
+    /// `high` are not.
     returns: Vec<(u32, u32)>,
     low: usize,
     high: usize,
@@ -38,7 +38,7 @@ pub(super) struct Explanation {
     search: Option<Hunt>,
     memory: usize,
     work: u64,
-    /// True if something stayed because the question whether it may go cost too much.
+    /// A shrink probe exceeded its budget, so the result may not be minimal.
     unsure: bool,
 }
 
@@ -46,20 +46,19 @@ pub(super) struct Explanation {
 enum Stage {
     /// Looks for the culprit between `low` and `high`.
     Bisect,
-    /// Looks for the order before it.
+    /// Linearizes the history up to the culprit.
     Order,
-    /// Leaves operations out.
     Shrink(Shrink),
     Done,
 }
 
-/// One question costs at most so much; a question that costs more counts as if there were an order.
+/// A probe that exceeds this limit is treated as linearizable.
 const QUESTION_MAX: u64 = 20_000_000;
-/// All questions together cost at most so much.
+/// Limit for all probes together.
 const WORK_MAX: u64 = 400_000_000;
 
 impl Explanation {
-    /// Operations of which it is known that there is no order of them on some keys.
+    /// `operations` must be non-linearizable on `keys`.
     pub(super) fn new(
         history: &History,
         keys: &[Symbol],
@@ -106,7 +105,6 @@ impl Explanation {
         self.work
     }
 
-    /// Goes on for so much work.
     pub(super) fn advance(&mut self, history: &History, work: u64) {
         let until = self.work.saturating_add(work);
         while self.work < until && !self.is_done() {
@@ -129,7 +127,7 @@ impl Explanation {
         }
     }
 
-    /// Begins the next question; false if that changed the stage instead.
+    /// Returns false if it advanced the stage instead of starting a search.
     fn ask(&mut self, history: &History) -> bool {
         let tired = self.work >= WORK_MAX;
         let asked = match &mut self.stage {
@@ -166,7 +164,6 @@ impl Explanation {
         true
     }
 
-    /// Takes the answer to the last question.
     fn hear(&mut self, history: &History, none: bool, found: Option<Vec<u32>>) {
         match &mut self.stage {
             Stage::Bisect => {

@@ -1,4 +1,4 @@
-//! One search: of a key, or of keys that batches join.
+//! Dispatches between single-key and multi-key searches.
 
 use super::joint::Joint;
 use super::key_history::KeyHistory;
@@ -9,7 +9,6 @@ use crate::symbol::Symbol;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// A search of one key, or of keys that batches join.
 #[derive(Clone, Debug)]
 pub(super) enum Hunt {
     One(Box<Search<Lane>>),
@@ -17,7 +16,7 @@ pub(super) enum Hunt {
 }
 
 impl Hunt {
-    /// Begins to search some operations of some keys, as far as they were seen until a moment.
+    /// Starts a search of the history truncated at time `until`.
     pub(super) fn new(
         history: &History,
         keys: &[Symbol],
@@ -37,7 +36,7 @@ impl Hunt {
         }
     }
 
-    /// Goes on until it ends or has looked at so much more.
+    /// Runs for about `work` units. Returns `None` if unfinished.
     pub(super) fn advance(&mut self, history: &History, work: u64) -> Option<End> {
         match self {
             Self::One(search) => search.advance(history, work),
@@ -45,7 +44,6 @@ impl Hunt {
         }
     }
 
-    /// How much was looked at.
     pub(super) fn work(&self) -> u64 {
         match self {
             Self::One(search) => search.work(),
@@ -53,7 +51,7 @@ impl Hunt {
         }
     }
 
-    /// How many places were searched.
+    /// Number of configurations visited.
     pub(super) fn places(&self) -> u64 {
         match self {
             Self::One(search) => search.places(),
@@ -61,7 +59,7 @@ impl Hunt {
         }
     }
 
-    /// The order that was found: places in the history.
+    /// The linearization found, as indexes into the history.
     pub(super) fn order(&self) -> Vec<u32> {
         match self {
             Self::One(search) => search.order(),

@@ -1,18 +1,11 @@
-//! Keys that batches join, searched together.
+//! The search model for keys connected by atomic batches.
 //!
-//! Keys are strangers as long as each operation is about one of them: orders of each key alone can then be
-//! woven into one. A batch stands at one place of the orders of several keys, and ties them:
+//! Linearizability is compositional only for single-key operations. If a batch writes `x = 1` and
+//! `y = 1` while `get x = 1` precedes `get y = 0`, each key alone is linearizable, but the batch
+//! would have to be both before the first read and after the second.
 //!
-//! ```text
-//! c1  |-------put x 1 and put y 1-------|      x alone: the batch, get x 1
-//! c2     |-get x 1-|                           y alone: get y 0, the batch
-//! c3                  |-get y 0-|              together: the batch is before get x 1, which is before
-//!                                              get y 0, which is before the batch
-//! ```
-//!
-//! A state is what each of the keys holds, and has a number. Whatever tells of one key that there is no
-//! way on, be it a value that nothing leads to any more or one that would stand too late, tells it of all of
-//! them, as an order of all is an order of each.
+//! A state is an interned tuple of per-key states. Per-key pruning stays valid, because a
+//! linearization of all keys projects onto a linearization of each.
 
 use super::key_history::{KeyHistory, Open};
 use super::lane::Lane;
@@ -24,27 +17,26 @@ use crate::symbol::Symbol;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-/// What a class does: to which keys, by their places, and of which of their classes it is there.
+/// Pairs of a key index and the effect class on that key.
 type Does = Vec<(u32, u32)>;
 
-/// Joined keys and their operations.
 #[derive(Clone, Debug)]
 pub(super) struct Joint {
     rows: Rows,
     lanes: Vec<Lane>,
-    /// What each class does.
+    /// Indexed by class.
     does: Vec<Does>,
-    /// What the keys hold in each state, one state after the other, and where to find a state.
+    /// Concatenated state tuples; `table` is their hash index.
     held: Vec<State>,
     table: Vec<u32>,
-    /// What they would hold after a step.
+    /// Scratch tuple for the successor state.
     next: Vec<State>,
-    /// What is aimed at: a key, its state, and whether it may be reached.
+    /// Key index, required state, and whether that state may be reachable.
     aims: Vec<(u32, State, bool)>,
 }
 
 impl Joint {
-    /// Some operations of joined keys, in the order of their calls, as far as they were seen until a moment.
+    /// Models `operations`, given in call order, truncated at time `until`.
     pub(super) fn new(history: &History, keys: &[Symbol], operations: &[u32], until: u32) -> Self {
         let mut sorted: Vec<(Symbol, u32)> = keys.iter().copied().zip(0..).collect();
         sorted.sort();
@@ -65,7 +57,7 @@ impl Joint {
         let mut drafts: Vec<(KeyHistory, Vec<Open>)> =
             drafts.map(|(key, of_key)| KeyHistory::draft(history, *key, of_key, until)).collect();
         drop_useless(&mut drafts);
-        // What each operation does, key by key.
+        // (operation, key index, class on that key).
         let mut all: Vec<(u32, u32, u32)> = Vec::new();
         let mut lanes = Vec::new();
         for (key, (mut sheet, open)) in (0..).zip(drafts) {
@@ -105,7 +97,6 @@ impl Joint {
         joint
     }
 
-    /// What the keys hold in a state.
     fn held(&self, state: State) -> &[State] {
         let from = state as usize * self.lanes.len();
         &self.held[from..from + self.lanes.len()]
@@ -121,7 +112,7 @@ impl Joint {
         slot
     }
 
-    /// The number of what the keys would hold next.
+    /// Interns the tuple in `next`.
     fn take(&mut self) -> State {
         let mut slot = self.slot(&self.next);
         let count = self.held.len() / self.lanes.len().max(1);
@@ -146,7 +137,7 @@ impl Joint {
     }
 }
 
-/// Forgets what is open and of no use to any key: leaving it out is always as good.
+/// Drops open operations that are useless on every key.
 fn drop_useless(drafts: &mut [(KeyHistory, Vec<Open>)]) {
     let mut of_use: Vec<u32> = Vec::new();
     for (sheet, open) in drafts.iter() {

@@ -1,4 +1,4 @@
-//! The operations of one key, made ready to be searched: what each does to the key's state, and when.
+//! Compiles one key's operations into state transitions for the search.
 
 use super::rows::Rows;
 use super::space::{GONE, HIDDEN, Space, State};
@@ -6,41 +6,39 @@ use crate::history::{Access, History, Input, OPEN, Output};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
 
-/// What an operation with its result does to a state.
+/// The state transition implied by an operation's input and output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Act {
-    /// Fits one state only, and changes nothing.
+    /// Read-only; legal only in this state.
     Keep(State),
-    /// Fits every state but one, and changes nothing.
+    /// Read-only; legal in any other state.
     Avoid(State),
-    /// Fits every count of writes but one, and changes nothing.
+    /// Read-only; legal at any other version.
     AvoidVersion(u32),
-    /// Fits no state: no store answers so.
+    /// Never legal.
     Impossible,
-    /// Fits every state, and leads to one.
+    /// A blind write.
     Set(State),
-    /// Fits one state, and leads to another.
+    /// Legal only in the first state; produces the second.
     Swap(State, State),
-    /// Fits every state, and writes behind it.
     Append(Symbol),
-    /// Fits one count of writes, and writes.
+    /// A write that is legal only at this version.
     PutAt(u32, Symbol),
-    /// Several things one after the other that come to none of the above: which of [`KeyHistory::rounds`].
+    /// Batch steps that reduce to none of the above; indexes `KeyHistory::sequences`.
     Round(u32),
 }
 
 impl Act {
-    /// True if it never changes a state.
     pub(super) fn keeps(self) -> bool {
         matches!(self, Self::Keep(_) | Self::Avoid(_) | Self::AvoidVersion(_) | Self::Impossible)
     }
 
-    /// True if it may lead out of the hidden state.
+    /// Whether the effect may leave the `UNOBSERVED` state.
     pub(super) fn leads_out(self) -> bool {
         matches!(self, Self::Set(_) | Self::Round(_))
     }
 
-    /// The only state that it fits, if it fits one only.
+    /// The only state in which the effect is legal, if there is just one.
     pub(super) fn wants(self) -> Option<State> {
         match self {
             Self::Keep(state) | Self::Swap(state, _) => Some(state),
@@ -49,45 +47,45 @@ impl Act {
     }
 }
 
-/// One of several things that a batch does with the same key: a compare looks at what was there before all.
+/// One access of a batch. The flag marks comparisons, which see the state before the batch.
 type Turn = (bool, Act);
 
-/// An operation of which no return is known: its place in the history, its call, and what it does.
+/// An operation without a return: history index, call time and effect.
 pub(super) type Open = (u32, u32, Act);
 
-/// The operations of a key. Those that returned have a row each, in the order of their calls.
+/// One key's operations. Each completed operation has a row, in call order.
 #[derive(Clone, Debug)]
 pub(super) struct KeyHistory {
     pub(super) start: State,
     pub(super) rows: Rows,
-    /// What each row does.
+    /// Indexed by row.
     pub(super) acts: Vec<Act>,
-    /// What each class does.
+    /// Indexed by class.
     pub(super) act_of: Vec<Act>,
-    /// What batches do that do several things with this key.
+    /// Steps of batches that access this key more than once.
     rounds: Vec<Vec<Turn>>,
-    /// The wanted states that a class may lead to: where its list begins in `made_by`.
+    /// Start of each class's entries in `produced_states`.
     makes: Vec<u32>,
     made_by: Vec<State>,
-    /// How many returned operations want a state.
+    /// Per state, the number of completed operations that require it.
     pub(super) need: Vec<u32>,
-    /// How many operations may lead to it.
+    /// Per state, the number of operations that may produce it.
     pub(super) made: Vec<u32>,
-    /// Classes whose writes are idle once nobody wants what they write: they may stand right before any
-    /// other write that overwrites them, as nobody looks in between.
+    /// Classes that become dead writes once their value has no consumers. A dead write can be
+    /// linearized directly before any overwrite.
     pub(super) may_idle: Vec<bool>,
-    /// How many operations lead out of the hidden state.
+    /// Number of operations that may leave the `UNOBSERVED` state.
     pub(super) sets: u32,
-    /// False if what leads where could not be worked out, or not cheaply.
+    /// False if `producers` is incomplete and must not be used for pruning.
     pub(super) knows_makers: bool,
-    /// True if somebody appends, and not only where that comes to a change from one state to another.
+    /// Whether appends remain after `bind_appends`.
     appends: bool,
     pub(super) space: Space,
 }
 
 impl KeyHistory {
-    /// The sheet of some operations, as far as they are about one key, in the order of their calls, and as
-    /// far as they were seen until a moment: what returned later is open.
+    /// Projects `operations`, given in call order, onto `key`. Operations that return after `until`
+    /// count as open.
     pub(super) fn new(history: &History, key: Symbol, operations: &[u32], until: u32) -> Self {
         let (mut sheet, mut open) = Self::draft(history, key, operations, until);
         let useful = sheet.useful(&open);
@@ -96,7 +94,7 @@ impl KeyHistory {
         sheet
     }
 
-    /// A sheet on which what is open does not stand yet.
+    /// Compiles the completed operations. The open ones are returned for filtering before `finish`.
     pub(super) fn draft(
         history: &History,
         key: Symbol,
@@ -163,14 +161,14 @@ impl KeyHistory {
             }
         }
         sheet.knows_makers = sheet.rounds.is_empty();
-        // Where nothing overlaps there is one order only, and no choice to make smaller.
+        // A sequential history has one candidate order, so there is nothing to prune.
         if appends && sheet.knows_makers && !sheet.is_lined_up(&open) {
             sheet.appends = sheet.bind(&mut open, words);
         }
         (sheet, open)
     }
 
-    /// Puts what is open on the sheet too; which class each of it has.
+    /// Adds the open operations and returns their classes.
     pub(super) fn finish(&mut self, open: &[Open], history: &History) -> Vec<u32> {
         let all = self.acts.iter().copied().chain(open.iter().map(|(_, _, act)| *act));
         let of_open = open.iter().map(|(operation, call, _)| (*operation, *call));
@@ -181,13 +179,12 @@ impl KeyHistory {
         classes
     }
 
-    /// True if every operation returned before the next was called.
     fn is_lined_up(&self, open: &[Open]) -> bool {
         let nexts = self.rows.calls.iter().skip(1);
         open.is_empty() && self.rows.backs.iter().zip(nexts).all(|(back, call)| back < call)
     }
 
-    /// What an operation's accesses to the key come to; nothing if they neither change nor tell anything.
+    /// The combined effect of an operation's accesses; `None` if they neither write nor observe.
     fn net(
         &mut self,
         mut accesses: impl Iterator<Item = Access>,
@@ -199,7 +196,7 @@ impl KeyHistory {
         for access in [first, second].into_iter().chain(accesses) {
             let Some(mut act) = self.act(access, history) else { continue };
             let compares = matches!(access.input, Input::Cas(..));
-            // A compare that writes what it found overwrites what the batch wrote before it.
+            // A CAS from a value to itself still overwrites the batch's earlier writes.
             match (access.output, act) {
                 (Output::Done | Output::Unknown, Act::Keep(state)) if compares => {
                     act = Act::Swap(state, state);
@@ -211,7 +208,7 @@ impl KeyHistory {
         (!round.is_empty()).then(|| self.together(round, history))
     }
 
-    /// What several things come to that one operation does with the key.
+    /// Reduces batch steps to a simple effect where possible.
     fn together(&mut self, round: Vec<Turn>, history: &History) -> Act {
         let changes = |turn: &Turn| !turn.1.keeps();
         let begins = round.iter().position(changes).unwrap_or(round.len());
@@ -223,7 +220,7 @@ impl KeyHistory {
                 Some(after) => Act::Swap(before, after),
             };
         }
-        // From what is written whole nobody can tell what was there before.
+        // After a blind write, the prior state is irrelevant.
         let whole = round.iter().position(|turn| matches!(turn.1, Act::Set(_)));
         let blind = |turns: &[Turn]| turns.iter().all(|turn| matches!(turn.1, Act::Append(_)));
         let compares = round.iter().any(|turn| turn.0);
@@ -234,7 +231,7 @@ impl KeyHistory {
         Act::Round(self.rounds.len() as u32 - 1)
     }
 
-    /// The state after one thing after the other; nothing if one does not fit.
+    /// Returns `None` if any step is illegal.
     fn play(&mut self, round: &[Turn], before: State, history: &History) -> Option<State> {
         let mut state = before;
         for (compares, act) in round {
@@ -249,7 +246,7 @@ impl KeyHistory {
         Some(state)
     }
 
-    /// What an access does; nothing if it neither changes nor tells anything.
+    /// Returns `None` if the access neither writes nor observes.
     fn act(&mut self, access: Access, history: &History) -> Option<Act> {
         let words = &history.words;
         let space = &mut self.space;
@@ -277,12 +274,12 @@ impl KeyHistory {
         })
     }
 
-    /// True if somebody may tell what the key did not hold.
+    /// Whether an operation may observe that the key does not hold some value.
     fn avoids(&self) -> bool {
         !self.rounds.is_empty() || self.acts.iter().any(|act| matches!(act, Act::Avoid(_)))
     }
 
-    /// The states of which somebody may want that they come about.
+    /// Marks the states that may enable some operation.
     pub(super) fn useful(&self, open: &[Open]) -> Vec<bool> {
         let mut useful = alloc::vec![self.avoids(); self.space.len()];
         for act in self.acts.iter().chain(open.iter().map(|(_, _, act)| act)) {
@@ -293,8 +290,8 @@ impl KeyHistory {
         useful
     }
 
-    /// True if leaving out something open that does this is always as good: it keeps what there is, or
-    /// writes what nobody looks for.
+    /// Whether an open operation can always be omitted: it is read-only or writes an unobserved
+    /// value.
     pub(super) fn is_useless(&self, act: Act, useful: &[bool]) -> bool {
         match act {
             Act::Set(to) | Act::Swap(_, to) => {
@@ -304,7 +301,7 @@ impl KeyHistory {
         }
     }
 
-    /// Which classes can be idle. Where somebody tells what the key did not hold, none can.
+    /// With negative reads any write may matter, so none is dead.
     fn find_idle(&mut self, open: &[Open]) {
         let avoids = self.avoids();
         let mut compared = alloc::vec![false; self.space.len()];
@@ -319,9 +316,9 @@ impl KeyHistory {
         self.may_idle = self.act_of.iter().map(can).collect();
     }
 
-    /// Counts what is wanted, and what leads there.
+    /// Counts each state's consumers and producers.
     fn count(&mut self, history: &History) {
-        // States of a count of writes may be made here, so they come first.
+        // Intern versioned states before sizing the per-state vectors.
         for class in 0..self.act_of.len() {
             if let Act::PutAt(version, value) = self.act_of[class] {
                 self.space.version(version.saturating_add(1), value);
@@ -366,13 +363,13 @@ impl KeyHistory {
         }
     }
 
-    /// The wanted states that a class may lead to.
+    /// The states that a class may produce.
     pub(super) fn makes(&self, class: u32) -> &[State] {
         let (from, to) = (self.makes[class as usize], self.makes[class as usize + 1]);
         &self.made_by[from as usize..to as usize]
     }
 
-    /// True if something fits a state and changes nothing.
+    /// Whether the effect is read-only and legal in `state`.
     pub(super) fn fits(&self, act: Act, state: State) -> bool {
         match act {
             Act::Keep(wanted) => wanted == state,
@@ -387,7 +384,7 @@ impl KeyHistory {
         }
     }
 
-    /// The state after an operation; nothing if it does not fit.
+    /// The successor state, or `None` if the effect is illegal.
     pub(super) fn step(&mut self, state: State, act: Act, history: &History) -> Option<State> {
         match act {
             Act::Keep(wanted) => (wanted == state).then_some(state),

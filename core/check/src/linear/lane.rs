@@ -1,4 +1,4 @@
-//! One key in a search: its sheet, and what of it is wanted and not yet placed.
+//! The search model for one key, with the counters used for pruning.
 
 use super::key_history::{Act, KeyHistory};
 use super::rows::Rows;
@@ -8,25 +8,23 @@ use super::zone::Zones;
 use crate::history::History;
 use alloc::vec::Vec;
 
-/// A key whose operations are searched, alone or beside others.
 #[derive(Clone, Debug)]
 pub(super) struct Lane {
     pub(super) sheet: KeyHistory,
-    /// What is wanted and not yet placed, and what leads there and is not yet placed, by state.
+    /// Per state, the consumers and producers that are not yet linearized.
     need: Vec<u32>,
     made: Vec<u32>,
     needed: u32,
     sets: u32,
-    /// How many states are wanted though nothing leads there any more.
+    /// Number of states that have consumers but no producer left.
     lost: u32,
     zones: Zones,
-    /// The state that is aimed at, and whether it may be reached.
+    /// The state required by the next operation to return.
     aim: Option<State>,
     reachable: bool,
 }
 
 impl Lane {
-    /// A key of which nothing is placed.
     pub(super) fn new(sheet: KeyHistory) -> Self {
         let mut lane = Self {
             need: sheet.need.clone(),
@@ -44,17 +42,16 @@ impl Lane {
         lane
     }
 
-    /// What a class does.
     pub(super) fn act(&self, class: u32) -> Act {
         self.sheet.act_of[class as usize]
     }
 
-    /// True if a state may stand now: no other is due before it is over.
+    /// See `Zones::may_begin`.
     pub(super) fn may_begin(&self, state: State) -> bool {
         self.zones.may_begin(state)
     }
 
-    /// True if nobody wants what a class writes, now or later.
+    /// Whether no remaining operation observes the value that the class writes.
     pub(super) fn is_idle(&self, class: u32) -> bool {
         self.sheet.may_idle[class as usize]
             && matches!(self.act(class), Act::Set(to) if self.need[to as usize] == 0)

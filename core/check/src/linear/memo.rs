@@ -1,35 +1,32 @@
-//! Where a search has been: a place is not searched twice, nor one that can do no more than another.
+//! Cache of visited configurations (Lowe, 2017), extended with dominance.
 //!
-//! A place is a state and the operations that have been put in order so far. Of those that returned,
-//! the *front* tells all but a few: the *holes* before it are still to be placed, and they are never
-//! more than were open at one moment. Of those that never returned, each group tells how many were
-//! used. Of two places that differ in that only, the one that used less can do all that the other can.
+//! A configuration is a state and the set of linearized operations. Completed operations are
+//! encoded as a *frontier* and the unlinearized *holes* before it, whose number is bounded by the
+//! concurrency. Open operations are encoded as a use count per group. Of two otherwise equal
+//! configurations, the one that used fewer open operations dominates.
 
 use super::space::State;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-/// Where a place lies in the memory.
+/// Offset into `Memo::words`.
 pub(super) type Place = u32;
 
-/// What becomes of a place that is to be remembered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kept {
-    /// It is new.
     New(Place),
-    /// A place that was searched, or is being searched, can do all that it can.
+    /// An equal or dominating configuration was already visited.
     Known,
-    /// There is no room for it.
+    /// The memory limit is reached.
     Full,
 }
 
-/// The places that were searched.
 #[derive(Clone, Debug)]
 pub(super) struct Memo {
-    /// Each place: next with the same core, front, state, number of holes, of used groups; then the
-    /// holes, and the used groups with how many.
+    /// Record layout: next record with the same key, frontier, state, hole count, group count,
+    /// holes, (group, use count) pairs.
     words: Vec<u32>,
-    /// Half of a core's hash, and the last place that was found with it.
+    /// Open-addressing table keyed by frontier, state and holes: fingerprint and newest record.
     table: Vec<(u32, Place)>,
     cores: usize,
     limit: usize,
@@ -38,31 +35,31 @@ pub(super) struct Memo {
 const HEAD: usize = 5;
 const NONE: u32 = u32::MAX;
 
-/// What a hole adds to the hash of a place: it is added and taken away by exclusive or.
+/// Zobrist hash of a hole; combined by XOR.
 pub(super) fn mark(hole: u32) -> u64 {
     mix(u64::from(hole) + 1)
 }
 
 impl Memo {
-    /// A memory of at most so many words of four bytes.
+    /// `limit` is in 32-bit words.
     pub(super) fn new(limit: usize) -> Self {
         Self { words: Vec::new(), table: alloc::vec![(0, NONE); 64], cores: 0, limit }
     }
 
-    /// Front, state and holes of a place.
+    /// Returns the frontier, state and holes.
     pub(super) fn read(&self, place: Place) -> (u32, State, &[u32]) {
         let at = place as usize;
         let holes = &self.words[at + HEAD..at + HEAD + self.words[at + 3] as usize];
         (self.words[at + 1], self.words[at + 2], holes)
     }
 
-    /// How many words are taken.
+    /// Memory used, in 32-bit words.
     fn len(&self) -> usize {
         self.words.len() + 2 * self.table.len()
     }
 
-    /// Remembers a place, unless one is known that can do all that it can. `marks` is what its holes add
-    /// up to; the memory holds `beside` words of others too, and `work` counts comparisons.
+    /// Inserts a configuration unless it is dominated. `external_words` also count towards the
+    /// limit; each dominance test adds to `work`.
     pub(super) fn keep(
         &mut self,
         (front, state, holes): (u32, State, &[u32]),
@@ -112,7 +109,7 @@ impl Memo {
         Kept::New(place as u32)
     }
 
-    /// True if a known place used no open operation that is not in `used`.
+    /// Whether `config` used no open operation beyond those in `used`.
     fn uses_no_more(&self, place: Place, used: &[u32]) -> bool {
         let at = place as usize;
         let from = at + HEAD + self.words[at + 3] as usize;

@@ -1,35 +1,24 @@
-//! Is a history linearizable? That is: is there one order of its operations, such that each takes effect
-//! at one moment between its call and its return, and a single client alone would see the same answers?
+//! Linearizability checker: searches for a legal sequential order in which each operation takes
+//! effect between its call and its return.
 //!
-//! ```text
-//! c1  |--put 1--|                      order   put 1, get 1, put 2, get 2
-//! c2       |------put 2------|
-//! c3          |-get 1-|   |-get 2-|
-//! ```
+//! The algorithm is the backtracking search of Wing and Gong (1993) with the memoization of Lowe
+//! (2017). Keys are checked independently (P-compositionality; Horn and Kroening, 2015). Keys
+//! connected by batches are first checked alone, a cheap necessary condition, and then together
+//! (`multi_key`).
 //!
-//! **The search** is that of Wing and Gong: the next in the order is one that was called before any of
-//! the others had returned; if it does not go on, back. Lowe added the memory: a set of placed operations
-//! and a state are searched once. Keys do not know of each other, so each is searched alone; but keys that
-//! a batch has to do with at once are joined, and searched together (`joint`). That each of them alone has
-//! an order is necessary, and quickly looked at, so it is looked at first.
+//! Our optimizations, all of which preserve the verdict:
 //!
-//! What keeps it quick, and exact all the same:
+//! - Legal read-only operations are linearized greedily.
+//! - Operation sets are stored as a frontier with holes, not as bit sets (`memo`).
+//! - Open operations with equal effects are only counted; using fewer is never worse.
+//! - Of two equal effects, the one that was called and returned first goes first.
+//! - All unobserved values share one state (`space`).
+//! - An append that alone can produce a value is bound to its prior state (`append`).
+//! - A value with a single producer is current for one interval (`zone`).
+//! - A branch is pruned once a value still to be read has no producer left.
 //!
-//! - What changes nothing and fits is placed at once: no later place can be better for it.
-//! - A set of operations is a front and the few holes before it (`memo`), not a bit for each.
-//! - What never returned may never have happened. Such operations that do the same are told apart only
-//!   by how many were used, and to have used fewer is never worse.
-//! - Of two that do the same, the one that was called and returned first goes first.
-//! - Values that nobody looked for are one state (`space`).
-//! - An append that alone can have completed a value tells what it found (`append`).
-//! - A value that one operation alone can have written stands once (`zone`).
-//! - If a value is still to be read and nothing leads to it any more, there is no use in going on.
-//!
-//! **Left out:** the problem is NP-complete, so some histories take longer than anyone waits. Work and
-//! memory are bounded, and the answer is then [`Verdict::Unknown`], which is never a yes.
-//!
-//! Wing, Gong: *Testing and verifying concurrent objects* (1993). Lowe: *Testing for linearizability*
-//! (2017). Horn, Kroening: *Faster linearizability checking via P-compositionality* (2015).
+//! The problem is NP-complete. Exceeding the work or memory budget yields `Verdict::Unknown`, which
+//! must never be treated as a pass.
 
 mod append;
 mod explain;
@@ -62,22 +51,21 @@ use hunt::Hunt;
 use part::Task;
 use search::End;
 
-/// What a history is of.
+/// The sequential specification to check against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Object {
-    /// Registers: get and put.
+    /// Get and put.
     Register,
-    /// Registers that can compare and set.
+    /// Get, put and compare-and-set.
     CasRegister,
-    /// A store: get, put, append, delete, compare and set.
+    /// Get, put, append, delete and compare-and-set.
     Store,
-    /// A store whose keys count their writes.
+    /// Versioned get and conditional put.
     Versioned,
 }
 
 impl Object {
-    /// True if the object knows such an operation. A batch is known by its accesses; keys that count their
-    /// writes have none.
+    /// Whether the model supports all of the operation's accesses. `Versioned` supports no batches.
     #[must_use]
     pub fn knows(self, history: &History, operation: &Operation) -> bool {
         let versions = self == Self::Versioned;
@@ -102,12 +90,11 @@ impl Object {
     }
 }
 
-/// How much may be spent on a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// How often operations are looked at.
+    /// Maximum number of operation visits.
     pub work: u64,
-    /// Words of four bytes that one key's search may remember.
+    /// Memory limit per search, in 32-bit words.
     pub memory: usize,
 }
 
@@ -117,14 +104,11 @@ impl Default for Budget {
     }
 }
 
-/// The answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// There is an order.
     Linearizable,
-    /// There is none.
     Not,
-    /// Neither was clear when the budget was spent.
+    /// The budget ran out.
     Unknown,
 }
 
@@ -138,19 +122,19 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// Why a history cannot be judged at all: the place of an operation that the object does not know.
+/// Index of an operation that the model does not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unjudged(pub u32);
 
-/// A judgement that can be interrupted, and is never more than its budget.
+/// A resumable check with bounded work and memory.
 #[derive(Clone, Debug)]
 pub struct Judgement {
     history: Rc<History>,
     budget: Budget,
     parts: Vec<Part>,
-    /// What is still to be searched; what was too hard at first comes behind.
+    /// Pending searches. Those that exceed `FIRST_ATTEMPT_WORK` are requeued.
     tasks: VecDeque<Task>,
-    /// How many of them have not had their first try.
+    /// Number of tasks that have not had a first attempt.
     fresh: usize,
     work: u64,
     places: u64,
@@ -159,11 +143,10 @@ pub struct Judgement {
     verdict: Option<Verdict>,
 }
 
-/// What each part may spend on its first try, so that a hard one does not hide an easy violation.
+/// Limits each task's first attempt, so that a hard partition cannot hide an easy violation.
 const FIRST_TRY: u64 = 2_000_000;
 
 impl Judgement {
-    /// Begins to judge a history of an object.
     pub fn new(history: Rc<History>, object: Object, budget: Budget) -> Result<Self, Unjudged> {
         let unknown = |operation: &Operation| !object.knows(&history, operation);
         if let Some(at) = history.operations.iter().position(unknown) {
@@ -189,7 +172,7 @@ impl Judgement {
         }
     }
 
-    /// A history that is shown and not judged: its verdict is that nobody knows.
+    /// Wraps a history for display only, with the verdict `Unknown`.
     #[must_use]
     pub fn withheld(history: Rc<History>) -> Self {
         let operations = (0..history.operations.len() as u32).collect();
@@ -200,7 +183,7 @@ impl Judgement {
         Self { verdict, ..Self::about(history, nothing, alloc::vec![part]) }
     }
 
-    /// Goes on for so much work; true once it is done. A violation is explained before it is done.
+    /// Runs for about `work` units and returns `is_done()`.
     pub fn advance(&mut self, work: u64) -> bool {
         let until = self.work.saturating_add(work);
         while self.work < until && !self.is_done() {
@@ -216,7 +199,7 @@ impl Judgement {
         self.is_done()
     }
 
-    /// Judges to the end, without explaining; what this costs is what a verdict costs.
+    /// Runs until there is a verdict, without explaining a violation.
     pub fn decide(&mut self) -> Verdict {
         while self.verdict.is_none() {
             self.search_on(u64::MAX);
@@ -224,43 +207,41 @@ impl Judgement {
         self.verdict.unwrap_or(Verdict::Unknown)
     }
 
-    /// True once the verdict is there, and a violation is explained.
+    /// Whether the verdict is known and any violation is explained.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.verdict.is_some() && self.explanation.as_ref().is_none_or(Explanation::is_done)
     }
 
-    /// The verdict, once it is there.
     #[must_use]
     pub fn verdict(&self) -> Option<Verdict> {
         self.verdict
     }
 
-    /// The operations by key, or by joined keys; those of a violation are as they were when it was found.
+    /// Checking stops at the first violation, so some partitions may have no verdict.
     #[must_use]
     pub fn parts(&self) -> &[Part] {
         &self.parts
     }
 
-    /// What is wrong, as far as it is worked out.
+    /// The explanation is partial until `is_done()`.
     #[must_use]
     pub fn violation(&self) -> Option<&Violation> {
         self.explanation.as_ref().map(Explanation::violation)
     }
 
-    /// The history.
     #[must_use]
     pub fn history(&self) -> &Rc<History> {
         &self.history
     }
 
-    /// How often operations were looked at, and how many places were searched.
+    /// Work done and configurations visited.
     #[must_use]
     pub fn spent(&self) -> (u64, u64) {
         (self.work, self.places)
     }
 
-    /// How many operations are decided, and how many there are.
+    /// Numbers of decided and total operations.
     #[must_use]
     pub fn progress(&self) -> (u32, u32) {
         let decided = self.parts.iter().filter(|part| part.verdict.is_some());
@@ -322,7 +303,7 @@ impl Judgement {
                 self.parts[*part].order = search.order();
             }
             (End::Full, Task::Whole(part)) => self.parts[*part].verdict = Some(Verdict::Unknown),
-            // That one key alone has an order, or is too hard, decides nothing.
+            // A single-key projection can only refute its partition.
             (End::Found | End::Full, Task::Key(..)) => {}
         }
     }

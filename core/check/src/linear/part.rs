@@ -1,4 +1,4 @@
-//! A history cut into what can be judged apart: keys, and keys that batches join.
+//! Splits a history into independently checkable partitions.
 
 use super::Verdict;
 use crate::history::{History, Output};
@@ -6,33 +6,30 @@ use crate::symbol::Symbol;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-/// The operations of one key, or of keys that batches join, and the order that was found for them.
+/// The operations on one key, or on keys connected by batches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// The keys; more than one if batches join them.
     pub keys: Vec<Symbol>,
-    /// Their operations, by their places in the history, in the order of their calls.
+    /// Indexes into the history, in call order.
     pub operations: Vec<u32>,
-    /// What is known of it.
     pub verdict: Option<Verdict>,
-    /// The order; what never returned is in it only where it was needed, and what tells nothing is not.
+    /// The linearization found. Includes open operations only where needed, and omits those that
+    /// neither write nor observe.
     pub order: Vec<u32>,
 }
 
-/// One search of a judgement.
 #[derive(Clone, Debug)]
 pub(super) enum Task {
-    /// A whole part.
     Whole(usize),
-    /// One key of joined ones, and what has to do with it: without an order of it there is none of the part.
+    /// The projection of a multi-key partition onto one key: a necessary condition.
     Key(usize, Symbol, Vec<u32>),
 }
 
-/// The parts of a history, the smallest first.
+/// Returns the partitions, smallest first.
 pub(super) fn parts(history: &History) -> Vec<Part> {
     let mut joined = Joined::new(history);
     let mut parts: Vec<Part> = Vec::new();
-    // The part of each key, by its number.
+    // Indexed by root key.
     let mut part_of = alloc::vec![usize::MAX; history.words.len()];
     for (operation, at) in history.operations.iter().zip(0..) {
         let first = joined.first(operation.key);
@@ -54,7 +51,7 @@ pub(super) fn parts(history: &History) -> Vec<Part> {
     parts
 }
 
-/// What is to be searched of some parts: of joined keys each alone first.
+/// Schedules each partition, preceded by its single-key projections if it has several keys.
 pub(super) fn tasks(history: &History, parts: &[Part]) -> VecDeque<Task> {
     let mut tasks = VecDeque::with_capacity(parts.len());
     for (at, part) in parts.iter().enumerate() {
@@ -68,14 +65,13 @@ pub(super) fn tasks(history: &History, parts: &[Part]) -> VecDeque<Task> {
 }
 
 impl Task {
-    /// Of which part.
     pub(super) fn part(&self) -> usize {
         match self {
             Self::Whole(part) | Self::Key(part, ..) => *part,
         }
     }
 
-    /// The keys and the operations that it is about.
+    /// The keys and operations to search.
     pub(super) fn about<'t>(&'t self, parts: &'t [Part]) -> (&'t [Symbol], &'t [u32]) {
         match self {
             Self::Whole(part) => (&parts[*part].keys, &parts[*part].operations),
@@ -84,7 +80,7 @@ impl Task {
     }
 }
 
-/// Which of some operations have to do with each key.
+/// Groups operations by the keys they access.
 fn by_key(history: &History, operations: &[u32]) -> BTreeMap<Symbol, Vec<u32>> {
     let mut found: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
     for at in operations {
@@ -98,16 +94,14 @@ fn by_key(history: &History, operations: &[u32]) -> BTreeMap<Symbol, Vec<u32>> {
     found
 }
 
-/// Keys that batches join.
 struct Joined {
-    /// A key nearer to the first one of those that it is joined with.
     nearer: BTreeMap<Symbol, Symbol>,
-    /// By the first one, all others.
+    /// Each root's other members.
     others: BTreeMap<Symbol, Vec<Symbol>>,
 }
 
 impl Joined {
-    /// The keys that the batches of a history join. A batch that never happened joins none.
+    /// Unites the keys of every batch that may have taken effect.
     fn new(history: &History) -> Self {
         let mut joined = Self { nearer: BTreeMap::new(), others: BTreeMap::new() };
         let batches = history.operations.iter().filter(|operation| operation.is_batch());
@@ -127,7 +121,7 @@ impl Joined {
         joined
     }
 
-    /// The first of the keys that a key is joined with.
+    /// Finds the smallest key in the set, with path compression.
     fn first(&mut self, key: Symbol) -> Symbol {
         let mut first = key;
         while let Some(nearer) = self.nearer.get(&first) {
@@ -140,7 +134,7 @@ impl Joined {
         first
     }
 
-    /// A first key and all that are joined with it.
+    /// All keys in the set of `root`.
     fn with(&self, first: Symbol) -> Vec<Symbol> {
         let others = self.others.get(&first).into_iter().flatten().copied();
         core::iter::once(first).chain(others).collect()

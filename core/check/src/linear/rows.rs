@@ -1,9 +1,9 @@
-//! Operations in time: those that returned in rows, those that did not in groups that do the same.
+//! Columnar storage of the operations in a search.
 
 use crate::history::OPEN;
 use alloc::vec::Vec;
 
-/// Operations that never returned and that do the same, in the order of their calls.
+/// Open operations with the same effect, in call order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Group {
     pub(super) class: u32,
@@ -11,35 +11,34 @@ pub(super) struct Group {
     pub(super) operations: Vec<u32>,
 }
 
-/// Operations that returned, in the order of their calls, and groups of those that did not.
+/// One row per completed operation, in call order, and the groups of open operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rows {
     pub(super) calls: Vec<u32>,
     pub(super) backs: Vec<u32>,
-    /// Rows with the same class do the same.
+    /// Operations share a class if they have the same effect.
     pub(super) classes: Vec<u32>,
-    /// The row's place in the history.
+    /// Indexes into the history.
     pub(super) operations: Vec<u32>,
-    /// The first return from a row on.
+    /// Suffix minima of `returns`.
     pub(super) least_back: Vec<u32>,
     pub(super) groups: Vec<Group>,
 }
 
 impl Rows {
-    /// How many returned.
+    /// Number of completed operations.
     pub(super) fn len(&self) -> usize {
         self.calls.len()
     }
 
-    /// One more that returned.
     pub(super) fn push(&mut self, operation: u32, call: u32, back: u32) {
         self.calls.push(call);
         self.backs.push(back);
         self.operations.push(operation);
     }
 
-    /// Gives the same number to all that do the same, be it a row or one of those that are open. What each
-    /// number does, and the numbers of those that are open.
+    /// Assigns classes. `effects` lists the rows, then the open operations. Returns each class's
+    /// effect and each open operation's class.
     pub(super) fn classify<D: Ord + Clone>(
         &mut self,
         does: Vec<D>,

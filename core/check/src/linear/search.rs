@@ -1,5 +1,5 @@
-//! The search for an order of operations, move by move, and back where it does not go on. What they do to
-//! one key, or to keys that batches join, it leaves to [`States`].
+//! Resumable backtracking search for a linearization (Wing and Gong, 1993), generic over a
+//! `SearchModel`.
 
 use super::memo::{Kept, Memo, Place, mark};
 use super::rows::{Group, Rows};
@@ -7,76 +7,62 @@ use super::space::State;
 use crate::history::{History, OPEN};
 use alloc::vec::Vec;
 
-/// How a search ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// An order was found.
     Found,
-    /// There is none.
     None,
-    /// The memory was full before either was clear.
     Full,
 }
 
-/// Which writes are idle: nobody wants what they write, now or later.
+/// Whether a class writes only values that no remaining operation observes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Idle {
-    /// Not this one.
     No,
-    /// This one, which writes one key.
+    /// Holds the key index.
     Of(usize),
-    /// This one, which writes several.
     OfSeveral,
 }
 
-/// Where a move would lead.
+/// The result of a move, used for ranking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ahead {
-    /// To another state.
     pub(super) changes: bool,
-    /// To the state that is aimed at.
     pub(super) arrives: bool,
 }
 
-/// The operations of a search and what they do to a state. Those of the same class do the same.
+/// State transitions and pruning rules. A class is a set of operations with the same effect.
 pub(super) trait States {
-    /// The operations in time.
     fn rows(&self) -> &Rows;
-    /// How many keys there are.
     fn keys(&self) -> usize;
-    /// The state at the start.
     fn start(&self) -> State;
-    /// True if it is clear beforehand that there is no order.
+    /// Whether preprocessing already proves the history non-linearizable.
     fn contradict(&self) -> bool;
-    /// True if a class never changes a state.
     fn keeps(&self, class: u32) -> bool;
-    /// True if a row fits a state and changes nothing.
+    /// Whether the row is read-only and legal in `state`.
     fn fits(&self, row: u32, state: State) -> bool;
-    /// The state after a class; nothing if it does not fit.
+    /// The successor state, or `None` if the class is illegal.
     fn step(&mut self, state: State, class: u32, history: &History) -> Option<State>;
-    /// Where a class would lead; nothing if it does not fit, or would keep another waiting for too long.
+    /// Returns `None` if the move is illegal or violates a zone constraint.
     fn ahead(&mut self, state: State, class: u32, history: &History) -> Option<Ahead>;
-    /// Aims at what a row wants.
+    /// Targets the state that `row` requires.
     fn aim(&mut self, row: u32, state: State);
-    /// Notes that a class may be placed before the row that is aimed at.
+    /// Records that the class may precede the target row.
     fn may_come(&mut self, class: u32);
-    /// True if what is aimed at may be reached.
     fn is_reachable(&self) -> bool;
-    /// Whether what a class writes is wanted by nobody.
     fn idle(&self, class: u32) -> Idle;
-    /// True if a class overwrites something, whatever was there.
+    /// Whether the class includes a blind write.
     fn overwrites(&self, class: u32) -> bool;
-    /// True if nobody sees what a class writes, as another overwrites all of it.
+    /// Whether `class` is a dead write that `by` overwrites completely.
     fn is_hidden(&self, class: u32, by: u32) -> bool;
-    /// Counts what is wanted and what leads there, as one of a class is placed or taken back.
+    /// Updates consumer and producer counts when an operation is linearized (`placed`) or undone.
     fn count(&mut self, class: u32, returned: bool, placed: bool);
-    /// True if something is wanted that can never be had from a state.
+    /// Whether some required state can no longer be reached.
     fn is_dead(&self, state: State) -> bool;
-    /// Words of memory that the states take.
+    /// Memory used by states, in 32-bit words.
     fn words(&self) -> usize;
 }
 
-/// A place on the way, and the moves from it.
+/// A configuration on the search stack; `first..last` indexes its moves.
 #[derive(Clone, Copy, Debug)]
 struct Frame {
     place: Place,
@@ -87,25 +73,24 @@ struct Frame {
     last: u32,
 }
 
-/// A search that can be interrupted.
 #[derive(Clone, Debug)]
 pub(super) struct Search<S> {
     states: S,
-    /// Rows before the front are placed, but for the holes.
+    /// All rows before the frontier are linearized, except `holes`.
     front: u32,
     state: State,
     holes: Vec<u32>,
-    /// What the holes add up to.
+    /// XOR of `hole_hash` over `holes`.
     marks: u64,
-    /// How many of each group are placed.
+    /// Number of linearized operations per open group.
     used: Vec<u32>,
-    /// The moves so far: a row, or the number of rows plus a group.
+    /// Moves so far. A move is a row index, or the row count plus a group index.
     trail: Vec<u32>,
     frames: Vec<Frame>,
     moves: Vec<u32>,
-    /// The first return among rows of a class that were met in a round, and in which round.
+    /// Per class: the last round of move generation that saw it, and its earliest return then.
     met: Vec<(u32, u32)>,
-    /// In which round an idle write of each key was met.
+    /// Per key: the last round that saw a dead write.
     idle: Vec<u32>,
     round: u32,
     choice: Vec<(u64, u32)>,
@@ -116,7 +101,7 @@ pub(super) struct Search<S> {
 }
 
 impl<S: States> Search<S> {
-    /// A search that is about to begin, with so many words of memory.
+    /// `memory` is in 32-bit words.
     pub(super) fn new(states: S, history: &History, memory: usize) -> Self {
         let rows = states.rows();
         let groups = rows.groups.iter().map(|group| &group.class);
@@ -148,17 +133,16 @@ impl<S: States> Search<S> {
         search
     }
 
-    /// How much was looked at.
     pub(super) fn work(&self) -> u64 {
         self.work
     }
 
-    /// How many places were searched.
+    /// Number of configurations visited.
     pub(super) fn places(&self) -> u64 {
         self.places
     }
 
-    /// Goes on until it ends or has looked at so much more.
+    /// Runs for about `work` units. Returns `None` if unfinished.
     pub(super) fn advance(&mut self, history: &History, work: u64) -> Option<End> {
         let until = self.work.saturating_add(work);
         while self.end.is_none() && self.work < until {
@@ -187,7 +171,7 @@ impl<S: States> Search<S> {
         self.end
     }
 
-    /// The order that was found: places in the history. What never returned is in it where it was used.
+    /// The linearization found, as indexes into the history, including the open operations used.
     pub(super) fn order(&self) -> Vec<u32> {
         let mut used = alloc::vec![0_usize; self.used.len()];
         let rows = self.states.rows();
@@ -209,7 +193,7 @@ impl<S: States> Search<S> {
         }
     }
 
-    /// After a move: places what may be placed at once, and sees where that leads.
+    /// Linearizes legal reads, then expands the configuration unless it is final or pruned.
     fn arrive(&mut self, history: &History) {
         self.settle();
         if self.front as usize == self.states.rows().len() && self.holes.is_empty() {
@@ -236,7 +220,8 @@ impl<S: States> Search<S> {
         }
     }
 
-    /// The first return among what is not placed, and whose it is.
+    /// The earliest return among unlinearized rows, and its row if that is a hole (else
+    /// `u32::MAX`).
     fn limit(&self) -> (u32, u32) {
         let rows = self.states.rows();
         let mut limit = (rows.least_back[self.front as usize], u32::MAX);
@@ -249,8 +234,8 @@ impl<S: States> Search<S> {
         limit
     }
 
-    /// Places all that fits here and changes nothing: no later place can be better for it. The state
-    /// stays as it is, so each is looked at once, when it was called before the first return of others.
+    /// Greedily linearizes legal read-only operations; delaying them never helps. The state does
+    /// not change, so each is tested once.
     fn settle(&mut self) {
         let mut at = 0;
         while at < self.holes.len() {
@@ -279,7 +264,7 @@ impl<S: States> Search<S> {
         self.work += at as u64;
     }
 
-    /// Before a write: places all writes that it may overwrite without anybody's having looked.
+    /// Linearizes the eligible dead writes that the next move overwrites.
     fn place_idle(&mut self, step: u32, by: u32) {
         let hidden = |search: &Self, row: u32| {
             let class = search.states.rows().classes[row as usize];
@@ -311,7 +296,7 @@ impl<S: States> Search<S> {
         }
     }
 
-    /// Puts the moves from here in order, the likeliest first.
+    /// Pushes the current configuration's moves, most promising first.
     fn choose(&mut self, history: &History) {
         let (limit, mut blocked) = self.limit();
         let rows = self.states.rows();
@@ -326,7 +311,7 @@ impl<S: States> Search<S> {
             row += 1;
         }
         let fresh = self.front..row;
-        // What must be placed before anything that was called after it returned.
+        // The row that returns first blocks every operation called after its return.
         self.states.aim(blocked, self.state);
         for at in 0..self.holes.len() + fresh.len() {
             let row = match self.holes.get(at) {
@@ -339,13 +324,13 @@ impl<S: States> Search<S> {
                 continue;
             }
             let met = &mut self.met[class as usize];
-            // Of two that do the same, the one that was called and returned first goes first.
+            // Of two equal effects, the one that was called and returned first goes first.
             if met.0 == self.round && met.1 <= back {
                 continue;
             }
             *met = (self.round, back);
             self.states.may_come(class);
-            // Idle writes of a key go together, so one of them stands for all.
+            // A key's dead writes are linearized together, so one represents all.
             if let Idle::Of(key) = self.states.idle(class)
                 && core::mem::replace(&mut self.idle[key], self.round) == self.round
             {
@@ -362,7 +347,7 @@ impl<S: States> Search<S> {
                 continue;
             }
             self.states.may_come(class);
-            // One that returned and does the same is used first; an idle one is never of use.
+            // Prefer a completed operation with the same effect. An open dead write never helps.
             if self.met[class as usize].0 == self.round || self.states.idle(class) != Idle::No {
                 continue;
             }
@@ -380,7 +365,7 @@ impl<S: States> Search<S> {
         self.choice = choice;
     }
 
-    /// Puts an operation next in the order.
+    /// Appends an operation to the linearization.
     fn place(&mut self, step: u32) {
         let rows = self.states.rows().len() as u32;
         self.trail.push(step);
@@ -397,7 +382,6 @@ impl<S: States> Search<S> {
         self.count(step, true);
     }
 
-    /// Goes back to a place on the way.
     fn return_to(&mut self, frame: Frame) {
         if self.trail.len() == frame.trail as usize {
             return;
@@ -416,7 +400,6 @@ impl<S: States> Search<S> {
         self.holes.extend_from_slice(holes);
     }
 
-    /// Counts an operation that is placed or taken back.
     fn count(&mut self, step: u32, placed: bool) {
         let class = self.class_of(step);
         let returned = (step as usize) < self.states.rows().len();

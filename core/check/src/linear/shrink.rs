@@ -1,34 +1,32 @@
-//! The smallest part of a history that has no order: operations are left out as long as none comes.
+//! Minimizes a non-linearizable history by removing chunks of decreasing size, as in delta
+//! debugging.
 //!
-//! Only what may be left out is tried: without it, an order of all would still be an order of the rest.
-//! That is so for whatever changes nothing. It is so for a write too, if nobody in the rest looks for
-//! what it wrote or for what was written behind that, and nobody tells what the key did *not* hold; or if
-//! all who look for it called after another write had returned that was called after it. The last write
-//! of a value stays beside a read that found it all the same: a read never stands there out of the blue.
-//! What writes several keys may be left out if that is so of each.
+//! Invariant: a removal never introduces a violation. Read-only operations are always removable. A
+//! write is removable if no remaining operation observes its value or an extension of it and there
+//! is no negative read, or if it was definitely overwritten before all such observers were called.
+//! The last write of an observed value is always retained, so that every read has a visible source.
+//! A batch must be removable on each of its keys.
 
 use crate::history::{Access, History, Input, OPEN, Operation, Output};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::vec::Vec;
 
-/// Leaves operations out, question by question.
 #[derive(Clone, Debug)]
 pub(super) struct Shrink {
-    /// The keys, in order.
+    /// Sorted.
     keys: Vec<Symbol>,
     left: Vec<u32>,
     culprit: u32,
     until: u32,
-    /// How many are left out at once, and from where on.
     size: usize,
     at: usize,
-    /// True if something was left out since the size was last one and the place the first.
+    /// Whether anything was removed since the last single-operation pass began.
     changed: bool,
     asked: Vec<u32>,
 }
 
 impl Shrink {
-    /// The operations of some keys that were called until a moment; the culprit stays.
+    /// Starts with the operations called by `until`. The culprit is never removed.
     pub(super) fn new(
         history: &History,
         keys: &[Symbol],
@@ -48,12 +46,11 @@ impl Shrink {
         Self { keys, left, culprit, until, size, at: 0, changed: false, asked: Vec::new() }
     }
 
-    /// What is left.
     pub(super) fn left(&self) -> &[u32] {
         &self.left
     }
 
-    /// The next operations of which it is asked whether they have no order either.
+    /// The next subset to check, or `None` at the fixed point.
     pub(super) fn next(&mut self, history: &History) -> Option<Vec<u32>> {
         loop {
             if self.at >= self.left.len() {
@@ -79,7 +76,7 @@ impl Shrink {
         }
     }
 
-    /// The answer: true if those that were asked about have no order either.
+    /// Adopts the candidate if it is still non-linearizable.
     pub(super) fn hear(&mut self, none: bool) {
         if none {
             self.left = core::mem::take(&mut self.asked);
@@ -89,7 +86,7 @@ impl Shrink {
         }
     }
 
-    /// Those among some places that may be left out together.
+    /// The operations in `range` that can be removed together.
     fn removable(&self, history: &History, places: core::ops::Range<usize>) -> Vec<u32> {
         let looks = |at: u32, into: &mut Vec<Look>| {
             let operation = self.seen(&history.operations[at as usize]);
@@ -106,8 +103,8 @@ impl Shrink {
         }
         let mut removed: Vec<u32> = Vec::new();
         let mut tried: Vec<Look> = Vec::new();
-        // From the last to the first: what is kept may look for what an earlier one wrote. What changes
-        // nothing is never kept, so it hinders nothing that stands before it.
+        // Iterate backwards: a retained write may depend on an earlier one. Reads are always
+        // removed, so they pin nothing.
         let writes = |at: u32| {
             let operation = self.seen(&history.operations[at as usize]);
             history.each(&operation).any(|access| changes(&access))
@@ -127,7 +124,7 @@ impl Shrink {
         removed
     }
 
-    /// An operation as it was seen until the moment.
+    /// Treats an operation that returns after `until` as open.
     fn seen(&self, operation: &Operation) -> Operation {
         let mut operation = *operation;
         if operation.back > self.until {
@@ -137,7 +134,6 @@ impl Shrink {
     }
 }
 
-/// One access, and when.
 struct Look {
     access: Access,
     call: u32,
@@ -145,7 +141,7 @@ struct Look {
 }
 
 impl Look {
-    /// True if a write may not be left out while others are there.
+    /// Whether any of `others` prevents removing this write.
     fn is_looked_for(&self, others: &[Self], history: &History) -> bool {
         let key = self.access.key;
         let all = || others.iter().filter(|other| other.access.key == key);
@@ -158,18 +154,17 @@ impl Look {
     }
 }
 
-/// True if an access may have changed what the key holds.
 fn changes(access: &Access) -> bool {
     access.input != Input::Get && !matches!(access.output, Output::Differs | Output::Found(_))
 }
 
-/// True if nothing of what the key held before can be seen after an access.
+/// Whether the access definitely replaced the previous value.
 fn overwrites(access: &Access) -> bool {
     matches!(access.input, Input::Put(_) | Input::Delete | Input::Cas(..))
         && access.output == Output::Done
 }
 
-/// What the key holds after a write, if that is known from the write alone.
+/// The resulting value, if independent of the previous one.
 fn wrote(access: &Access) -> Option<Symbol> {
     match access.input {
         Input::Put(value) | Input::Cas(_, value) if changes(access) => Some(value),
@@ -178,14 +173,14 @@ fn wrote(access: &Access) -> Option<Symbol> {
     }
 }
 
-/// True if a write may not be left out while another access is there.
+/// Whether the result of `other` may depend on `write`.
 fn hinders(write: &Access, other: &Access, history: &History) -> bool {
     let text = |word: Symbol| history.words.text(word);
-    // What the other looks for: what it found, or what it compared with.
+    // The value that `other` read or compared with.
     let looks = match (other.input, other.output) {
         (Input::Get | Input::Cas(..), Output::Found(found)) => Some(found),
         (Input::Cas(from, _), Output::Done | Output::Unknown) => Some(from),
-        // These tell what the key did not hold, at whatever moment.
+        // Negative and versioned reads may depend on any write.
         (_, Output::Differs) | (Input::PutAt(..), _) | (_, Output::FoundAt(..)) => return true,
         _ => None,
     };

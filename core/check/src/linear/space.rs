@@ -1,40 +1,36 @@
-//! The states of one key, by number: only what some operation can tell apart is kept apart.
+//! Interns a key's states, merging those that no operation can distinguish.
 //!
-//! What a key holds matters only where somebody looks: a value that no read found and no
-//! compare-and-set compared with is like any other such value. So a state is a beginning of one of the
-//! values that were looked for, or [`HIDDEN`]. A hidden state stays hidden under appends, and shows
-//! nobody anything, so all hidden states may be one: nothing is lost by it, and there are far fewer.
+//! A value is *observed* if a read returned it or a CAS compared with it. A state is a prefix of an
+//! observed value, `MISSING` or `UNOBSERVED`. Merging all other values is exact: they match no
+//! read, and no append can change that.
 
 use crate::symbol::{ABSENT, Symbol, Symbols};
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-/// The number of a state.
 pub(super) type State = u32;
 
 /// The key is absent.
 pub(super) const GONE: State = 0;
-/// The key holds something that nobody looks for.
+/// The value is not a prefix of any observed value.
 pub(super) const HIDDEN: State = 1;
 
-/// Bytes that are compared at a stretch.
+/// Granularity of common-prefix comparisons.
 const BLOCK: usize = 16;
 
-/// The states of a key.
 #[derive(Clone, Debug)]
 pub(super) struct Space {
-    /// The values that were looked for, in the order of their texts.
+    /// Sorted by text.
     seen: Vec<Symbol>,
-    /// Each state as the first value that begins with it, and its length; or a version and a value.
+    /// Per state: (first observed value with the prefix, prefix length), or (version, value).
     states: Vec<(u32, u32)>,
     table: Vec<u32>,
-    /// What an append makes of a state: both, and what comes of it plus one.
+    /// Open-addressing table of (state, suffix, result + 1).
     steps: Vec<(u32, u32, u32)>,
     stepped: usize,
 }
 
 impl Space {
-    /// The states of a key of which these values were looked for.
     pub(super) fn new(mut seen: Vec<Symbol>, words: &Symbols) -> Self {
         seen.sort();
         seen.dedup();
@@ -50,12 +46,10 @@ impl Space {
         }
     }
 
-    /// How many states are known.
     pub(super) fn len(&self) -> usize {
         self.states.len()
     }
 
-    /// The state in which the key holds a value.
     pub(super) fn holding(&mut self, value: Symbol, words: &Symbols) -> State {
         if value == ABSENT {
             return GONE;
@@ -63,18 +57,18 @@ impl Space {
         self.beginning(0, 0, words.text(value), words)
     }
 
-    /// The state of a beginning of a value that was looked for.
     pub(super) fn beginning_with(&mut self, text: &str, words: &Symbols) -> State {
         self.beginning(0, 0, text, words)
     }
 
-    /// What the key holds in a state, unless it is absent or hidden.
+    /// Returns `None` for `MISSING` and `UNOBSERVED`.
     pub(super) fn text<'a>(&self, state: State, words: &'a Symbols) -> Option<&'a str> {
         let (first, len) = self.states[state as usize];
         words.text(*self.seen.get(first as usize)?).get(..len as usize)
     }
 
-    /// The values that were looked for, each without what was in the one before it, but for so many bytes.
+    /// Each observed value without the prefix it shares with its predecessor, except for at least
+    /// `overlap` bytes.
     pub(super) fn pieces<'a>(&self, words: &'a Symbols, overlap: usize) -> Vec<&'a [u8]> {
         let mut before: &[u8] = &[];
         let piece = |word: &Symbol| {
@@ -87,23 +81,22 @@ impl Space {
         self.seen.iter().map(piece).collect()
     }
 
-    /// The state in which the key holds a value and has been written so many times.
+    /// Interns a versioned state.
     pub(super) fn version(&mut self, version: u32, value: Symbol) -> State {
         self.state(version, value.0)
     }
 
-    /// How many times the key has been written in a state of [`Self::version`].
+    /// Valid only for states returned by `version`.
     pub(super) fn version_of(&self, state: State) -> u32 {
         self.states[state as usize].0
     }
 
-    /// The state after something is written behind what the key holds.
     pub(super) fn append(&mut self, state: State, more: Symbol, words: &Symbols) -> State {
         if state == HIDDEN {
             return HIDDEN;
         }
         if state == GONE {
-            // The absent word appends nothing, and makes an empty text of an absent key all the same.
+            // Even appending `ABSENT` creates the key, with an empty value.
             return self.beginning_with(words.text(more), words);
         }
         let mask = self.steps.len() - 1;
@@ -121,13 +114,13 @@ impl Space {
         to
     }
 
-    /// The state that begins like value number `first` for `len` bytes and goes on with `more`.
+    /// The state for the first `len` bytes of `observed[first]` followed by `suffix`.
     fn beginning(&mut self, first: u32, len: u32, more: &str, words: &Symbols) -> State {
         let more = more.as_bytes();
         let known = len as usize;
         let base = self.seen.get(first as usize).map_or("", |word| words.text(*word));
         let prefix = base.as_bytes().get(..known).unwrap_or_default();
-        // The first value that is not below the beginning and what follows it.
+        // Binary search for the lower bound of the concatenation.
         let below = |word: &Symbol| {
             let text = words.text(*word).as_bytes();
             match text.get(..known) {

@@ -1,4 +1,4 @@
-//! The search beside the plainest one there is, on very many small histories; and what it explains.
+//! Compares verdicts and explanations with brute force on small random histories.
 
 use super::*;
 use crate::model::play;
@@ -32,11 +32,11 @@ fn goes_on<M: Model>(model: &M, words: &Symbols, rest: &[Operation], state: &M::
     })
 }
 
-/// Clients that ask a store at random, and are answered by it, or now and then by chance.
+/// Simulates random clients, occasionally corrupting or losing a response.
 struct Chance {
     rng: Rng,
     object: Object,
-    /// So many values, or none if every write has one of its own.
+    /// Number of distinct values; 0 makes every write unique.
     values: u64,
     lies: u64,
     loses: u64,
@@ -54,7 +54,7 @@ impl Chance {
             let name = history.words.take(["c0", "c1", "c2", "c3", "c4", "c5"][client as usize]);
             history.clients.push(name);
         }
-        // What is open: the operation and, once it took effect, its true answer.
+        // Per client: the open operation and, once applied, its correct output.
         let mut open: Vec<Option<(usize, Option<Output>)>> = alloc::vec![None; clients as usize];
         let (mut state, mut version) = (ABSENT, 0_u32);
         let mut moment = 0;
@@ -162,7 +162,8 @@ impl Chance {
     }
 }
 
-/// Judges with the search and by brute force; how often each verdict came.
+/// Compares the checker with brute force. Returns the numbers of linearizable and non-linearizable
+/// histories.
 fn compare<M: Model>(model: &M, object: Object, rounds: u64) -> (u32, u32) {
     compare_with(model, object, rounds, |rng| 1 + rng.below(5))
 }
@@ -207,7 +208,7 @@ fn judged(history: &Rc<History>, object: Object) -> Judgement {
     judgement
 }
 
-/// An order is one: it is legal, keeps to the moments, and has all that returned and tells something.
+/// Asserts that `order` is legal, respects real time and includes every completed operation.
 fn certify<M: Model>(model: &M, history: &History, order: &[u32], until: u32) {
     let mut seen = history.clone();
     for operation in &mut seen.operations {
@@ -239,7 +240,7 @@ fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation
     };
     assert!(!brute(model, &part(&violation.smallest), culprit.back), "{violation:?} {history:?}");
     assert!(violation.smallest.contains(&violation.culprit) && violation.is_smallest);
-    // A smaller part still proves it: whatever is left out of it was never needed.
+    // Minimality: every remaining read is necessary.
     for out in &violation.smallest {
         let operation = history.operations[*out as usize];
         if !history.writes(&operation) && *out != violation.culprit {
@@ -290,7 +291,7 @@ fn keys_are_judged_apart() {
         Chance { rng: Rng::derive(3, 3), object: Object::Store, values: 3, lies: 0, loses: 5 };
     let mut history = chance.history(60, 4);
     let keys = ["p", "q", "r"].map(|key| history.words.take(key));
-    // Moments of one history, dealt to keys: each key alone is one still, if each is a register.
+    // Add a linearizable register history on a second key.
     let only = Chance { object: Object::Register, ..chance }.history(9, 3);
     let (before, clients) = (history.operations.len() as u32, history.clients.len() as u32);
     for operation in &only.operations {
@@ -343,7 +344,6 @@ fn what_the_object_does_not_know_is_not_judged() {
     assert!(Judgement::new(history, Object::Register, Budget::default()).is_err());
 }
 
-/// One client that asks one thing after the other.
 fn alone(asked: &[(Input, Output)], words: Symbols) -> History {
     let mut history = History { words, ..History::default() };
     let key = history.words.take("x");

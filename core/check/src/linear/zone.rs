@@ -1,38 +1,29 @@
-//! Zones: from when to when a value must have stood, where only one operation can have written it.
+//! Zone constraints (Gibbons and Korach, *Testing Shared Memories*, 1997).
 //!
-//! ```text
-//! put 1   |---|                     1 stands before its read returns, and still when it is called
-//! get 1          |---|              so it must have begun by `due`, and lasts until `held` at least
-//!             due^   ^held
-//! ```
-//!
-//! A value that one operation alone can lead to stands once, and without a break. Of two such values one
-//! is over before the other begins: the first is still held when the second is due, or the other way
-//! round. If neither can be, there is no order at all; and none may begin while another is due that it
-//! would keep waiting.
-//!
-//! Gibbons, Korach: *Testing shared memories* (1997).
+//! A value with a single producer is current for one contiguous interval. Among the operations that
+//! write or read it, the interval starts by the earliest return and lasts at least until the latest
+//! call. Intervals cannot overlap: if two zones fit in neither order, the history is not
+//! linearizable, and no zone may begin while a pending one must precede it.
 
 use super::key_history::KeyHistory;
 use super::space::State;
 use crate::history::OPEN;
 use alloc::vec::Vec;
 
-/// The zones of a key, and which of them have not begun.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Zones {
-    /// The place of a state's zone among all, or [`NONE`].
+    /// Zone index by state, or `NONE`.
     places: Vec<u32>,
-    /// When each is due and until when it is held, in the order in which they are due.
+    /// (earliest return, latest call) per zone, sorted by the former.
     spans: Vec<(u32, u32)>,
-    /// A bit for each that has not begun.
+    /// Bit set of the zones that have not begun.
     waiting: Vec<u64>,
 }
 
 const NONE: u32 = u32::MAX;
 
 impl Zones {
-    /// The zones of a sheet: of what is wanted and can be had from one operation only.
+    /// Creates a zone for each required state with exactly one producer.
     pub(super) fn new(sheet: &KeyHistory) -> Self {
         let states = sheet.made.len();
         let mut all = alloc::vec![(OPEN, 0); states];
@@ -73,9 +64,9 @@ impl Zones {
         Self { places, spans, waiting }
     }
 
-    /// True if two of them cannot come one after the other, in either order.
+    /// Whether two zones fit in neither order.
     pub(super) fn contradict(&self) -> bool {
-        // The two that are held longest among those that are due before each place.
+        // The two latest calls in each prefix of `intervals`.
         let (mut first, mut second) = ((0, NONE), (0, NONE));
         let mut longest = Vec::with_capacity(self.spans.len());
         for (place, (_, held)) in (0..).zip(&self.spans) {
@@ -96,7 +87,7 @@ impl Zones {
         })
     }
 
-    /// Notes that what leads to a state is placed, or taken back.
+    /// Records that the state's producer was linearized (`placed`) or undone.
     pub(super) fn begin(&mut self, state: State, placed: bool) {
         if let Some(place) = self.places.get(state as usize).filter(|place| **place != NONE) {
             let bit = 1 << (place % 64);
@@ -105,7 +96,7 @@ impl Zones {
         }
     }
 
-    /// True if a state may stand now: no other is due before it is over.
+    /// Whether no other pending zone must start before this state's zone ends.
     pub(super) fn may_begin(&self, state: State) -> bool {
         let Some(place) = self.places.get(state as usize).filter(|place| **place != NONE) else {
             return true;
@@ -115,7 +106,7 @@ impl Zones {
         other.is_none_or(|other| self.spans[other as usize].0 > held)
     }
 
-    /// Those that have not begun, in the order in which they are due.
+    /// Pending zones, by earliest return.
     fn waiting(&self) -> impl Iterator<Item = u32> {
         (0..).zip(&self.waiting).flat_map(|(at, word)| {
             let mut rest = *word;
@@ -133,7 +124,7 @@ mod tests {
     use super::*;
     use crate::{Input, OPEN, Output, Record};
 
-    /// Zones of puts and reads, each `(verb, value)`: one after the other, or all at once.
+    /// Builds zones from `(verb, value)` puts and gets.
     fn zones(asked: &[(char, &str)], at_once: bool) -> Zones {
         let mut record = Record::new(None);
         let names = ["c0", "c1", "c2", "c3", "c4"];

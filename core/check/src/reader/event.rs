@@ -1,4 +1,4 @@
-//! One event of a history as Jepsen tells it: a process, what kind of event, which function, a value.
+//! Converts Jepsen events (process, type, function, value) into calls and returns.
 
 use super::form::Form;
 use super::{ALL_KEYS, Format, ONE_KEY};
@@ -9,7 +9,6 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// One event, not yet understood as a call or a return.
 #[derive(Clone, Debug)]
 pub(super) struct Event<'f> {
     pub(super) process: &'f str,
@@ -17,11 +16,10 @@ pub(super) struct Event<'f> {
     pub(super) function: Function,
     pub(super) key: Option<&'f Form<'f>>,
     pub(super) value: &'f Form<'f>,
-    /// A failure that says why it failed.
+    /// Whether the event has a non-nil `error` field.
     pub(super) error: bool,
 }
 
-/// What kind of event it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Invoke,
@@ -30,7 +28,6 @@ pub(super) enum Kind {
     Info,
 }
 
-/// What was called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Function {
     Get,
@@ -74,7 +71,7 @@ impl Function {
 const NIL: &Form<'_> = &Form::Nil;
 
 impl<'f> Event<'f> {
-    /// The event that a form tells; nothing if it is not of a client.
+    /// Returns `None` for nemesis events.
     pub(super) fn of(form: &'f Form<'f>, format: Format) -> Result<Option<Self>, String> {
         if !matches!(form, Form::Map(_)) {
             return Err("this is no event: a map with process, type, f and value".to_string());
@@ -85,7 +82,7 @@ impl<'f> Event<'f> {
         };
         let process = word("process")?;
         let kind = word("type")?;
-        // Faults that a test made are no operations.
+        // Injected faults are not client operations.
         if process == "nemesis" {
             return Ok(None);
         }
@@ -107,7 +104,6 @@ impl<'f> Event<'f> {
         }))
     }
 
-    /// Writes it down.
     pub(super) fn write(&self, record: &mut Record, line: u32) -> Result<(), String> {
         if self.function == Function::Batch {
             return self.write_batch(record, line);
@@ -136,7 +132,7 @@ impl<'f> Event<'f> {
         Ok(())
     }
 
-    /// Writes a batch down: a list of what happens together, each with its operation, key and value.
+    /// Records a batch, whose value is a list of `[function key value]`.
     fn write_batch(&self, record: &mut Record, line: u32) -> Result<(), String> {
         let misfit = |misfit: Misfit| misfit.to_string();
         let accesses = match self.value {
@@ -174,7 +170,7 @@ impl<'f> Event<'f> {
             return Ok(());
         }
         let asked = record.asked_of_batch(self.process).map_err(misfit)?.to_vec();
-        // A batch that failed did nothing; why it could not, nobody says.
+        // A failed batch has no effect and observes nothing.
         if self.kind != Kind::Ok {
             let output = if self.kind == Kind::Fail { Output::Never } else { Output::Unknown };
             record.back(self.process, output, line).map_err(misfit)?;
@@ -192,7 +188,7 @@ impl<'f> Event<'f> {
         Ok(())
     }
 
-    /// The key and the value: apart, or as a pair, or of the one key there is.
+    /// Takes the key from the `key` field, from a `[key value]` pair, or else uses the default.
     fn keyed(&self, record: &mut Record) -> (Symbol, &'f Form<'f>) {
         if let Some(key) = self.key {
             return (word(key, record), self.value);
@@ -229,7 +225,7 @@ impl<'f> Event<'f> {
     }
 
     fn output(&self, value: &Form<'_>, record: &mut Record) -> Output {
-        // A word where a pair or a value should be says why nothing is known: `:timed-out`.
+        // A keyword such as `:timed-out` in place of the value marks an unknown outcome.
         let vague =
             matches!(value, Form::Word(word) if word.starts_with(|c: char| c.is_alphabetic()));
         match (self.kind, self.function) {
@@ -246,7 +242,6 @@ impl<'f> Event<'f> {
     }
 }
 
-/// The word of a value.
 fn word(form: &Form<'_>, record: &mut Record) -> Symbol {
     form.symbol(|text| record.word(text))
 }

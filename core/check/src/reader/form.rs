@@ -1,4 +1,4 @@
-//! The forms of EDN and of JSON, read one after the other, each with its line.
+//! A streaming EDN and JSON parser that tracks line numbers.
 
 use super::Wrong;
 use crate::symbol::{ABSENT, Symbol};
@@ -7,23 +7,20 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// One form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Form<'t> {
     /// `nil` or `null`.
     Nil,
     /// A number, a symbol, a keyword without its colon.
     Word(Cow<'t, str>),
-    /// A text in quotes.
+    /// A quoted string.
     Text(Cow<'t, str>),
     /// A list or a vector.
     List(Vec<Self>),
-    /// A map.
     Map(Vec<(Self, Self)>),
 }
 
 impl Form<'_> {
-    /// A word or a text.
     pub(super) fn text(&self) -> Option<&str> {
         match self {
             Self::Word(text) | Self::Text(text) => Some(text),
@@ -31,7 +28,7 @@ impl Form<'_> {
         }
     }
 
-    /// The symbol of a value: of what is written, or of all of it in one line.
+    /// Interns a scalar's text, or a collection's printed form.
     pub(super) fn symbol(&self, mut take: impl FnMut(&str) -> Symbol) -> Symbol {
         match self {
             Self::Nil => ABSENT,
@@ -44,13 +41,12 @@ impl Form<'_> {
         }
     }
 
-    /// What a map holds under a name.
     pub(super) fn get(&self, name: &str) -> Option<&Self> {
         let Self::Map(pairs) = self else { return None };
         pairs.iter().find(|(key, _)| key.text() == Some(name)).map(|(_, value)| value)
     }
 
-    /// The form in one line.
+    /// Prints the form on one line.
     pub(super) fn print(&self, out: &mut String) {
         let list = |out: &mut String, forms: &[Self]| {
             for (at, form) in forms.iter().enumerate() {
@@ -82,32 +78,29 @@ impl Form<'_> {
     }
 }
 
-/// Reads forms out of a text.
 #[derive(Clone, Debug)]
 pub(super) struct Forms<'t> {
     text: &'t str,
     at: usize,
     line: u32,
     json: bool,
-    /// The brackets that stand open around all forms, and where the last one was opened.
+    /// The open bracket of an enclosing top-level list, with its line.
     around: Vec<(char, u32)>,
 }
 
-/// Forms lie at most so deep in each other.
 const DEPTH_MAX: usize = 32;
 
 impl<'t> Forms<'t> {
-    /// The forms of a text, of EDN or of JSON.
     pub(super) fn new(text: &'t str, json: bool) -> Self {
         Self { text, at: 0, line: 1, json, around: Vec::new() }
     }
 
-    /// The line that is read, from one.
+    /// The current line, 1-based.
     pub(super) fn line(&self) -> u32 {
         self.line
     }
 
-    /// The next map or word, be it alone or in a list around all; nothing at the end of the text.
+    /// The next form and its line, descending into a top-level list.
     pub(super) fn next(&mut self) -> Result<Option<(u32, Form<'t>)>, Wrong> {
         loop {
             self.skip();
@@ -137,7 +130,7 @@ impl<'t> Forms<'t> {
         }
     }
 
-    /// The next form, whatever it is; nothing at the end of the text.
+    /// The next form, treating a list as one value.
     pub(super) fn part(&mut self) -> Result<Option<Form<'t>>, Wrong> {
         self.skip();
         if self.peek().is_none() { Ok(None) } else { self.form(0).map(Some) }
@@ -235,7 +228,7 @@ impl<'t> Forms<'t> {
                     return Err(self.wrong(String::from("\\u needs four digits")));
                 };
                 self.at += 4;
-                // Halves of a pair stand for themselves nowhere; they become a replacement character.
+                // Surrogates become U+FFFD.
                 char::from_u32(code).unwrap_or('\u{fffd}')
             }
             other => other,
@@ -265,7 +258,7 @@ impl<'t> Forms<'t> {
         }
     }
 
-    /// Goes past what separates forms: white space, commas, comments, tags, the colons of JSON.
+    /// Skips whitespace, commas, comments, EDN tags and JSON colons.
     fn skip(&mut self) {
         while let Some(found) = self.peek() {
             match found {
@@ -291,7 +284,7 @@ impl<'t> Forms<'t> {
         }
     }
 
-    /// Compiled for size, going through a text by its letters takes several calls for each.
+    /// Has an ASCII fast path, because `chars()` is slow in size-optimized builds.
     #[inline(always)]
     fn peek(&self) -> Option<char> {
         match *self.text.as_bytes().get(self.at)? {

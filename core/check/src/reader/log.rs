@@ -7,7 +7,7 @@ use crate::record::Record;
 use alloc::format;
 use alloc::string::{String, ToString};
 
-/// Reads a log; how many lines there were.
+/// Returns the number of the last line.
 pub(super) fn read(text: &str, record: &mut Record) -> Result<u32, Wrong> {
     let mut last = 1;
     for (number, line) in (1..).zip(text.lines()) {

@@ -1,20 +1,18 @@
-//! Readers of histories that others wrote down.
+//! Parsers for external histories. EDN and JSON events may be wrapped in a list.
 //!
-//! | format | a line or form |
-//! | --- | --- |
-//! | Jepsen's log | `INFO  jepsen.util - 4 :invoke :cas [2 4]` |
-//! | EDN | `{:process 0, :type :ok, :f :read, :value 3}`, alone or in a list |
-//! | JSON | `{"process": 0, "type": "ok", "f": "read", "value": 3}`, a line each or in a list |
+//! - Jepsen log: `INFO  jepsen.util - 4 :invoke :cas [2 4]`
+//! - EDN: `{:process 0, :type :ok, :f :read, :value 3}`
+//! - JSON: `{"process": 0, "type": "ok", "f": "read", "value": 3}`
+//! - Atomic batch: `{"f": "batch", "value": [["put", "x", 1], ["get", "y", null]]}`
 //!
-//! Rules that change verdicts: an operation without a return, or that ends with `info`, stays open to
-//! the end and may have happened or not. A `fail` never happened; but a compare-and-set that failed has
-//! compared, unless it says otherwise. A read that failed tells nothing. Transactions are read, so that
-//! they can be shown; whether they are serializable is a question about cycles, not one for this judge.
+//! These rules affect verdicts:
 //!
-//! A batch is `{"f": "batch", "value": [["put", "x", 1], ["get", "y", null]]}`: what happens together, or
-//! not at all. One that failed did nothing, and tells nothing.
+//! - An operation that ends in `info`, or never ends, is indeterminate.
+//! - A `fail` has no effect and observes nothing, except that a CAS without an error saw a
+//!   mismatch.
+//! - Numbers and strings with the same spelling are equal.
 //!
-//! Numbers and texts that are written alike are the same value.
+//! `Format::read` parses transactions for display only; use `transactions` to check isolation.
 
 mod event;
 mod form;
@@ -31,27 +29,24 @@ use alloc::string::String;
 use core::fmt;
 use form::Forms;
 
-/// What a file is written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// The log of Jepsen's test of etcd: one register that compares and sets.
+    /// Jepsen's etcd log: one CAS register.
     Etcd,
-    /// EDN of a store with get, put and append, in which an absent key reads as the empty text.
+    /// EDN with get, put and append; an absent key reads as the empty string.
     PorcupineKv,
-    /// EDN of registers that compare and set.
+    /// EDN with CAS registers.
     KnossosCas,
-    /// JSON of a store.
+    /// JSON with key-value operations.
     Jepsen,
-    /// JSON of transactions.
+    /// JSON with transactions.
     Elle,
 }
 
-/// Where a text is no history, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wrong {
-    /// The line, from one.
+    /// 1-based.
     pub line: u32,
-    /// What is wrong with it.
     pub message: String,
 }
 
@@ -61,13 +56,12 @@ impl fmt::Display for Wrong {
     }
 }
 
-/// The key of a history that names none.
+/// Used for events without a key.
 pub const ONE_KEY: &str = "register";
-/// What stands for a key where transactions are about several.
+/// Placeholder key for transactions.
 pub const ALL_KEYS: &str = "all keys";
 
 impl Format {
-    /// Every format, with the word for it.
     pub const ALL: [(&'static str, Self); 5] = [
         ("etcd", Self::Etcd),
         ("porcupine-kv", Self::PorcupineKv),
@@ -76,13 +70,11 @@ impl Format {
         ("elle", Self::Elle),
     ];
 
-    /// The word for it.
     #[must_use]
     pub fn word(self) -> &'static str {
         Self::ALL.iter().find(|(_, format)| *format == self).map_or("", |(word, _)| word)
     }
 
-    /// What its histories are of.
     #[must_use]
     pub fn object(self) -> Object {
         match self {
@@ -91,7 +83,7 @@ impl Format {
         }
     }
 
-    /// The format that a text is most likely written in.
+    /// Guesses the format from the first 4,000 bytes.
     #[must_use]
     pub fn of(text: &str) -> Option<Self> {
         let head = text.get(..text.len().min(4_000)).unwrap_or_else(|| {
@@ -114,7 +106,6 @@ impl Format {
         }
     }
 
-    /// Reads a history.
     pub fn read(self, bytes: &[u8]) -> Result<History, Wrong> {
         let text = core::str::from_utf8(bytes).map_err(|error| {
             let before = &bytes[..error.valid_up_to()];

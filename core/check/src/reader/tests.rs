@@ -1,4 +1,4 @@
-//! What each reader makes of a few lines, and how it refuses what is torn.
+//! Tests of each history format, including malformed input.
 
 use super::*;
 use crate::{ABSENT, Input, OPEN, Output};

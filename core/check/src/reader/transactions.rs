@@ -1,4 +1,4 @@
-//! Histories of transactions, as Elle reads them.
+//! Parses Elle's list-append and read-write register histories.
 
 use super::Wrong;
 use super::event::Kind;
@@ -66,7 +66,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<Transactions, Wrong> {
                 (transaction.fate, transaction.back) = (Fate::Committed, moment);
                 transaction.accesses = done;
             }
-            // Nobody was told.
+            // `info`: the outcome stays unknown.
             (_, None) => {}
         }
     }

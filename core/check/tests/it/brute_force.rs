@@ -16,7 +16,7 @@ fn text(history: &History, word: Symbol) -> Option<String> {
     (word != ABSENT).then(|| history.words.text(word).to_owned())
 }
 
-/// What keys hold after an operation, by its accesses to some keys; nothing if it cannot have come to that.
+/// Applies an operation's accesses to `keys`. Returns `None` if an output is illegal.
 fn step(history: &History, held: &Held, operation: &Operation, keys: &[Symbol]) -> Option<Held> {
     let mut next = held.clone();
     for access in history.each(operation).filter(|access| keys.contains(&access.key)) {
@@ -42,7 +42,7 @@ fn step(history: &History, held: &Held, operation: &Operation, keys: &[Symbol]) 
     Some(next)
 }
 
-/// An operation as it was seen until a moment. What never happened did not happen before that was told.
+/// Treats an operation that returns after `until` as open, unless it failed.
 fn cut(mut operation: Operation, until: u32) -> Operation {
     if operation.back > until && operation.output != Output::Never {
         (operation.back, operation.output) = (OPEN, Output::Unknown);
@@ -50,7 +50,7 @@ fn cut(mut operation: Operation, until: u32) -> Operation {
     operation
 }
 
-/// Whether there is an order of some operations on some keys, as far as they were seen until a moment.
+/// Whether the operations, projected onto `keys` and truncated at `until`, are linearizable.
 fn brute(history: &History, operations: &[u32], keys: &[Symbol], until: u32) -> bool {
     let seen = |at: &u32| {
         let operation = cut(history.operations[*at as usize], until);
@@ -73,7 +73,7 @@ fn goes_on(history: &History, all: &[Operation], left: u32, held: &Held, keys: &
     })
 }
 
-/// Clients that ask a store of several keys at random, and what came of it.
+/// Simulates random clients of a faulty multi-key store.
 struct Chance {
     rng: Rng,
     history: History,
@@ -81,7 +81,7 @@ struct Chance {
     values: Vec<Symbol>,
     held: BTreeMap<Symbol, Symbol>,
     plain: bool,
-    /// In a hundred: answers that are altered, answers that get lost, batches that happen in two halves.
+    /// Rates of corrupted responses, lost responses and non-atomic batches.
     lies: u64,
     loses: u64,
     torn: u64,
@@ -89,7 +89,6 @@ struct Chance {
     moment: u32,
 }
 
-/// How far an operation is: it was called; half of it, or all of it has happened.
 #[derive(Clone, Copy)]
 enum Stage {
     Called,
@@ -101,7 +100,7 @@ impl Chance {
     fn new(seed: u64) -> Self {
         let mut rng = Rng::derive(seed, 78);
         let mut history = History::default();
-        // In some, nobody lies and nothing is compared, but batches are torn, which only many reads tell.
+        // Some histories have torn batches as their only bug, which takes many reads to expose.
         let plain = rng.below(3) == 0;
         let many = if plain { 2 } else { 1 + rng.below(3) as usize };
         let keys = ["x", "y", "z"].iter().take(many);
@@ -132,7 +131,7 @@ impl Chance {
                     Some((self.history.operations.len() - 1, Stage::Called))
                 }
                 None => None,
-                // The question got lost.
+                // The request is lost.
                 Some((_, Stage::Called)) if self.rng.below(400) < self.loses => None,
                 Some((at, Stage::Called)) => self.happen(at),
                 Some((at, Stage::Half(done))) => {
@@ -204,7 +203,7 @@ impl Chance {
         self.moment += 1;
     }
 
-    /// Accesses of an operation: whereto they lie among all, if it is a batch.
+    /// Indexes into `History::accesses` for a batch; a single `None` otherwise.
     fn accesses(&self, at: usize) -> Vec<Option<usize>> {
         match self.history.operations[at].input {
             Input::Batch(first, count) => {
@@ -223,13 +222,13 @@ impl Chance {
         };
         let compares: Vec<Access> = self.history.each(&operation).filter(differs).collect();
         if operation.is_batch() {
-            // Most stores refuse a batch whole; some tell what differed and do the rest.
+            // On a mismatch, either reject the whole batch or apply the rest.
             if !compares.is_empty() && self.rng.below(2) == 0 {
                 self.end(at, Output::Never);
                 return None;
             }
             let accesses = self.accesses(at);
-            // Compares look before anything is written.
+            // Comparisons see the state before the batch.
             for place in accesses.iter().flatten() {
                 let access = self.history.accesses[*place];
                 if let Input::Cas(from, _) = access.input {
@@ -260,7 +259,6 @@ impl Chance {
         Some((at, Stage::Happened))
     }
 
-    /// One access of a batch happens.
     fn apply(&mut self, place: Option<usize>) {
         let Some(place) = place else { return };
         let Access { key, input, output } = self.history.accesses[place];
@@ -294,7 +292,7 @@ impl Chance {
         self.moment += 1;
     }
 
-    /// An operation is answered, truly or not.
+    /// Completes an operation, possibly corrupting its output.
     fn back(&mut self, at: usize) {
         for place in self.accesses(at) {
             let told = match place {
@@ -318,15 +316,14 @@ impl Chance {
     }
 }
 
-/// How often what makes the comparison worth something came up.
+/// Counts interesting cases, so that the test cannot pass vacuously.
 #[derive(Debug, Default)]
 struct Counts {
     yes: u32,
     no: u32,
-    /// Histories with keys that batches join, and those of them without an order.
     joined: u32,
     joined_no: u32,
-    /// Those of which each key alone has an order.
+    /// Violations in which each key alone is linearizable.
     only_together: u32,
     open: u32,
     open_batches: u32,
@@ -367,7 +364,7 @@ fn keys_of(history: &History) -> Vec<Symbol> {
     keys
 }
 
-/// An order is one: it is legal, keeps to the moments, and has all that returned and tells something.
+/// Asserts that `order` is legal, respects real time and includes every completed operation.
 fn certify(history: &History, of: &[u32], order: &[u32], keys: &[Symbol], until: u32) {
     let seen = |at: u32| cut(history.operations[at as usize], until);
     let mut held = Held::new();
@@ -383,7 +380,7 @@ fn certify(history: &History, of: &[u32], order: &[u32], keys: &[Symbol], until:
     }
 }
 
-/// A violation is one, from its culprit on and not before; and nothing of its proof can go.
+/// Asserts that the violation starts at its culprit and that the counterexample is minimal.
 fn refute(history: &History, violation: &Violation, of: &[u32]) {
     let Violation { keys, culprit, order, smallest, is_smallest } = violation;
     let at = |operation: u32| &history.operations[operation as usize];
@@ -413,7 +410,7 @@ fn refute(history: &History, violation: &Violation, of: &[u32]) {
                     && written.iter().any(|write| write.key == access.key)
             })
         };
-        // What somebody looks at stays where it explains what was seen; all else had to be needed.
+        // Writes may be retained to explain a read; everything else must be necessary.
         if !rest.iter().any(looks) {
             let left = brute(history, &rest, keys, back);
             assert!(left, "{out} can be left out of {violation:?} of {history:?}");

@@ -12,7 +12,7 @@ fn kind() -> impl Strategy<Value = Kind> {
     prop::sample::select(Kind::ALL.to_vec())
 }
 
-/// A clock's next move, in milliseconds: mostly on, sometimes still, back, or mad.
+/// Clock steps in milliseconds: mostly forward, sometimes zero, backward or extreme.
 fn moves() -> impl Strategy<Value = Vec<i64>> {
     let one = prop_oneof![
         6 => 0..3_i64,

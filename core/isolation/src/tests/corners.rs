@@ -1,4 +1,4 @@
-//! Corners that the published interleavings do not reach: failed statements, locking reads, levels side by side, long runs.
+//! Cases Hermitage omits: failed statements, locking reads, mixed levels and long runs.
 
 use super::judged::judged;
 use super::{Mixed, Play, ROWS, random};
@@ -63,7 +63,7 @@ fn levels_with_and_without_a_lock_table_see_each_other() {
     assert_eq!(tidb("1 u1=50; 2 u1+1; 1 c; 2 c; 3 r1"), "ok ok locked ok 1=11");
 }
 
-/// Four sessions do one transaction after the other, with all that the engine offers.
+/// Runs four sessions of back-to-back transactions using every engine feature.
 fn long(levels: &[Level], seed: u64) -> Mixed {
     let (mut engine, mut rng) = (Engine::new(ROWS), Rng::derive(seed, 23));
     engine.keep_statements();

@@ -1,6 +1,5 @@
-//! What an engine forgets on the way changes no answer, nor does the short way for statements about one row. Those that
-//! lock are left out: there a row that was deleted is locked as long as it is remembered, and somebody may wait for it who
-//! need not.
+//! Differential test of garbage collection and the fast path. Locking levels are excluded: they
+//! lock tombstones, so collection changes which statements wait.
 
 use super::random;
 use crate::{Engine, Level, Step, TransactionId};
@@ -10,7 +9,7 @@ use shardlab_base::Rng;
 
 const ROWS: [(i64, i64); 4] = [(1, 10), (2, 20), (3, 30), (4, 40)];
 
-/// Lets those go on whose wait is over, in both engines; the slots that are free again.
+/// Resumes waiters in both engines and removes finished ones from `waits`.
 fn go_on(both: &mut [Engine; 2], waits: &mut Vec<TransactionId>) {
     loop {
         let [kept, swept] = both.each_mut().map(Engine::go_on);
@@ -38,7 +37,7 @@ fn what_is_forgotten_changes_no_answer() {
         let (mut known, mut forgotten) = ([0, 0], 0);
         for _ in 0..60 {
             let mut both = [Engine::new(ROWS), Engine::new(ROWS)];
-            // The first forgets nothing, and as it keeps a log it takes the short way for no statement.
+            // The reference engine never prunes, and its access log disables the fast path.
             both[0].crowd = usize::MAX;
             both[0].keep_accesses();
             let begin = |both: &mut [Engine; 2]| both.each_mut().map(|it| it.begin(level))[0];

@@ -1,4 +1,4 @@
-//! What transactions saw, judged by the versions, beside a search through all orders.
+//! Cross-checks the isolation checker against an exhaustive search for a serial order.
 
 use super::{Mixed, has_order, mixed, mixed_with};
 use crate::{
@@ -13,8 +13,8 @@ use shardlab_check::isolation::{
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, Symbols};
 
-/// Whether somebody added a row that had been deleted. In PostgreSQL that is another row: who waited for the old one does
-/// not see it, and who still sees the old one may add it again.
+/// In PostgreSQL a re-inserted key is a new row: waiters on the old row miss it, and a transaction
+/// that still sees the old row may insert it.
 fn adds_again(play: &Mixed) -> bool {
     let mut gone = Vec::new();
     play.accesses.iter().any(|access| match access.what {
@@ -27,7 +27,7 @@ fn adds_again(play: &Mixed) -> bool {
     })
 }
 
-/// What the judge says of a play. Its transactions are numbered from one, as the first has loaded the rows.
+/// Runs the isolation checker. Transaction IDs start at 1, after the initial load.
 pub(super) fn judged(play: &Mixed) -> Isolation {
     let (mut words, mut known) = (Symbols::default(), Vec::new());
     let mut word = |number: i64| {
@@ -93,7 +93,7 @@ pub(super) fn judged(play: &Mixed) -> Isolation {
     judge_exact(&history, &versions, &looks)
 }
 
-/// A level, what it must have by its rules, and whether that is all.
+/// A level, the model it must satisfy, and whether it is serializable.
 type Promise = (Level, &'static str, bool);
 
 #[test]
@@ -234,7 +234,8 @@ fn each_level_fails_the_judge_of_the_next_one() {
     }
 }
 
-/// Plays the same steps with and without SSI. An abort is a false positive if the play without it is serializable.
+/// Runs each schedule with and without SSI. An abort is a false positive if the run without SSI is
+/// serializable.
 #[test]
 fn ssi_aborts_where_it_must_and_its_false_positives_are_counted() {
     let (mut necessary, mut needless) = (0, 0);
@@ -280,7 +281,7 @@ fn hold(levels: &[Promise]) {
             failed += u32::from(play.refused);
         }
         assert_eq!(missed == 0, all, "{level:?}: {missed}");
-        // What a cycle rules out may still have an order by chance, as values happen to be the same.
+        // A cyclic history may still have a serial order when values coincide.
         assert!(needless * 2 <= missed.max(1), "{level:?}: {needless} of {missed}");
         assert!(!all || failed > rounds / 40, "{level:?}: {failed} refused");
     }

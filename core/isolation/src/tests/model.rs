@@ -1,4 +1,4 @@
-//! The store of versions beside a naive list of all versions, which forgets nothing.
+//! Model test of MVCC against a plain list of all versions.
 
 use crate::{
     Answer, Change, Engine, Failure, Filter, Key, Level, ReadOnly, Statement, Step, Timestamp,

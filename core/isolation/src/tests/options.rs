@@ -1,4 +1,5 @@
-//! Deadlock prevention, read-only transactions, hybrid timestamps and explained aborts: by hand, and all at once by chance.
+//! Scripted and randomized tests of deadlock prevention, read-only transactions, hybrid timestamps
+//! and conflict reports.
 
 use super::{Done, Play, ROWS, has_order, random};
 use crate::statement::read_by;
@@ -45,7 +46,6 @@ fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
     assert_eq!(told("1 r1; 2 u2+5; 2 c; 3 oD; 3 r*; 1 u1=0; 1 c"), "w ok ok 3:1=10,2=25");
 }
 
-/// One transaction of a random play.
 #[derive(Default)]
 struct Player {
     id: Option<TransactionId>,
@@ -56,7 +56,7 @@ struct Player {
     ended: bool,
 }
 
-/// Plays four transactions, and checks what became of them; how many aborts were explained.
+/// Runs and checks four random transactions. Returns the number of conflict reports.
 fn play(level: Level, deadlocks: Deadlocks, seed: u64) -> u32 {
     let (mut rng, mut engine) = (Rng::derive(seed, 21), Engine::new(ROWS));
     engine.handle(deadlocks);

@@ -1,10 +1,8 @@
-//! The interleavings of Hermitage as its published files have them for products that lock: who waits, who fails, what is
-//! read.
+//! Hermitage's published results for products other than PostgreSQL.
 
 use super::Play;
 use crate::Level;
 
-/// Plays some interleavings at a level, and compares what is told.
 fn plays(cases: &[(&str, Level, &str, &str)]) {
     for (name, level, steps, told) in cases {
         assert_eq!(Play::of(*level, steps).told.join(" "), *told, "{name} {level:?}");
@@ -202,7 +200,7 @@ fn sql_server_does_as_published() {
         ("g2", Repeatable, G2, "none none ok ok ok ok 3=30,4=42"),
         ("g2", Snapshot, G2, "none none ok ok ok ok 3=30,4=42"),
         ("g2", Serializable, "1 r%3; 2 r%3; 1 i3=30; 2 i4=42; 1 c", "none none w deadlock 1:ok ok"),
-        // The published file lets the third one read 2 = 20, behind the commit that made it 25.
+        // Hermitage has T3 read 2 = 20, although 25 is already committed.
         (
             "g2-two-edges",
             Serializable,
@@ -242,9 +240,9 @@ fn oracle_does_as_published() {
         ),
         ("g2-item", Serializable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
         ("g2", Committed, G2, "none none ok ok ok ok 3=30,4=42"),
-        // Seen refused once, and not again, as the published file says itself.
+        // Hermitage reports one abort here that it could not reproduce.
         ("g2", Serializable, G2, "none none ok ok ok ok 3=30,4=42"),
-        // Refused in the published file: Oracle guards blocks of rows, and this table has one.
+        // Aborts in Hermitage: Oracle detects conflicts per block, and this table has one block.
         (
             "g2-two-edges",
             Serializable,
@@ -297,7 +295,7 @@ fn foundationdb_does_as_published() {
         ("g0", level, G0, "ok ok ok ok 1=11,2=21 ok cu 1=11,2=21"),
         ("g1a", level, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", level, G1B, "ok 1=10,2=20 ok ok 1=10,2=20 ok"),
-        // The published file does not tell how the second one ends. Both cannot stand.
+        // Hermitage omits T2's outcome. The two cannot both commit.
         ("g1c", level, "1 u1=11; 2 u2=22; 1 r*; 2 r*; 1 c; 2 c", "ok ok 1=11,2=20 1=10,2=22 ok cu"),
         ("otv", level, OTV, "ok ok ok ok 1=11,2=19 ok 1=11,2=19 cu 1=11,2=19 ok"),
         ("pmp", level, "1 rv30; 2 i3=30; 2 c; 1 rv30; 1 c", "none ok ok none ok"),
@@ -378,8 +376,8 @@ fn yugabytedb_does_as_published() {
     ]);
 }
 
-/// Nobody has published these. They follow from its documentation: what is read is locked, and of equal priorities the
-/// one that meets the other's lock gives up.
+/// Derived from the documentation, not Hermitage: reads lock, and at equal priority the requester
+/// aborts.
 #[test]
 fn serializable_reads_of_yugabytedb_lock_and_nobody_waits() {
     let level = Level::YugabyteSerializable;

@@ -1,4 +1,4 @@
-//! Savepoints: what is taken back, who goes on by that, and that an order still explains what all have seen.
+//! Savepoint rollback, lock release and serializability.
 
 use super::{LEVELS, Play, ROWS, random};
 use crate::{Answer, Engine, Level, Point, Statement, Step, TransactionId};
@@ -64,7 +64,6 @@ fn savepoints_work_as_in_postgresql() {
     }
 }
 
-/// What a transaction does: a statement, or something with a savepoint.
 #[derive(Clone, Copy, Debug)]
 enum Act {
     Do(Statement),
@@ -90,7 +89,7 @@ fn any(rng: &mut Rng) -> Act {
 
 type Done = Vec<(Act, Answer)>;
 
-/// Whether these have the same answers one after the other in some order, and leave the same rows.
+/// Searches for a serial order that reproduces all results and the final rows.
 fn has_order(done: &[Done], before: &mut Vec<usize>, rows: &[(i64, i64)]) -> bool {
     let mut engine = Engine::new(ROWS);
     for at in before.iter() {
@@ -116,7 +115,8 @@ fn has_order(done: &[Done], before: &mut Vec<usize>, rows: &[(i64, i64)]) -> boo
     })
 }
 
-/// Plays three transactions at once; whether what was committed has an order, and how often one went back.
+/// Interleaves three transactions. Returns whether the run is serializable, and the number of
+/// savepoint rollbacks.
 fn played(level: Level, rng: &mut Rng) -> (bool, u32) {
     let mut engine = Engine::new(ROWS);
     let all: Vec<TransactionId> = (0..3).map(|_| engine.begin(level)).collect();

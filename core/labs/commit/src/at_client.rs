@@ -1,4 +1,5 @@
-//! The coordinator on the machine of the clients, as in Percolator and XA: it saves a round trip, and falls with them.
+//! A coordinator embedded in the client node, as in Percolator and XA. It saves a round trip but
+//! crashes with the clients.
 
 use super::books::Books;
 use super::clients::Clients;
@@ -9,7 +10,6 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Input, Turn};
 
 impl Clients {
-    /// Starts their coordinator, if they have their own.
     pub(super) fn start_own(&mut self, books: &Books, turn: Out<'_, '_>) {
         if self.config.coordinator == Some(turn.id) {
             self.lives.insert(turn.id, turn.now);
@@ -17,7 +17,7 @@ impl Clients {
         }
     }
 
-    /// Gives their coordinator an input that is meant for it.
+    /// Forwards an input to the local coordinator, unless it is addressed to a client or auditor.
     pub(super) fn coordinate(&mut self, input: &Input<Process>, turn: Out<'_, '_>) {
         let Some(node) = &mut self.own else { return };
         let input = match input.clone() {

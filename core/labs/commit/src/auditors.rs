@@ -1,8 +1,10 @@
-//! Clients that add up all accounts: they ask every shard, and with snapshot reads all at one timestamp.
+//! Audits: read-only transactions that sum all accounts on all shards.
 //!
-//! That timestamp is the oracle's, a place in the sequencer's order, or from the auditor's own clock. A hybrid clock may be behind
-//! that of a commit which has happened already. So shards report such uncertain commits, and the audit starts again above the
-//! newest. Once is enough: what no shard knew of in the first round cannot have ended before the audit began.
+//! With snapshot reads, the read timestamp comes from the oracle, the Calvin sequencer or the
+//! auditor's clock. A hybrid clock may lag a completed commit, so shards report commits within the
+//! uncertainty interval and the audit restarts at the newest, as in CockroachDB. One restart
+//! suffices: a commit that no shard knew in the first round cannot have completed before the audit
+//! began.
 
 use super::clients::Clients;
 use super::clock::{Clock, stamp_at};
@@ -13,39 +15,33 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 
-/// Between two audits an auditor pauses for this long, in microseconds.
 const PAUSE: (u64, u64) = (5_000, 50_000);
 
-/// An audit that has ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Audit {
-    /// What each shard said.
     pub parts: Vec<Subtotal>,
-    /// How long it took.
     pub took: Span,
 }
 
 impl Audit {
-    /// What it found in all.
     #[must_use]
     pub fn sum(&self) -> i64 {
         self.parts.iter().map(|part| part.sum).sum()
     }
 }
 
-/// One auditor.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Auditor {
-    /// The number of its audit, which only grows.
+    /// Monotonically increasing audit number.
     turn: u32,
-    /// Since when that is open, if it is.
+    /// `None` while idle.
     began: Option<Time>,
-    /// What each shard was asked, and has answered.
+    /// Request and response, by shard index.
     asked: Vec<(Query, Option<Subtotal>)>,
 }
 
 impl Clients {
-    /// Each order has an auditor of its own.
+    /// Runs a scripted audit on an idle auditor outside the background workload.
     pub(super) fn audit_by_hand(&mut self, turn: Out<'_, '_>) {
         let mut number = self.config.auditors;
         while self.auditors.get(&number).is_some_and(|it| it.began.is_some()) {
@@ -54,7 +50,7 @@ impl Clients {
         self.begin_audit(number, turn);
     }
 
-    /// The pause of an auditor is over, or its deadline has come.
+    /// Times out the running audit, or starts the next one.
     pub(super) fn audit_due(&mut self, number: u32, turn: Out<'_, '_>) {
         if let Some(open) = self.auditors.get(&number).filter(|it| it.began.is_some()) {
             self.end_audit(Txn { client: number, turn: open.turn }, What::Unaudited, turn);
@@ -75,7 +71,7 @@ impl Clients {
                 return self.routes.send(to, Message::Stamp(audit, Purpose::Read), turn);
             }
             (Clock::Oracle, None) => (LATEST, 0),
-            // This clock may be behind by the bound, and another one ahead.
+            // This clock may lag by `bound` while the writer's leads by `bound`.
             (Clock::Hybrid(bound), _) => {
                 (stamp_at(turn.wall), stamp_at(turn.wall + bound + bound + Span(1)))
             }
@@ -90,7 +86,7 @@ impl Clients {
             .filter(|it| it.turn == audit.turn && it.began.is_some())
     }
 
-    /// An audit has its timestamp, or one for each shard.
+    /// `read_ts` holds either one timestamp for all shards or one per shard.
     pub(super) fn audit_stamped(&mut self, audit: Txn, at: &[u64], turn: Out<'_, '_>) {
         if self.open_audit(audit).is_some_and(|it| it.asked.is_empty()) {
             self.read_all(audit, at, 0, turn);
@@ -109,7 +105,6 @@ impl Clients {
         }
     }
 
-    /// A shard has answered.
     pub(super) fn add_up(&mut self, from: NodeId, answer: (Query, Subtotal), turn: Out<'_, '_>) {
         let (query, found) = answer;
         let place = self.config.setting.shards.iter().position(|shard| *shard == from);

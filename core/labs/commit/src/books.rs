@@ -1,4 +1,5 @@
-//! What a node remembers, in memory and on its disk: one structure, changed by the same records in both.
+//! A node's durable state and its write-ahead log. The in-memory and on-disk copies apply the same
+//! records.
 
 use super::escrow::{Peer, STOCK};
 use super::message::{End, Leg, Step, Transfer, Txn, Work};
@@ -9,146 +10,128 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::{NodeId, Time};
 
-/// Bytes of a record or a message beside those of its accounts.
+/// Modeled fixed overhead of a record or message.
 pub(super) const HEAD: u64 = 32;
-/// Bytes of an account with a number.
+/// Modeled size of an account ID with an amount.
 pub(super) const ENTRY: u64 = 12;
-/// A shard can take so many commits back for a read.
+/// Commits retained per shard for snapshot reads.
 const VERSIONS: usize = 512;
 
-/// An account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Account {
-    /// What is in it.
     pub balance: i64,
-    /// The timestamp of its last change, if there are such.
+    /// Timestamp of the last write; 0 if the protocol uses none.
     pub stamp: u64,
 }
 
-/// What a shard has promised to do: its accounts are locked.
+/// A prepared branch, which holds locks on its accounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Promise {
-    /// Its part.
     pub work: Rc<Work>,
-    /// Since when, by the shard's clock.
+    /// Measured on the shard's clock.
     pub since: Time,
-    /// Under parallel commits with clocks: the least timestamp by which it may commit. Else 0.
+    /// Nonzero only for parallel commits with hybrid clocks.
     pub stamp: u64,
 }
 
-/// What became of the step of a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
-    /// It is done.
     Done,
-    /// It was undone, or must never be done.
+    /// Also marks a step that never ran, so that a delayed request cannot apply it.
     Undone,
 }
 
-/// A saga that has not ended, at its coordinator.
+/// The coordinator's record of an unfinished saga.
 #[derive(Clone, Debug)]
 pub struct Saga {
-    /// Who wants it.
     pub from: NodeId,
-    /// What is wanted.
     pub transfer: Rc<Transfer>,
-    /// If it goes back: from which step, and why.
+    /// Once aborted: the first step to compensate, and the reason.
     pub back: Option<(usize, End)>,
 }
 
-/// All that a node remembers.
+/// State recovered after a crash, for every role a node can play.
 #[derive(Clone, Debug, Default)]
 pub struct Books {
-    /// Its accounts, by number.
     pub accounts: BTreeMap<u32, Account>,
-    /// Forwarding addresses: for each account that has left, the index of the shard to which it went.
+    /// Destination shard index of each account that migrated away.
     pub left: BTreeMap<u32, u8>,
-    /// What they add up to.
+    /// Sum of the balances in `accounts`.
     pub sum: i64,
-    /// What it has promised.
     pub promises: BTreeMap<Txn, Promise>,
-    /// The last try of each client that it knows of: older ones come too late.
+    /// By client. Prepares for this attempt or an earlier one are rejected as stale.
     pub seen: BTreeMap<u32, u32>,
-    /// How transfers ended of which it is the primary: by which timestamp they were committed, if they were.
+    /// Outcomes that other nodes may query: the commit timestamp, or `None` if aborted.
     pub outcomes: BTreeMap<Txn, Option<u64>>,
-    /// Steps of sagas, by each of their accounts.
+    /// One entry for each account that a step touches.
     pub marks: BTreeMap<Step, Mark>,
-    /// As a coordinator: commits that not all shards have confirmed, with their timestamps.
+    /// Coordinator: the participants yet to acknowledge, and the commit timestamp.
     pub commits: BTreeMap<Txn, (Rc<[NodeId]>, u64)>,
-    /// As a coordinator: sagas that have not ended.
+    /// Coordinator: unfinished sagas.
     pub sagas: BTreeMap<Txn, Saga>,
-    /// As a coordinator: the last try of each client with which it has begun.
+    /// Coordinator: deduplicates requests, by client.
     pub begun: BTreeMap<u32, u32>,
-    /// No timestamp above this one was given out, read at or committed by. Under Calvin: the last place that it knows.
+    /// Upper bound on all timestamps issued, read at or committed here. Under Calvin, the last
+    /// known sequence number.
     pub stamps: u64,
-    /// How often its accounts were changed.
     pub changes: u64,
-    /// The last commits that have timestamps, each with what it added to the sum.
+    /// Timestamp and change to `sum` of each recent commit.
     pub versions: VecDeque<(u64, i64)>,
-    /// The highest timestamp of those that are not kept any more.
+    /// Highest timestamp evicted from `versions`.
     pub horizon: u64,
-    /// As a sequencer: transfers that not all shards have confirmed.
+    /// Sequencer: transfers not yet acknowledged by all participants.
     pub ordered: BTreeMap<Txn, Rc<Ordered>>,
-    /// As a sequencer: the place of the last transfer of each shard.
+    /// Sequencer: the last sequence number assigned to each shard.
     pub last: BTreeMap<NodeId, u64>,
-    /// Ordered transfers that have not ended at this shard, in their order.
+    /// Calvin shard: unfinished transfers in sequence order.
     pub queue: Vec<Rc<Ordered>>,
-    /// What it has paid out of the stock.
+    /// Total withdrawn from the shared account on this shard.
     pub sold: i64,
-    /// What it knows of the other shards that have shares.
     pub peers: BTreeMap<NodeId, Peer>,
-    /// How many lines its log has.
     pub lines: u64,
 }
 
-/// A line of the log: its number, and the record.
+/// A log sequence number (LSN) and its record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line(pub u64, pub Kept);
 
-/// A leader writes one line of each number, so in an entry with its term the number stands for the record.
+/// A leader writes each LSN once, so within a Raft term the LSN identifies the record.
 impl Hash for Line {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.0);
     }
 }
 
-/// One record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Kept {
-    /// A shard promises its part.
     Promised(Promise),
-    /// It has done that, by this timestamp; true if others ask it how the transfer ended.
+    /// A participant committed: the timestamp, and whether to keep the outcome for queries.
     Applied(Txn, u64, bool),
-    /// It has given up what it had promised, or will never promise it.
+    /// A participant aborted, or will never prepare. The flag keeps the outcome for queries.
     Dropped(Txn, bool),
-    /// A step of a saga is done.
     Stepped(Rc<Work>),
-    /// A step of a saga is undone, or will never be done.
+    /// A saga step was compensated, or barred from ever running.
     Undone(Rc<Work>),
-    /// The coordinator has decided to commit; these are to confirm it, and this is its timestamp.
+    /// The coordinator's commit point: participants and commit timestamp.
     Commit(Txn, Rc<(Rc<[NodeId]>, u64)>),
-    /// The coordinator begins a saga.
     Saga(NodeId, Rc<Transfer>),
-    /// From that step on it undoes what is done of a saga, for this reason.
+    /// The first step to compensate, and the reason.
     Back(Txn, usize, End),
-    /// The coordinator forgets a transfer.
+    /// The coordinator's end record, after which it forgets the transfer.
     Forgotten(Txn),
-    /// The oracle may give out timestamps up to this one; or a shard was read at it.
+    /// An oracle's reservation limit, or a shard's highest read timestamp.
     Stamps(u64),
-    /// The sequencer gives a transfer its place.
     Ordered(Rc<Ordered>),
-    /// A shard has its next transfer.
+    /// A Calvin shard received its next transfer.
     Queued(Rc<Ordered>),
-    /// A shard pays out of its share.
+    /// A withdrawal from this shard's share of the shared account.
     Sold(Rc<Transfer>),
-    /// A shard has new counters for another one.
     Reconciled(NodeId, Rc<Peer>),
-    /// Several records in one write.
+    /// Several records written atomically.
     All(Rc<[Self]>),
 }
 
 impl Kept {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let entries = match self {
@@ -170,8 +153,8 @@ impl Kept {
 }
 
 impl Books {
-    /// Reads the next line of the log. A crash may leave later lines without earlier ones: those behind a gap do not count, as
-    /// they may rest on what is missing.
+    /// Applies an entry if it has the next LSN. A crash can leave gaps; entries after a gap are
+    /// ignored because they may depend on the lost ones.
     pub fn read(&mut self, Line(number, kept): &Line) {
         if *number == self.lines {
             self.lines += 1;
@@ -179,7 +162,6 @@ impl Books {
         }
     }
 
-    /// Writes a record into the books.
     pub fn write(&mut self, kept: &Kept) {
         match kept {
             Kept::Promised(promise) => {
@@ -258,19 +240,18 @@ impl Books {
         }
     }
 
-    /// A try of a client is known.
     pub fn see(&mut self, Txn { client, turn }: Txn) {
         let last = self.seen.entry(client).or_insert(0);
         *last = (*last).max(turn);
     }
 
-    /// True if a try is known, or a later one of its client.
+    /// Whether this attempt or a later one by the same client has been seen.
     #[must_use]
     pub fn has_seen(&self, Txn { client, turn }: Txn) -> bool {
         self.seen.get(&client).is_some_and(|last| *last >= turn)
     }
 
-    /// The coordinator begins with a try of a client; false if it has begun with that or a later one before.
+    /// Registers an attempt at the coordinator. Returns false if it is a duplicate or stale.
     pub fn begin(&mut self, Txn { client, turn }: Txn) -> bool {
         let last = self.begun.entry(client).or_insert(0);
         let is_new = turn > *last;
@@ -301,7 +282,7 @@ impl Books {
         }
     }
 
-    /// Adds to an account, if it lies here.
+    /// Does nothing if the account is not on this shard.
     pub(super) fn add(&mut self, account: u32, by: i64, stamp: u64) {
         if let Some(account) = self.accounts.get_mut(&account) {
             account.balance += by;
@@ -310,7 +291,6 @@ impl Books {
         }
     }
 
-    /// How many bytes they take.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let open = self.promises.len() + self.commits.len() + self.sagas.len();
@@ -318,27 +298,23 @@ impl Books {
         (self.accounts.len() + self.left.len()) as u64 * ENTRY + (open + ordered) as u64 * HEAD
     }
 
-    /// The least that one of these accounts has.
     #[must_use]
     pub fn least(&self, legs: &[Leg]) -> i64 {
         let balances = legs.iter().filter_map(|leg| self.accounts.get(&leg.account));
         balances.map(|account| account.balance).min().unwrap_or_default()
     }
 
-    /// The transfer that has locked an account.
     #[must_use]
     pub fn holder(&self, account: u32) -> Option<Txn> {
         let mut all = self.promises.values().map(|promise| &promise.work);
         all.find(|work| work.legs.iter().any(|leg| leg.account == account)).map(|work| work.txn)
     }
 
-    /// Whether it knows that a transfer is committed.
     #[must_use]
     pub fn has_committed(&self, txn: Txn) -> bool {
         self.commits.contains_key(&txn) || matches!(self.outcomes.get(&txn), Some(Some(_)))
     }
 
-    /// A shard that has these accounts with so much in each.
     #[must_use]
     pub fn opened(accounts: impl Iterator<Item = (u32, i64)>) -> Self {
         let mut books = Self::default();

@@ -1,31 +1,21 @@
-//! Known mistakes of commit protocols that a scenario can switch on, so that the laws can be seen to catch them.
+//! Planted commit-protocol bugs that scenarios enable to exercise the invariant checkers.
 
-/// One mistake.
+/// See `BUGS` for descriptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// A shard votes yes and writes nothing down.
     PrepareUnlogged,
-    /// The coordinator tells the decision before it is on its disk.
     CommitUnlogged,
-    /// The coordinator forgets a commit as soon as it has sent it.
     ForgetCommit,
-    /// A shard lets its locks go once it has voted.
     UnlockAtPrepare,
-    /// A coordinator that starts again does not read its log.
     Amnesia,
-    /// The primary is committed last.
     PrimaryLast,
-    /// A shard undoes a step again when it is asked again.
     UndoTwice,
-    /// A commit takes its timestamp from the coordinator's wall clock alone.
     WallStamps,
-    /// A commit does not wait for its timestamp to pass.
     NoCommitWait,
-    /// An account moves although a transfer has locked it.
     MoveLocked,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::PrepareUnlogged,

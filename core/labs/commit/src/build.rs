@@ -1,4 +1,4 @@
-//! Shards with accounts, whoever coordinates, and clients: from the text into the world.
+//! Builds a bank cluster (shards, coordinator, oracle and clients) from a scenario.
 
 use super::books::Books;
 use super::bugs::Bug;
@@ -27,12 +27,12 @@ use shardlab_runtime::lab::setup::{Builder, Deeds, Head, NoWay, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
-/// The node that speaks for all; what is kept of a party has a type of its own in each tenant.
+/// The node that represents the cluster: the dedicated coordinator, or else the first shard.
 #[derive(Clone, Copy, Debug)]
 pub struct Desk(NodeId);
 
 impl Spec {
-    /// Gives each of these nodes its other replicas, if it has any: the groups.
+    /// Registers the remaining replicas and returns the Raft groups; empty without replication.
     fn enroll_replicas(
         &self,
         firsts: &[NodeId],
@@ -51,7 +51,7 @@ impl Spec {
         groups
     }
 
-    /// The books with which the node at that place begins; the shards come first.
+    /// Initial balances of the node at `index`. Shards have the lowest indexes.
     fn opening(&self, place: u32, stock: i64) -> Books {
         let shards = i64::from(self.shards);
         let share = match self.protocol.has_shares() {
@@ -63,7 +63,7 @@ impl Spec {
         Books::opened(share.map(|share| (STOCK, share)).into_iter().chain(own))
     }
 
-    /// Adds the machines of these nodes and of their replicas, in the order of their numbers.
+    /// Installs all replicas in node ID order.
     fn install(
         &self,
         firsts: &[NodeId],
@@ -117,7 +117,7 @@ impl Capabilities for Spec {
         true
     }
 
-    /// Single transfers of one bank are there to be watched.
+    /// A single bank with only scripted transfers is a demonstration, not a benchmark.
     fn is_measured(&self, is_alone: bool) -> bool {
         self.clients > 0 || !is_alone
     }
@@ -194,7 +194,7 @@ impl Setup for Spec {
     }
 
     fn harmed(counts: &mut Measures, site: &Site<'_, Process>, node: NodeId, fault: Fault) {
-        // Of a group the next leader tells.
+        // For a Raft group, the next leader's takeover event reports the locks instead.
         if let (Fault::Crashed | Fault::Halted, Some(Config::Node(_)), Some(disk)) =
             (fault, site.config(node), site.durable(node))
         {

@@ -1,7 +1,9 @@
-//! A shard under Calvin: it grants locks in the sequencer's order, so nothing deadlocks and no conflict aborts.
+//! Calvin's deterministic scheduler (Thomson et al., 2012). Shards grant locks in sequence order,
+//! so conflicts cause neither deadlocks nor aborts.
 //!
-//! A shard that gives money tells the others whether there is enough, and each works the outcome out for itself. That is a read and
-//! no promise, and it waits for no disk: after a crash the same order leads to the same answer.
+//! Each debited shard broadcasts whether it has the funds, and every participant derives the
+//! outcome. This is a read result, not a vote, and needs no sync: replaying the same order after a
+//! crash reproduces it.
 
 use super::books::{Kept, Promise};
 use super::message::{End, Message, Timer, Transfer, Txn, What};
@@ -12,7 +14,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 impl Node {
-    /// The shards that give money and have not said whether they have it.
+    /// Debited shards whose read result has not arrived.
     fn unread(&self, transfer: &Transfer) -> Vec<NodeId> {
         let mut shards = self.setting.payers(&transfer.legs);
         let heard = self.covered.get(&transfer.txn);
@@ -20,7 +22,8 @@ impl Node {
         shards
     }
 
-    /// Whether a transfer commits, if enough is known for that. A shard that asks has enough money itself.
+    /// Whether the transfer commits; `None` while reads are missing. Assumes that `this_node` has
+    /// sufficient funds.
     fn outcome(&self, transfer: &Transfer, own: NodeId) -> Option<bool> {
         if self.covered.get(&transfer.txn).is_some_and(|heard| heard.values().any(|it| !it)) {
             return Some(false);
@@ -28,7 +31,7 @@ impl Node {
         self.unread(transfer).iter().all(|shard| *shard == own).then_some(true)
     }
 
-    /// The sequencer sends a transfer, perhaps again, or before an earlier one.
+    /// Accepts a transfer from the sequencer, tolerating duplicates and reordering.
     pub(super) fn enqueue(&mut self, ordered: Rc<Ordered>, turn: Out<'_, '_>) {
         let txn = ordered.transfer.txn;
         if let Some(outcome) = self.books.outcomes.get(&txn).copied() {
@@ -43,7 +46,6 @@ impl Node {
         self.schedule(turn);
     }
 
-    /// A shard says whether it has the money.
     pub(super) fn hear_read(&mut self, from: NodeId, txn: Txn, has: bool, turn: Out<'_, '_>) {
         if let Some(open) = self.open.get(&txn) {
             self.covered.entry(txn).or_default().insert(from, has);
@@ -57,7 +59,6 @@ impl Node {
         }
     }
 
-    /// Asks again for the reads that are missing.
     pub(super) fn ask_unread(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(ordered) = self.books.queue.iter().find(|it| it.transfer.txn == txn) else {
             return;
@@ -69,7 +70,7 @@ impl Node {
         }
     }
 
-    /// Says again what it has read, if it has come that far.
+    /// Stays silent if this shard has not executed the read yet.
     pub(super) fn reread(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
         let ended = self.books.outcomes.get(&txn).map(Option::is_some);
         if let Some(has) = ended.or(self.books.promises.get(&txn).map(|_| true)) {
@@ -77,7 +78,8 @@ impl Node {
         }
     }
 
-    /// Runs all that has its turn. One write has all of it, and only confirmations wait for that.
+    /// Executes every unblocked transfer in one batched write. Read results do not wait for that
+    /// write; acknowledgments do.
     pub(super) fn schedule(&mut self, turn: Out<'_, '_>) {
         self.begin_batch();
         while let Some(next) = self.ahead.remove(&self.books.stamps) {
@@ -105,7 +107,7 @@ impl Node {
         }
     }
 
-    /// Takes a transfer whose turn it is as far as it can; whether it has committed, if it has ended.
+    /// Advances an unblocked transfer. Returns whether it committed, or `None` if it is unfinished.
     fn execute(
         &mut self,
         ordered: &Ordered,

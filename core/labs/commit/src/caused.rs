@@ -1,4 +1,4 @@
-//! Which messages are caused by reads of clients of a store: none, as money is only moved here.
+//! Read-cost attribution. This lab has no key-value reads, so no message counts.
 
 use super::{Message, Note, Process};
 use shardlab_runtime::lab::{Errand, Reads};

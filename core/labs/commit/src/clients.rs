@@ -1,4 +1,5 @@
-//! Clients that move money: each does one transfer after the other, and tries again what met a lock.
+//! Closed-loop clients that issue transfers and retry transient aborts with jittered exponential
+//! backoff.
 
 use super::auditors::Auditor;
 use super::escrow::STOCK;
@@ -14,72 +15,58 @@ use alloc::vec::Vec;
 use shardlab_base::machine::Turn;
 use shardlab_base::{NodeId, Span, Time};
 
-/// What clients are told at first.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The shards.
     pub setting: Rc<Setting>,
-    /// Who coordinates; nobody if the first shard of each transfer does.
+    /// `None` if each transfer's first shard coordinates it.
     pub coordinator: Option<NodeId>,
-    /// How many work by themselves.
+    /// Number of background transfer clients.
     pub clients: u32,
-    /// How many more move accounts, again and again.
+    /// Number of background clients that migrate accounts.
     pub movers: u32,
-    /// How many add up all accounts, again and again.
     pub auditors: u32,
-    /// Who gives an audit its timestamp, if a node does.
+    /// The oracle or sequencer that timestamps audits.
     pub stamper: Option<NodeId>,
-    /// All their transfers take from account 1.
     pub from_stock: bool,
-    /// How many accounts there are.
     pub accounts: u32,
-    /// How many a transfer is about.
     pub across: u32,
-    /// How long they wait for an answer.
+    /// Timeout of one attempt.
     pub deadline: Span,
-    /// They begin with nothing after that.
+    /// The background workload stops at this time.
     pub until: Time,
 }
 
-/// All begin within so long.
 const START: u64 = 2_000;
-/// An amount that is moved is less than this.
+/// Exclusive upper bound of a random amount.
 const AMOUNTS: u64 = 10;
-/// Who met a lock pauses up to so long at first; the bound doubles with each try, so many times.
 const PAUSE: u64 = 2_000;
 const DOUBLED: u32 = 5;
 
-/// One client.
 #[derive(Clone, Debug, Default)]
 struct Client {
-    /// The number of its try, which only grows.
+    /// Increases monotonically, across transfers.
     turn: u32,
-    /// How often it has tried this transfer before.
     tries: u32,
-    /// When it began with the transfer.
+    /// Start of the current transfer's first attempt.
     began: Time,
-    /// What it wants.
     legs: Rc<[Leg]>,
-    /// It waits for an answer.
     waits: bool,
-    /// It does what a text says, and nothing else.
+    /// Runs scripted commands only.
     by_hand: bool,
 }
 
-/// All clients of some shards.
+/// All clients of a bank, hosted on one node.
 #[derive(Clone, Debug)]
 pub struct Clients {
     pub(super) config: Rc<Config>,
     pub(super) auditors: BTreeMap<u32, Auditor>,
     pub(super) routes: Routes,
-    /// Their coordinator, if that runs on their machine.
     pub(super) own: Option<Node>,
     all: BTreeMap<u32, Client>,
-    /// For each account that they know to have moved, the index of its shard.
+    /// Shard index of each account known to have migrated.
     homes: BTreeMap<u32, u8>,
-    /// Where numbers of tries begin.
     pub(super) first: u32,
-    /// When each coordinator started, as far as they know; the others did when the world began.
+    /// Last known incarnation of each coordinator; zero if absent.
     pub(super) lives: BTreeMap<NodeId, Time>,
 }
 
@@ -87,7 +74,7 @@ type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Clients {
     pub(super) fn boot(config: &Rc<Config>, turn: Out<'_, '_>) -> Self {
-        // Numbers of tries go on where those of an earlier start have ended.
+        // Derived from the clock so that attempt numbers keep increasing across restarts.
         let first = (turn.now.0 >> 8) as u32;
         let start = Client { turn: first, ..Client::default() };
         let mut all = BTreeMap::new();
@@ -112,7 +99,6 @@ impl Clients {
         }
     }
 
-    /// How many clients wait for an answer.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.all.values().filter(|client| client.waits).count()
@@ -121,7 +107,7 @@ impl Clients {
     pub(super) fn obey(&mut self, request: &Request, turn: Out<'_, '_>) {
         match request {
             Request::Pay(legs) => {
-                // Each order has a client of its own, who may have to wait.
+                // Each command takes an idle manual client, so commands can overlap.
                 let mut number = if moving::goal(legs).is_some() { Txn::MOVERS } else { 0 };
                 while self.all.get(&number).is_some_and(|it| !it.by_hand || it.waits) {
                     number += 1;
@@ -153,7 +139,8 @@ impl Clients {
         }
     }
 
-    /// Draws accounts on different shards, or two on one: all but the last give the same, which the last one gets.
+    /// Picks accounts on distinct shards, or two on one shard. All but the last pay the same amount
+    /// to the last.
     fn draw(&self, turn: Out<'_, '_>) -> Rc<[Leg]> {
         let Config { accounts, across, setting, .. } = &*self.config;
         let shards = setting.shards.len() as u32;
@@ -181,7 +168,7 @@ impl Clients {
         chosen.into_iter().enumerate().map(leg).collect()
     }
 
-    /// Draws an account, and another shard than that on which it is known to lie.
+    /// Picks an account and a destination other than its cached location.
     fn draw_move(&self, turn: Out<'_, '_>) -> Rc<[Leg]> {
         let shards = self.config.setting.shards.len() as u64;
         let account = turn.rng.below(self.config.accounts.into()) as u32;
@@ -239,7 +226,7 @@ impl Clients {
         }
     }
 
-    /// A try has ended.
+    /// Completes an attempt and schedules a retry or the next transfer.
     fn end(&mut self, number: u32, end: End, turn: Out<'_, '_>) {
         let Some(client) = self.all.get_mut(&number) else { return };
         turn.disarm(Timer::Silent(number));
@@ -248,17 +235,19 @@ impl Clients {
         turn.note(Note::free(txn, What::Heard(end, took)));
         if let (End::Committed, true, Some(to)) = (end, client.by_hand, moving::goal(&client.legs))
         {
-            // Who has ordered a move knows of it. What movers do, the others have to find out.
+            // Only scripted migrations update the cache; background ones are discovered through
+            // redirects.
             self.homes.insert(client.legs[0].account, to);
         }
         let may_pass = !matches!(end, End::Committed | End::Short | End::Silent | End::Missing);
-        // Also when its time is up, an order follows forwarding addresses, unless these lead in a circle.
+        // A scripted command follows redirects even after `until`. The hop limit breaks forwarding
+        // cycles.
         let is_near = client.tries as usize <= 2 * self.config.setting.shards.len();
         let follows = end == End::Moved && client.by_hand && is_near;
         if may_pass && turn.now < self.config.until || follows {
             let bound = PAUSE << client.tries.min(DOUBLED);
             client.tries += 1;
-            // It counts as busy until it has tried again.
+            // Keeps a manual client reserved during backoff.
             client.waits = client.by_hand;
             let pause = Span(turn.rng.below(bound + 1));
             turn.arm(Timer::Again(number), pause);

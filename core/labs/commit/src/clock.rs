@@ -1,10 +1,14 @@
-//! Timestamps of commits: from an oracle, or from clocks that are off by at most a known bound.
+//! Commit timestamps: a timestamp oracle, hybrid logical clocks (Kulkarni et al., 2014) or
+//! Spanner's commit wait (Corbett et al., 2012).
 //!
-//! Without an oracle every vote carries a timestamp above all that its shard has seen, reads included, and the commit takes the
-//! highest. So no commit slips under a read, whatever the clocks show. The bound matters for something else: that a read sees what
-//! was committed before it began. With hybrid clocks the reader pays for that (`auditors.rs`), with a commit wait the writer.
+//! Without an oracle, each vote carries a timestamp above every read and write its shard has seen,
+//! and the commit takes the maximum. Invariant: no transfer commits below a served read, whatever
+//! the skew. The clock bound is needed only for recency, that is, for a read to see all commits
+//! that completed before it began. Hybrid clocks charge readers for that (`auditors.rs`); commit
+//! wait charges writers.
 //!
-//! Spanner waits while it logs the decision. Here the wait comes first, so whoever recovers a commit need not wait again.
+//! Spanner overlaps the wait with logging the decision. Here the wait comes first, so recovery need
+//! not repeat it.
 
 use super::bugs::Bug;
 use super::message::{End, Message, Timer, Txn};
@@ -13,33 +17,32 @@ use super::open::Phase;
 use super::spec::Protocol;
 use shardlab_base::{NodeId, Span, Time};
 
-/// Where timestamps come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Clock {
-    /// One node gives them out, if any are needed.
+    /// A central oracle, if the protocol needs timestamps at all.
     #[default]
     Oracle,
-    /// Hybrid logical clocks, each off by at most so much; a read that meets an uncertain commit starts again.
+    /// Hybrid logical clocks with this maximum error. Reads restart on uncertain commits.
     Hybrid(Span),
-    /// The same clocks; a commit waits until its timestamp has surely passed.
+    /// Clocks with this maximum error. A commit waits until its timestamp is certainly in the past.
     CommitWait(Span),
 }
 
-/// The last three digits of a timestamp are its logical part.
+/// Timestamps per microsecond: the last three decimal digits are the logical counter.
 const TICKS: u64 = 1_000;
 
-/// The first timestamp of a microsecond. There is always room above it.
+/// The first timestamp of a microsecond, clamped so that increments cannot overflow.
 pub(super) fn stamp_at(wall: Time) -> u64 {
     wall.0.min(u64::MAX / TICKS / 2) * TICKS + 1
 }
 
 impl Node {
-    /// What its hybrid clock shows.
     pub(super) fn hybrid_now(&self, wall: Time) -> u64 {
         stamp_at(wall).max(self.stamp.max(self.books.stamps) + 1)
     }
 
-    /// The timestamp that is logged with a promise: there is one only where no coordinator logs that of the commit.
+    /// The timestamp for the prepare record. Nonzero only for parallel commits, where no
+    /// coordinator logs one.
     pub(super) fn promise_stamp(&self, wall: Time) -> u64 {
         match (self.setting.protocol, self.setting.clock) {
             (Protocol::Parallel, Clock::Hybrid(_)) if self.has(Bug::WallStamps) => stamp_at(wall),
@@ -48,7 +51,6 @@ impl Node {
         }
     }
 
-    /// Votes, with a timestamp if clocks give them.
     pub(super) fn send_vote(&mut self, to: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) {
         let stamp = (self.setting.clock != Clock::Oracle).then(|| match self.setting.protocol {
             Protocol::Parallel => self.books.logged_stamp(txn),
@@ -62,7 +64,7 @@ impl Node {
         self.send(to, vote, turn);
     }
 
-    /// All have said yes: the commit needs its timestamp.
+    /// Called once all participants have voted yes.
     pub(super) fn stamp_commit(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let latest = match self.setting.clock {
             Clock::Oracle if self.setting.oracle.is_none() => return self.commit(txn, 0, turn),
@@ -78,7 +80,6 @@ impl Node {
         self.wait_out(txn, stamp, turn);
     }
 
-    /// Commits, once the commit wait is over if there is one.
     pub(super) fn wait_out(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
         let rest = match self.setting.clock {
             Clock::CommitWait(bound) if !self.has(Bug::NoCommitWait) => {
@@ -89,7 +90,7 @@ impl Node {
         if rest == Span::ZERO {
             self.commit_at(txn, stamp, turn);
         } else if rest > self.setting.timeout {
-            // Some clock is far off, and the locks must not be held for that long.
+            // A clock is far ahead. Abort rather than hold locks that long.
             self.give_up(txn, End::Ahead, turn);
         } else {
             turn.arm(Timer::Waited(txn), rest);

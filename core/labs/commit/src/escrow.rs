@@ -1,9 +1,11 @@
-//! No coordination: every shard has a share of account 1, the stock, and pays its own accounts from that with one write.
+//! Coordination-free withdrawals. Every shard holds a share of account 1 and credits its local
+//! accounts from it in one write.
 //!
-//! Shards reconcile later, by counters that only grow, so a message may be lost or come twice. With `counters` a shard pays as long
-//! as it believes that anything is left anywhere, and the stock can be oversold. With `escrow` it pays from its own share only, and
-//! grants some of it to shards that run low: a bounded counter (Balegas and others, 2015). Then a client may be refused although
-//! there is money elsewhere.
+//! Shards gossip grow-only counters, which tolerate loss and duplication. Under `counters`, a shard
+//! pays while it believes that the global balance suffices, so the account can be overdrawn. Under
+//! `escrow`, it pays only from its own share and grants part of it to shards that run low: a
+//! bounded counter (Balegas et al., 2015). A withdrawal may then fail although other shards have
+//! funds.
 
 use super::books::{Books, Kept};
 use super::message::{End, Message, Timer, Transfer, Txn, What};
@@ -12,37 +14,32 @@ use super::spec::Protocol;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Span};
 
-/// The account that is shared.
+/// Account 1 in scenarios, which count from 1.
 pub const STOCK: u32 = 0;
-/// Shards reconcile once a timeout, and not more often than this.
 const SOONEST: Span = Span::millis(20);
 
-/// What a shard knows of another one.
+/// Grow-only counters that a shard keeps for one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Peer {
-    /// What that one has paid out.
+    /// Total withdrawn at the peer.
     pub sold: i64,
-    /// What this one has granted to it.
+    /// Total granted to the peer.
     pub given: i64,
-    /// What this one has got from it.
+    /// Total received from the peer.
     pub got: i64,
 }
 
-/// How the stock stands at a shard.
+/// One shard's view of the shared account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Tally {
-    /// Its share.
     pub share: i64,
-    /// What it has paid out.
     pub sold: i64,
-    /// What it knows the others to have paid out.
     pub heard: i64,
-    /// What it has granted, less what it has got.
+    /// Grants sent minus grants received.
     pub lent: i64,
 }
 
 impl Books {
-    /// How the stock stands here.
     #[must_use]
     pub fn tally(&self) -> Tally {
         Tally {
@@ -83,7 +80,6 @@ impl Node {
         turn.arm(Timer::Reconcile, self.setting.timeout.max(SOONEST));
     }
 
-    /// Tells all other shards its counters.
     pub(super) fn gossip(&mut self, turn: Out<'_, '_>) {
         self.reconcile_later(turn);
         turn.fence();
@@ -99,13 +95,14 @@ impl Node {
         self.send(to, Message::Counters(Rc::new((self.books.tally(), peer))), turn);
     }
 
-    /// Merges the counters of another shard: its own, and what it knows of this one.
+    /// Merges a peer's counters and, under escrow, grants it funds if its share is under half of
+    /// ours.
     pub(super) fn reconcile(&mut self, from: NodeId, counters: (Tally, Peer), turn: Out<'_, '_>) {
         let (theirs, of_us) = counters;
         let known = self.books.peers.get(&from).copied().unwrap_or_default();
         let mut peer =
             Peer { sold: known.sold.max(theirs.sold), got: known.got.max(of_us.given), ..known };
-        // A grant that is still on its way counts as theirs.
+        // Grants in flight count toward the peer's share.
         let (own, other) = (self.books.tally().share, theirs.share + known.given - of_us.got);
         if self.setting.protocol == Protocol::Escrow && other < own / 2 {
             peer.given += (own - other) / self.setting.shards.len() as i64;

@@ -1,4 +1,4 @@
-//! What a screen may know of the accounts, and of who coordinates.
+//! UI views of a bank's accounts and nodes.
 
 use super::books::Books;
 use super::clock::Clock;
@@ -20,7 +20,7 @@ fn accounts(books: &Books) -> String {
     format!("{} with {}", many(books.accounts.len(), "account"), books.sum)
 }
 
-/// What a node says about itself: labels with their values.
+/// Label-value pairs for the node inspector.
 #[must_use]
 pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let mut rows = Vec::new();
@@ -50,7 +50,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     rows
 }
 
-/// What the disk of a node that is off holds, in words.
+/// Summarizes the disk of a node that is down.
 #[must_use]
 pub fn on_disk(config: &Config, Disk { books, log }: &Disk) -> Option<String> {
     match config {
@@ -64,65 +64,51 @@ pub fn on_disk(config: &Config, Disk { books, log }: &Disk) -> Option<String> {
     }
 }
 
-/// Accounts on several shards, at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BankFact {
-    /// Its name in the text.
     pub name: String,
-    /// The word of its protocol.
     pub protocol: &'static str,
-    /// Where its timestamps come from, if audits read at one.
+    /// The timestamp source, if audits use snapshots.
     pub clock: Option<&'static str>,
-    /// Its nodes without accounts, group by group.
+    /// Replicas of the coordinator and the oracle.
     pub others: Vec<Vec<NodeFact>>,
-    /// What the last audit found on each shard.
+    /// Per-shard subtotals of the last audit.
     pub audit: Vec<i64>,
-    /// Two transfers that wait for each other.
+    /// Names of two transfers in a waits-for cycle.
     pub deadlock: Option<[String; 2]>,
-    /// What is left of a stock in shares, and how much was taken that some shard does not know of.
+    /// Remaining balance of the shared account, and the largest amount withdrawn that some shard
+    /// has not heard of.
     pub stock: Option<(i64, u64)>,
-    /// Its shards.
     pub shards: Vec<ShardFact>,
-    /// What the accounts had at first.
+    /// Initial sum of all balances.
     pub total: i64,
-    /// What they have for one who reads them now, and waits for those that are locked.
+    /// The sum seen by a reader that waits for locks.
     pub seen: i64,
-    /// The last transfers, the newest first.
+    /// Recent transfers, newest first.
     pub transfers: Vec<TransferFact>,
 }
 
-/// A node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeFact {
-    /// Its name.
     pub name: String,
-    /// Whether it is on.
     pub is_on: bool,
-    /// Whether it leads a group.
     pub leads: bool,
 }
 
-/// A shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardFact {
-    /// Its node, or its replicas.
     pub nodes: Vec<NodeFact>,
-    /// How many ordered transfers wait for their turn.
+    /// Calvin transfers waiting for locks.
     pub queued: usize,
-    /// Its accounts.
     pub accounts: Vec<AccountFact>,
 }
 
-/// An account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AccountFact {
-    /// Its number, from 1.
+    /// One-based.
     pub number: u32,
-    /// What is in it.
     pub balance: i64,
-    /// For how long it has been locked.
     pub held: Option<Span>,
-    /// Its shard is in doubt about the transfer that locks it.
     pub in_doubt: bool,
 }
 
@@ -158,7 +144,6 @@ fn shard(view: View<'_, Process>, ledger: &Ledger<'_>, keeper: &Keeper<'_>) -> S
     ShardFact { nodes: nodes(view, ledger, keeper), queued, accounts }
 }
 
-/// The accounts as they are.
 #[must_use]
 pub fn bank(view: View<'_, Process>) -> Option<BankFact> {
     let spec = view.spec.kind.get::<Process>()?;

@@ -1,8 +1,10 @@
-//! A shard, a coordinator or an oracle as a Raft group: the leader runs the node, and the group's log is its disk.
+//! Runs a shard, coordinator or oracle as a Raft group. The leader hosts the `BankNode`, with the
+//! Raft log as its WAL.
 //!
-//! A record is proposed, and what the node says after it waits until it is committed. A fence is an empty entry, so a leader that
-//! was deposed without knowing it cannot say what rests on its books, such as a presumed abort. To the protocols a new leader is
-//! the same node after a crash; its life is the term. So all of them run over groups unchanged.
+//! Effects that follow a record are deferred until it commits. A fence becomes an empty entry, so a
+//! deposed leader cannot answer from stale state, for example with a presumed abort. To the commit
+//! protocols, failover looks like a restart with the term as incarnation, so all of them run
+//! unchanged.
 
 use super::books::{Books, Kept, Line};
 use super::machine::{Process, Write};
@@ -19,12 +21,9 @@ use shardlab_base::hash::Fold;
 use shardlab_base::machine::{Effect, Input, Turn};
 use shardlab_raft::{self as raft, App, Index, Membership, Payload, Replica, Role, Term};
 
-/// A log of so many bytes is compacted.
 const LOG_BYTES: u64 = 4 << 10;
-/// So many messages wait for the end of an election.
 const EARLY_MAX: usize = 256;
 
-/// A log of records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Records;
 
@@ -60,21 +59,20 @@ impl App for Records {
 
 type LogTurn<'a> = Turn<'a, raft::Node<Records>>;
 
-/// One replica of a group.
 #[derive(Clone, Debug)]
 pub struct Member {
     setting: Rc<Setting>,
     pub(super) replica: Replica<Records>,
-    /// While it leads: in which term, and the node that it runs.
+    /// The term and the hosted node, while this replica leads.
     pub(super) leads: Option<(Term, Node)>,
-    /// What the node has said, behind the entry that must be committed first.
+    /// Each effect waits for the given log index to commit.
     held: VecDeque<(Index, Effect<Process>)>,
-    /// What came during an election.
+    /// Messages received while no leader is ready.
     early: Vec<Input<Process>>,
     routes: Routes,
 }
 
-/// Gives the log a turn, and passes on what it says.
+/// Calls `run` with a Raft context and forwards its effects.
 fn with_log<T>(turn: Out<'_, '_>, run: impl FnOnce(&mut LogTurn<'_>) -> T) -> T {
     let mut effects = Vec::new();
     let mut inner = Turn::new(turn.id, turn.now, turn.rng, &mut effects);
@@ -126,7 +124,8 @@ impl Member {
     }
 
     pub(super) fn step(&mut self, input: Input<Process>, turn: Out<'_, '_>) {
-        // One write for the whole turn, and at its end: nothing else waits for this disk.
+        // Batch Raft's writes at the end of the step, so that other effects do not wait for the
+        // local disk.
         let log = self.replica.node_mut();
         log.hold();
         match input {
@@ -155,7 +154,7 @@ impl Member {
         });
     }
 
-    /// Applies what is committed; starts the node or stops it, and lets go of what has waited.
+    /// Applies committed entries, handles leadership changes and releases deferred effects.
     fn follow_log(&mut self, turn: Out<'_, '_>) {
         self.replica.restore();
         while self.replica.apply().is_some() {}
@@ -164,7 +163,8 @@ impl Member {
         if self.leads.as_ref().map(|leads| leads.0) != term {
             self.leads = None;
             self.held.clear();
-            // With its own first entry a leader has applied all that earlier ones have left.
+            // Once its own first entry is applied, a leader has applied all entries of earlier
+            // terms.
             if let Some(term) = term.filter(|_| applied == log.log().last().index) {
                 self.take_over(term, turn);
             }
@@ -190,7 +190,7 @@ impl Member {
         self.run(None, turn);
     }
 
-    /// Gives the node an input, or its first turn, and proposes what it writes.
+    /// Steps the hosted node (`None` runs recovery) and proposes its writes.
     fn run(&mut self, input: Option<Input<Process>>, turn: Out<'_, '_>) {
         let Some((_, node)) = &mut self.leads else { return };
         let (group, mut effects) = (self.setting.group(turn.id), Vec::new());
@@ -217,7 +217,7 @@ impl Member {
         }
         match with_log(turn, |turn| self.replica.node_mut().propose(lines, turn)) {
             Ok(last) => self.held.extend(later.into_iter().map(|effect| (last.index, effect))),
-            // Its books are ahead of its log, as after a write that has failed.
+            // Memory is now ahead of the log, as after a failed write.
             Err(_) => turn.halt(),
         }
     }

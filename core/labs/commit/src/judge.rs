@@ -1,7 +1,8 @@
-//! The judge of audits. It knows no timestamps: only what clients were told, and in which order.
+//! Black-box audit checker, which uses only the order of client-visible events and no timestamps.
 //!
-//! An audit is fractured if its sum is not the bank's, or if it and the one before it each saw a change that the other one missed.
-//! It is stale if a shard shows fewer changes than clients knew of when it began.
+//! An audit is fractured if its sum differs from the bank's total, or if it and the previous audit
+//! each saw a write that the other missed. It is stale if a shard reports fewer writes than clients
+//! had observed when it began.
 
 use super::auditors::Audit;
 use super::law::First;
@@ -13,19 +14,19 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// What is watched of audits. Shards are known by their places.
+/// Per-shard vectors are ordered by shard index.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Judge {
-    /// How many commits on each shard clients were told of.
     told: Vec<u64>,
-    /// How many changes each shard is known to have at least.
+    /// Lower bound on each shard's write count.
     known: Vec<u64>,
-    /// For each client: the shards of its transfer, with what was known of them when it began.
+    /// By client: the participants of its transfer, with their `min_writes` when it began.
     transfers: BTreeMap<u32, Vec<(usize, u64)>>,
-    /// For each auditor: what was known when its audit began.
+    /// By auditor.
     floors: BTreeMap<u32, Vec<u64>>,
     last: Option<Rc<Audit>>,
-    /// Audits that ended after a transfer began, and those that began after one had ended.
+    /// Coverage: audits that ended after some transfer began. `audits_after_commit` counts those
+    /// that began after one committed.
     pub(super) beside: u64,
     pub(super) after: u64,
     pub(super) fractured: First,
@@ -33,7 +34,7 @@ pub(super) struct Judge {
 }
 
 impl Judge {
-    /// Reads a note; true if it is the first to break a law.
+    /// Returns true on the first violation of either invariant.
     pub(super) fn read(&mut self, seq: u32, note: &Note, setting: &Setting) -> bool {
         self.told.resize(setting.shards.len(), 0);
         self.known.resize(setting.shards.len(), 0);

@@ -1,4 +1,4 @@
-//! The laws of money: none is made or lost, and every transfer happens everywhere or nowhere.
+//! Bank invariants: conservation of money, atomicity, truthful responses and isolation.
 
 use super::judge::Judge;
 use super::ledger::{Keeper, Ledger};
@@ -20,50 +20,49 @@ use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{Known, Moment, Seen, Site, Watched};
 use shardlab_runtime::metric::Common;
 
-/// What became of a transfer.
 #[derive(Clone, Debug, Default)]
 struct Fate {
-    /// What was wanted.
     legs: Rc<[Leg]>,
-    /// Shards that have done their part. Of sagas the books tell, as steps are taken back.
+    /// Shards that committed. Saga progress is read from node state instead, because steps can be
+    /// compensated.
     applied: usize,
-    /// Shards that have given up what they had promised.
+    /// Shards that aborted after preparing.
     dropped: u32,
-    /// Shards that have promised their part and not done it, and still know of it.
+    /// Shards that prepared, have not committed and still remember the transfer.
     bound: Vec<NodeId>,
-    /// Those that have lost such a promise with their memory.
+    /// Shards that lost their prepare in a crash.
     forgetful: Vec<NodeId>,
-    /// Whether the client was told that it is committed, or that it is not.
+    /// Whether the client was told that the transfer committed; `None` if unknown.
     told: Option<bool>,
 }
 
 impl Fate {
-    /// Looks for promises that are in no books any more: no note tells of that.
+    /// Inspects node state, because a lost prepare emits no event.
     fn look_up(&mut self, txn: Txn, ledger: &Ledger<'_>) {
         self.forgetful.extend(self.bound.extract_if(.., |it| ledger.has_forgotten(*it, txn)));
     }
 
-    /// What a shard has promised so far does not count any more: it has kept it, or promises anew.
+    /// Stops tracking a shard's prepare because it committed or prepared again.
     fn release(&mut self, shard: NodeId) {
         self.bound.retain(|it| *it != shard);
         self.forgetful.retain(|it| *it != shard);
     }
 }
 
-/// The first time that a law was broken, and how.
+/// Event sequence number and description of an invariant's first violation.
 pub(super) type First = Option<(u32, String)>;
 
-/// What is watched of one party.
 #[derive(Clone, Debug, Default)]
 pub struct Laws {
-    /// The last transfers of each client, by the numbers of their tries.
+    /// Recent transfers of each client, with their attempt numbers.
     fates: BTreeMap<u32, VecDeque<(u32, Fate)>>,
-    /// What all accounts had at first, and how many they were.
+    /// Initial sum of balances and number of accounts.
     total: Option<(i64, i64)>,
-    /// How much there is too much now of both, and since which event.
+    /// Current excess over `initial_totals`, unchanged since `imbalance_event`.
     off: (i64, i64),
     off_at: u32,
-    /// Since when a shard that runs has held a lock, the oldest of all, and the event of which this is so.
+    /// Acquisition time of the oldest lock on a running shard, and the event at which it was
+    /// sampled.
     held: (Option<Time>, u32),
     promised: u64,
     applied: u64,
@@ -73,19 +72,19 @@ pub struct Laws {
     overdrawn: First,
     audits: Box<Judge>,
     order: Box<Serial>,
-    /// An account lies in shares, which no order of transfers is about.
+    /// Serializability does not apply to an account split into shares.
     has_shares: bool,
-    /// The newest leader of each group, behind its term.
+    /// Latest term and leader of each Raft group.
     leaders: BTreeMap<NodeId, (u32, NodeId)>,
 }
 
-/// So many tries of a client are remembered, and all that are open.
+/// Per client. Unfinished attempts are never evicted.
 const TRIES: usize = 32;
-/// A lock that is held for longer is left over.
+/// An older lock counts as leaked.
 const LONG: Span = Span::seconds(1);
 
 impl Laws {
-    /// How much money is lost or made for good.
+    /// Money created or destroyed, after allowing for transfers in flight.
     pub(super) fn lost(&self) -> u64 {
         self.off.0.unsigned_abs()
     }
@@ -120,7 +119,7 @@ impl Laws {
         let fate = self.fate(note.txn, ledger);
         match &note.what {
             What::Wanted(transfer) => fate.legs = transfer.legs.clone(),
-            // Under Calvin the order is the promise, and a shard may begin again.
+            // Under Calvin the sequencer's log is authoritative, and a shard may re-execute.
             What::Prepared if ledger.setting.protocol != Protocol::Calvin => {
                 fate.release(shard);
                 fate.bound.push(shard);
@@ -153,7 +152,7 @@ impl Laws {
         self.judge(seq, note.txn, &fate, ledger) || is_first
     }
 
-    /// Follows the order in which shards do their parts. Sagas do not promise one, so `when broken` does not wait for it.
+    /// Sagas do not guarantee serializability, so anomalies do not trigger `when broken`.
     fn order(&mut self, moment: Moment, note: &Note, ledger: &Ledger<'_>) {
         let setting = ledger.setting;
         self.has_shares = setting.protocol.has_shares();
@@ -166,7 +165,7 @@ impl Laws {
             let newest = self.leaders.entry(shard).or_insert((0, shard));
             *newest = (takeover.term, moment.node).max(*newest);
         }
-        // A leader that was replaced may tell of what it did long after its successor has gone on.
+        // A deposed leader may emit its events long after its successor has moved on.
         let is_late = self.leaders.get(&shard).is_some_and(|newest| newest.1 != moment.node);
         if !is_of_shard || self.has_shares || is_late {
             return;
@@ -179,11 +178,11 @@ impl Laws {
         }
     }
 
-    /// Looks at what has become of a transfer; true if that breaks a law.
+    /// Returns true on a first violation of atomicity or of truthful responses.
     fn judge(&mut self, seq: u32, txn: Txn, fate: &Fate, ledger: &Ledger<'_>) -> bool {
         let steps = ledger.steps(txn, &fate.legs);
         let applied = steps.unwrap_or(fate.applied);
-        // What a saga has not done by its end is never done.
+        // A finished saga will never run its missing steps.
         let lacks = steps.is_some_and(|done| done < fate.legs.len()) && !ledger.is_open(txn);
         let mut broken = false;
         let mut break_law = |first: &mut First, is_broken: bool, how: &str| {
@@ -256,24 +255,18 @@ impl Monitor<Process> for Laws {
     }
 }
 
-/// One law.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
-    /// The accounts add up.
     Total,
-    /// A transfer happens everywhere or nowhere.
     Atomic,
-    /// What clients were told is so.
+    /// The outcome reported to a client is the actual outcome.
     True,
-    /// No account has less than nothing.
     Covered,
-    /// Locks are let go in the end.
     Unlocked,
-    /// An audit sees one state of the whole bank.
+    /// Every audit sees a consistent snapshot.
     Snapshot,
-    /// That state is not older than the audit.
+    /// Every audit sees the commits that completed before it began.
     Fresh,
-    /// Transfers and audits are as if they ran one after the other.
     Serializable,
 }
 
@@ -311,7 +304,7 @@ impl Law {
             Self::Fresh => laws.audits.stale.clone(),
             Self::Serializable => {
                 let all = [&laws.order.anomaly, &laws.torn, &laws.audits.fractured];
-                // No order of transfers changes the total.
+                // No serial execution changes the total.
                 all.into_iter().flatten().min().cloned().or_else(|| Self::Total.first(of))
             }
             Self::Unlocked => {

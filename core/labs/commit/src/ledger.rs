@@ -1,8 +1,9 @@
-//! What the books of all nodes say together: those in memory, and of a node that is off those on its disk. The books of a group
-//! are its leader's, or what the best log on its disks leads to.
+//! An omniscient view of all nodes' state, for checkers and the UI. A running node is read from
+//! memory and a crashed one from disk. A Raft group is read from its leader, or else replayed from
+//! its most up-to-date log.
 //!
-//! Money that is on its way counts where it will end. A promise counts if somebody has it written down that it is committed; of
-//! a saga or an ordered transfer that is open, what is done so far does not count.
+//! Money in flight counts where it will end up. A prepared branch counts once any node has recorded
+//! the commit. Partial effects of unfinished sagas and Calvin transfers are excluded.
 
 use super::Process;
 use super::books::{Books, Mark};
@@ -16,16 +17,14 @@ use shardlab_base::NodeId;
 use shardlab_raft::What;
 use shardlab_runtime::lab::Site;
 
-/// The books of a node or of a group.
 pub(super) struct Keeper<'w> {
-    /// The node, or the first replica of the group.
+    /// The node itself, or its group's first replica.
     pub(super) address: NodeId,
-    /// The machine that works with them, if one does.
+    /// `None` if the node is down or the group has no leader.
     pub(super) runs: Option<NodeId>,
     pub(super) books: Cow<'w, Books>,
 }
 
-/// All books of a bank.
 pub(super) struct Ledger<'w> {
     pub(super) setting: &'w Setting,
     pub(super) keepers: Vec<Keeper<'w>>,
@@ -47,7 +46,7 @@ fn of_group<'w>(
             return (Some(*replica), Cow::Borrowed(node.books()));
         }
     }
-    // Lines that the snapshot has are passed over by their numbers.
+    // `replay` skips entries that the snapshot covers by their LSN.
     let mut books = best.snapshot.as_ref().map_or(opening, |it| &it.state).clone();
     for (_, entry) in best.log.from(best.log.base().index.next()) {
         if let What::Command(line) = &entry.what {
@@ -80,7 +79,8 @@ fn setting<'w>(site: &Site<'w, Process>) -> Option<&'w Setting> {
     })
 }
 
-/// False for a transfer if all that a reader can find amiss of it is in the total: it has ended, or all its shards lock before one acts.
+/// Returns a predicate for transfers that readers may see partly applied. It is false if the
+/// transfer has finished or its protocol locks all participants before any applies.
 pub(super) fn may_show_half<'w>(site: &Site<'w, Process>) -> impl Fn(Txn) -> bool + use<'w> {
     let protocol = setting(site).map(|it| it.protocol).unwrap_or_default();
     let acts_early = matches!(protocol, Protocol::Saga | Protocol::Queued | Protocol::Calvin);
@@ -98,7 +98,7 @@ impl<'w> Ledger<'w> {
         self.keepers.iter().map(|keeper| &*keeper.books)
     }
 
-    /// What all accounts have for one who waits for those that are locked.
+    /// The sum seen by a reader that waits for locks.
     pub(super) fn readable(&self) -> i64 {
         let mut total: i64 = self.all().map(|books| books.sum).sum();
         for promise in self.all().flat_map(|books| books.promises.values()) {
@@ -110,7 +110,7 @@ impl<'w> Ledger<'w> {
         total
     }
 
-    /// What all accounts will have once everything has ended that is on its way.
+    /// The sum once all transfers in flight have finished.
     pub(super) fn total(&self) -> i64 {
         match self.setting.protocol {
             Protocol::Calvin => return self.total_before_open(),
@@ -127,12 +127,12 @@ impl<'w> Ledger<'w> {
         total
     }
 
-    /// How many accounts there will be once all committed moves have ended.
+    /// The number of accounts once all committed migrations are applied.
     pub(super) fn accounts(&self) -> i64 {
         self.all().map(|books| books.count(|txn| self.all().any(|it| it.has_committed(txn)))).sum()
     }
 
-    /// What all accounts have without the transfers that the sequencer still keeps.
+    /// The sum without the effects of transfers that the sequencer still tracks.
     fn total_before_open(&self) -> i64 {
         let mut total: i64 = self.all().map(|books| books.sum).sum();
         for (txn, ordered) in self.all().flat_map(|books| books.ordered.iter()) {
@@ -147,12 +147,10 @@ impl<'w> Ledger<'w> {
         total
     }
 
-    /// What is left of a stock that lies in shares.
     pub(super) fn stock(&self) -> i64 {
         self.setting.stock - self.all().map(|books| books.sold).sum::<i64>()
     }
 
-    /// Whether a shard has promised its part of a transfer and not ended it, or a coordinator goes on with it.
     pub(super) fn is_open(&self, txn: Txn) -> bool {
         self.all().any(|it| {
             it.promises.contains_key(&txn)
@@ -161,12 +159,12 @@ impl<'w> Ledger<'w> {
         })
     }
 
-    /// Whether a shard that has promised its part of a transfer knows nothing of it.
+    /// For a shard known to have prepared `txn`: whether it has lost all record of it.
     pub(super) fn has_forgotten(&self, shard: NodeId, txn: Txn) -> bool {
         self.keepers.iter().any(|it| it.address == shard && !it.books.has_seen(txn))
     }
 
-    /// How many accounts a saga has changed by now; nothing if it is none, or has not begun.
+    /// `None` if the transfer is not a saga or has not started.
     pub(super) fn steps(&self, txn: Txn, legs: &[Leg]) -> Option<usize> {
         let mark = |leg: &Leg| self.all().find_map(|it| it.marks.get(&(txn, leg.account)));
         legs.iter().any(|leg| mark(leg).is_some()).then(|| {

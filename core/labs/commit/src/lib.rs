@@ -1,29 +1,25 @@
-//! Transactions across shards: money moves between accounts that lie on different machines.
+//! Atomic commit protocols, demonstrated on bank transfers across shards.
 //!
-//! ```text
-//! two-phase   client ─Pay─▶ coordinator ─Prepare─▶ shards ─Vote─▶ coordinator: the decision is on disk ─Decide─▶ shards ─Done─▶
-//! percolator  the same without a log at the coordinator: what the first shard, the primary, has on disk decides
-//! parallel    the same without a log at all: it is committed if all shards have promised, and who is in doubt asks them
-//! saga        coordinator ─Step─▶ one shard after the other; if one refuses, ─Undo─▶ those before it, backwards
-//! queued      a saga whose client has its answer once all money is taken
-//! calvin      sequencer: the order is on disk ─Run─▶ shards ─Covered─▶ each other; all come to the same outcome
-//! escrow      client ─Pay─▶ one shard, which has a share of the stock; shards ─Counters─▶ each other, later
-//! counters    the same, and a shard may pay more than its share
-//! ```
+//! - `two-phase`: participants prepare, then the coordinator logs the decision.
+//! - `percolator`: the primary shard's record decides; the coordinator has no log.
+//! - `parallel`: a transfer is committed once all participants have prepared.
+//! - `saga`: shards commit in turn; a failure compensates the earlier steps.
+//! - `queued`: a saga that responds as soon as all debits have succeeded.
+//! - `calvin`: a sequencer logs a total order, which shards run deterministically.
+//! - `escrow`: each shard pays from its own share of one account.
+//! - `counters`: like `escrow`, but a shard may exceed its share.
 //!
-//! Every node is the same machine ([`node::Node`]) and can do all parts: keep accounts, coordinate, and give out timestamps.
-//! What it remembers ([`books::Books`]) is changed by records ([`books::Kept`]) only, in memory at once and on the disk once the
-//! record has landed. So a node that starts anew goes on from exactly what it had written. With replicas its disk is the log of
-//! a Raft group (`group.rs`). Audits read all shards (`auditors.rs`, `snapshot.rs`) and have a judge (`judge.rs`). Under
-//! two-phase commit an account can move to another shard (`moving.rs`).
+//! One state machine, `BankNode`, implements participant, coordinator and timestamp oracle. Each
+//! `WalRecord` updates its `DurableState` in memory at once and on disk when the write completes,
+//! so a restarted node resumes from exactly what it logged. With replicas, the WAL is a Raft log
+//! (`group.rs`). See `auditors.rs` and `snapshot.rs` for reads, and `migration.rs` for moving
+//! accounts.
 //!
-//! **Nobody waits for a lock**, unless a text says so (`waiting.rs`). Who finds one votes no, so there is no deadlock; the
-//! client tries again after a pause by chance.
+//! Locking is no-wait by default (but see `lock_wait.rs`): a participant votes no on a conflict and
+//! the client retries after a random backoff, so there are no deadlocks. A prepared participant
+//! keeps its locks and polls until it learns the outcome. Unknown transfers are presumed aborted.
 //!
-//! **In doubt.** A shard that has voted yes keeps its locks until it hears the decision. It asks whoever decides, again and
-//! again. Who decides and knows nothing of the transfer answers that it was aborted: presumed abort.
-//!
-//! **Invariant:** what the accounts and all that is open add up to never changes (`ledger.rs`).
+//! Invariant: the sum of all balances and money in flight is constant (`ledger.rs`).
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! The machines as one: a node that keeps accounts or coordinates, or clients.
+//! The lab's `Machine`, which dispatches to a standalone node, a Raft replica or the clients.
 
 use super::books::{Books, ENTRY, HEAD, Line};
 use super::clients::{self, Clients};
@@ -13,43 +13,32 @@ use shardlab_base::machine::{Input, Machine, Turn};
 use shardlab_raft as raft;
 use shardlab_runtime::client::{Noted, Reply};
 
-/// What runs on a node.
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// It keeps accounts, coordinates, or gives out timestamps.
     Node(Box<Node>),
-    /// It is a replica of a group that does so.
     Member(Box<Member>),
-    /// They want money moved.
     Clients(Box<Clients>),
 }
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub enum Config {
-    /// For a node.
     Node(Rc<Setting>),
-    /// For a replica, with the books before the first entry of its log.
+    /// A replica, with the state before its first log entry.
     Member(Rc<Setting>, Rc<Books>),
-    /// For clients.
     Clients(Rc<clients::Config>),
 }
 
-/// What survives a crash.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    /// The books of a node.
+    /// Used by unreplicated nodes.
     pub books: Books,
-    /// The log of a replica; nothing if its disk was emptied.
+    /// Used by replicas; `None` after a disk wipe.
     pub log: Option<Box<raft::Durable<Records>>>,
 }
 
-/// A write to the disk.
 #[derive(Clone, Debug)]
 pub enum Write {
-    /// Of a node.
     Line(Line),
-    /// Of a replica.
     Raft(Box<raft::Write<Records>>),
 }
 
@@ -108,7 +97,7 @@ impl Machine for Process {
         }
     }
 
-    /// A record that is torn does not count.
+    /// A torn WAL record is discarded.
     fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
             Write::Line(_) => None,

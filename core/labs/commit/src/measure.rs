@@ -1,4 +1,4 @@
-//! What is counted of transfers: how many, how long, at what price, and the story of the last ones.
+//! Transfer metrics: throughput, latency, protocol cost, lock times and recent timelines.
 
 use super::Process;
 use super::auditors::Audit;
@@ -14,32 +14,27 @@ use shardlab_base::{NodeId, Span, Time};
 use shardlab_runtime::lab::{Measure, Site, Tried};
 use shardlab_runtime::metric::{Common, Histogram};
 
-/// So many of the last transfers are kept with all that became of them.
 const KEPT: usize = 12;
 
-/// A transfer, and what became of it where and when.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
-    /// What was wanted.
     pub transfer: Rc<Transfer>,
-    /// The steps, each with its event.
+    /// Time, event sequence number, node and kind of each event.
     pub steps: Vec<(Time, u32, NodeId, What)>,
 }
 
-/// The locks of a shard for a transfer.
 #[derive(Clone, Copy, Debug)]
 struct Lock {
     since: Time,
-    /// Since when it is in doubt, once it has had to ask: since its vote.
+    /// Set once the shard queries the outcome, and backdated to its vote.
     doubt: Option<Time>,
 }
 
-/// What one who reads the accounts sees of a transfer.
 #[derive(Clone, Copy, Debug, Default)]
 struct Half {
-    /// What its shards have done adds up to this.
+    /// Sum of the balance changes applied so far.
     net: i64,
-    /// Shards whose locks hide the accounts.
+    /// Number of shards whose locks hide the partial state from readers.
     locks: u32,
 }
 
@@ -49,41 +44,39 @@ impl Half {
     }
 }
 
-/// How long the accounts did not add up for a reader. What is half done is read from notes, so a step that was on the disk when its
-/// shard fell, and was never told of, counts as not done until its transfer has ended.
+/// Tracks how long readers would see a wrong total. It is driven by events, so a step that was
+/// logged just before a crash and never reported counts as unapplied until its transfer ends.
 #[derive(Clone, Debug, Default)]
 struct Wrong {
     halves: BTreeMap<Txn, Half>,
-    /// Transfers that are half done for everybody to see.
+    /// Number of transfers that are visibly partial.
     count: u32,
     since: Time,
     total: Span,
-    /// What they add up to.
+    /// Their combined balance change.
     net: i64,
-    /// So much is lost or made for good. The books say so; a promise that is forgotten leaves no note.
+    /// Money created or destroyed. Read from node state, because a lost prepare emits no event.
     lost: u64,
     off: Off,
 }
 
-/// By how much the total was off for a reader: the most in each stretch of the run.
+/// Peak error of the observed total in each time bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Off {
-    /// A stretch is a millisecond, doubled so often.
+    /// Buckets are `2^doublings` milliseconds wide.
     doubled: u32,
-    /// The amounts.
     pub most: Vec<u64>,
 }
 
 impl Off {
     const STRETCHES: u64 = 128;
 
-    /// How long a stretch is.
     #[must_use]
     pub fn stretch(&self) -> Span {
         Span(1_000 << self.doubled)
     }
 
-    /// It has been off by so much since the last change, until a moment.
+    /// Records a constant error from the previous update until `at`.
     fn until(&mut self, at: Time, by: u64) {
         while at.0 / self.stretch().0 >= Self::STRETCHES {
             self.doubled += 1;
@@ -115,7 +108,6 @@ impl Wrong {
         }
     }
 
-    /// It has been as it is until that moment.
     fn reach(&mut self, at: Time) {
         if at > self.since {
             self.off.until(at, self.by());
@@ -133,19 +125,18 @@ impl Wrong {
     }
 }
 
-/// The numbers of one party.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// The last transfers, the newest last.
+    /// Recent transfers, oldest first.
     pub stories: VecDeque<Story>,
-    /// From when a client wanted a transfer to the answer that it is committed.
+    /// Latency of committed transfers, including retries.
     pub(super) latency: Histogram,
     conflicts: u64,
     late: u64,
     short: u64,
     silent: u64,
     misrouted: u64,
-    /// For each client that moves accounts, whether its try takes one to another shard.
+    /// By migration client: whether its current attempt changes the account's shard.
     movers: BTreeMap<u32, bool>,
     relocated: u64,
     pub(super) sent: u64,
@@ -156,31 +147,27 @@ pub struct Measures {
     doubt_most: Span,
     wrong: Wrong,
     doubted_at: Option<u32>,
-    /// The last audit that has ended.
     pub audit: Option<Rc<Audit>>,
     audits: Histogram,
     audits_begun: u64,
     restarts: u64,
     pub(super) waits: WaitsFor,
-    /// How the stock stands at each shard.
     tallies: BTreeMap<NodeId, Tally>,
-    /// Replicas that have led: their group, and their last term.
+    /// Group and latest term of every replica that has been leader.
     leaders: BTreeMap<NodeId, (NodeId, u32)>,
 }
 
 impl Measures {
-    /// How many transfers were committed, as their clients know.
+    /// Commits acknowledged to clients.
     #[must_use]
     pub fn committed(&self) -> u64 {
         self.latency.total()
     }
 
-    /// True if somebody has wanted an account to move.
     pub(super) fn has_moves(&self) -> bool {
         !self.movers.is_empty()
     }
 
-    /// By how much the total was off for a reader, up to a moment.
     #[must_use]
     pub fn off(&self, now: Time) -> Off {
         let mut off = self.wrong.off.clone();
@@ -188,7 +175,8 @@ impl Measures {
         off
     }
 
-    /// Holds what notes have told against the books: a node that falls, or leads no more, does not tell all that it has done.
+    /// Corrects the imbalance from node state, because a crashed or deposed node may not have
+    /// emitted all its events.
     pub(super) fn survey(&mut self, lost: u64, site: &Site<'_, Process>) {
         let at = site.now();
         if !self.wrong.halves.is_empty() {
@@ -204,13 +192,12 @@ impl Measures {
         }
     }
 
-    /// How many tries of clients were aborted.
+    /// Counts attempts, not transfers.
     #[must_use]
     pub fn aborted(&self) -> u64 {
         self.conflicts + self.late + self.short + self.misrouted
     }
 
-    /// Whether a shard is in doubt about a transfer.
     #[must_use]
     pub fn is_in_doubt(&self, txn: Txn, node: NodeId) -> bool {
         self.locks.get(&(txn, node)).is_some_and(|lock| lock.doubt.is_some())
@@ -224,7 +211,7 @@ impl Measures {
             self.stories.push_back(Story { transfer: transfer.clone(), steps: Vec::new() });
         }
         let own = self.stories.iter_mut().rev().find(|it| it.transfer.txn == note.txn);
-        // One that stays in doubt asks again and again: that is one step.
+        // Collapse repeated in-doubt queries into one step.
         let again = |story: &Story| {
             note.what == What::Doubted
                 && story.steps.iter().any(|step| step.2 == node && step.3 == What::Doubted)
@@ -245,7 +232,8 @@ impl Measures {
         true
     }
 
-    /// A node fell. It may have written down that it locks, or lets go, and not have come to say so.
+    /// Resets a node's locks to `prepared` after a crash or failover, which can lose the events of
+    /// logged lock changes.
     pub fn fell(&mut self, node: NodeId, promised: &[Txn], at: Time) {
         self.waits.forget(node);
         let of_node = self.locks.keys().filter(|(_, holder)| *holder == node);
@@ -259,13 +247,13 @@ impl Measures {
         }
     }
 
-    /// For whom a node speaks: for itself, or for its group unless that has a later leader.
+    /// The node itself or its group; `None` for a superseded leader.
     fn speaks_for(&self, node: NodeId) -> Option<NodeId> {
         let Some(&(group, term)) = self.leaders.get(&node) else { return Some(node) };
         self.leaders.values().all(|other| other.0 != group || other.1 <= term).then_some(group)
     }
 
-    /// A group has a new leader. The old one may not have come to tell of the last locks that it took or let go.
+    /// Fills in lock events that the previous leader did not emit.
     fn took_over(&mut self, found: &Rc<Takeover>, at: Time, seq: u32) {
         for story in &mut self.stories {
             let txn = story.transfer.txn;
@@ -278,7 +266,7 @@ impl Measures {
         self.fell(found.group, &found.promises, at);
     }
 
-    /// How much was taken from the stock that some shard does not know of.
+    /// The largest amount withdrawn from the shared account that some shard has not heard of.
     #[must_use]
     pub fn drift(&self) -> u64 {
         let sold: i64 = self.tallies.values().map(|it| it.sold).sum();

@@ -1,4 +1,4 @@
-//! What clients, coordinators and shards say to each other, and their trace annotations.
+//! Messages, timers and trace events of the commit protocols.
 
 use super::auditors::Audit;
 use super::escrow::{Peer, Tally};
@@ -14,48 +14,42 @@ use shardlab_base::hash::tagged;
 use shardlab_base::{Form, NodeId, Span, Time};
 use shardlab_raft as raft;
 
-/// A try of a client to move money. Each client counts its own, and they only grow.
+/// Identifies one attempt at a transaction. Attempt numbers increase monotonically per client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Txn {
-    /// Which client.
     pub client: u32,
-    /// Which of its tries.
     pub turn: u32,
 }
 
 impl Txn {
-    /// What a note names that is about no transfer.
+    /// Placeholder for events that concern no transaction.
     pub const NONE: Self = Self { client: 0, turn: 0 };
-    /// Clients that move accounts have numbers from this one on. A run has fewer events than that.
+    /// Ordinary client IDs stay below this, because a run has fewer events.
     pub const MOVERS: u32 = 1 << 20;
 
-    /// True if it moves an account to another shard, and no money to another account.
     #[must_use]
     pub fn is_move(self) -> bool {
         self.client >= Self::MOVERS
     }
 }
 
-/// An account gets more, or less.
+/// A debit or credit of one account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leg {
-    /// The number of the account, from 0.
+    /// Zero-based.
     pub account: u32,
-    /// By how much.
     pub by: i64,
-    /// Where the account lies.
     pub place: Place,
 }
 
 impl Leg {
-    /// One of an account that lies where it did at the start.
     #[must_use]
     pub fn new(account: u32, by: i64) -> Self {
         Self { account, by, place: Place::First }
     }
 }
 
-/// The place is left out while the account lies where it did at the start.
+/// The initial location contributes nothing to the trace hash.
 impl Hash for Leg {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.account, self.by).hash(state);
@@ -68,137 +62,115 @@ impl Hash for Leg {
     }
 }
 
-/// Money that is to be moved: what accounts get adds up to nothing.
+/// A transaction whose legs sum to zero.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Transfer {
-    /// Which try.
     pub txn: Txn,
-    /// What each account gets; those that give come first.
+    /// Debits come first.
     pub legs: Rc<[Leg]>,
 }
 
-/// The part of one shard in a transfer.
+/// One participant's part of a transfer (a transaction branch, in XA terms).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Work {
-    /// Which transfer.
     pub txn: Txn,
-    /// What its accounts get.
     pub legs: Rc<[Leg]>,
-    /// Who knows how it ended.
+    /// The coordinator or primary to query when in doubt.
     pub decider: NodeId,
-    /// All shards that take part.
+    /// All participants.
     pub shards: Rc<[NodeId]>,
-    /// The timestamp at which it began, if there are such: what was committed later is not overwritten.
+    /// If nonzero, a write committed after this timestamp is a conflict (first committer wins).
     pub start: u64,
 }
 
-/// A step of a saga: its transfer, and the first of its accounts.
+/// The transfer and the step's first account.
 pub type Step = (Txn, u32);
 
 impl Work {
-    /// The step of a saga that it is.
     #[must_use]
     pub fn step(&self) -> Step {
         (self.txn, self.legs.first().map_or(0, |leg| leg.account))
     }
 }
 
-/// How a transfer ended, or why a shard will not take part.
+/// The result of a transfer. Also used as a vote, where `Committed` means yes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum End {
-    /// The money was moved.
     Committed = 0,
-    /// An account was locked, or has changed meanwhile.
+    /// An account was locked, or was written after the start timestamp.
     Conflict = 1,
-    /// There is not enough money.
     Short = 2,
-    /// A shard did not answer in time, or the transfer is too old.
+    /// A participant timed out, or the attempt is stale.
     Late = 3,
-    /// The client has heard nothing: it does not know.
+    /// The client timed out; the transfer may have committed.
     Silent = 4,
-    /// It was sent to a coordinator that has fallen since, and had not committed it.
+    /// Addressed to an earlier coordinator incarnation, which had not committed it.
     Fallen = 5,
-    /// Its timestamp is too far ahead to wait for.
+    /// The commit wait would exceed the timeout.
     Ahead = 6,
-    /// An account has gone to another shard.
     Moved = 7,
-    /// A shard knows nothing of an account, as when its disk was lost.
+    /// The shard has neither the account nor a forwarding address, as after a disk wipe.
     Missing = 8,
 }
 
-/// What a timestamp is for. A late copy of a transfer's first one must not pass for its second: it may be older than the locks.
+/// Prevents a delayed duplicate of the start timestamp, which may predate the locks, from serving
+/// as the commit timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// A transfer begins.
     Start,
-    /// It commits.
     Commit,
-    /// An audit reads.
     Read,
 }
 
-/// It follows from what came before in a trace, so a digest leaves it out.
+/// Excluded from the trace hash, because earlier events determine it.
 impl Hash for Purpose {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// What travels.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// A client wants money moved, by the coordinator that started at that time.
+    /// A client request, with the coordinator incarnation that it addresses.
     Pay(Rc<Transfer>, Time),
-    /// It hears how that ended, and when the coordinator started.
+    /// The outcome, with the coordinator's current incarnation.
     Answer(Txn, End, Time),
-    /// Lock your accounts, promise to do your part, and vote.
     Prepare(Rc<Work>),
-    /// Yes, which is `Committed`, or why not.
     Vote(Txn, End),
-    /// It was decided: commit if true, by that timestamp.
+    /// Commit (true) or abort, and the commit timestamp.
     Decide(Txn, bool, u64),
-    /// The decision is carried out; false if it came too late for that.
+    /// The participant's final outcome: true if committed.
     Done(Txn, bool),
-    /// I have promised and heard nothing: how did it end?
     Doubt(Txn),
-    /// Give me a timestamp.
     Stamp(Txn, Purpose),
-    /// Here it is.
     Stamped(Txn, u64, Purpose),
-    /// Do this step of a saga now.
     Step(Rc<Work>),
-    /// Undo it, if you have done it, and never do it later.
+    /// Undoes a saga step if it ran, and bars it from running later.
     Undo(Rc<Work>),
-    /// A step is done, or why not.
     Stepped(Step, End),
-    /// A step is undone.
     Undone(Step),
-    /// Have you promised your part? If not, never do: vote again.
+    /// Parallel commits: requests a vote again. A participant that has not prepared must abort.
     Recall(Txn),
-    /// A vote, and the least timestamp by which the transfer may commit.
+    /// A vote with the participant's minimum commit timestamp.
     VoteAt(Txn, End, u64),
-    /// What do your accounts add up to?
+    /// An audit's read of one shard, answered by `Sum` or `SnapshotTooOld`.
     Read(Rc<Query>),
-    /// To this.
     Sum(Rc<(Query, Subtotal)>),
-    /// I do not keep versions that old.
     TooOld(Txn),
-    /// An audit reads each shard behind the transfer of that place.
+    /// Calvin: the sequence number at which an audit reads each shard.
     Cut(Txn, Rc<Vec<u64>>),
-    /// Run this transfer when it has its turn.
+    /// Calvin: a transfer to run in sequence order.
     Run(Rc<Ordered>),
-    /// Whether I have the money for it.
+    /// Calvin: whether the sender has sufficient funds.
     Covered(Txn, bool),
-    /// Say that again.
     Reread(Txn),
-    /// How the stock stands here, and what I know of you.
+    /// Gossip: the sender's summary and its counters for the recipient.
     Counters(Rc<(Tally, Peer)>),
-    /// From one replica of a group to another.
     Raft(Rc<raft::Message<Records>>),
-    /// I lead my group now, and this is its life.
+    /// Announces the sender as its group's leader, with the new incarnation.
     Leader(Time),
-    /// Yes to a move: so much is in the account that leaves, and a timestamp as in a vote.
+    /// The source shard's yes vote, with the account's balance and the minimum commit timestamp.
     Leaves(Txn, i64, u64),
-    /// That account has gone to the shard of this index.
+    /// An account and the index of the shard that it moved to.
     Elsewhere(Txn, u32, u8),
 }
 
@@ -233,7 +205,6 @@ tagged!(Message {
 });
 
 impl Message {
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -262,7 +233,7 @@ impl Message {
         }
     }
 
-    /// How it is drawn.
+    /// Determines how the UI draws the message.
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
@@ -285,7 +256,6 @@ impl Message {
         }
     }
 
-    /// Whether its sender expects to hear from the receiver.
     #[must_use]
     pub fn is_question(&self, protocol: Protocol) -> bool {
         match self {
@@ -297,46 +267,37 @@ impl Message {
         }
     }
 
-    /// Whether it is part of the protocol: what a client asks and hears is not.
+    /// Whether the message counts toward protocol cost, which excludes client traffic.
     #[must_use]
     pub fn is_of_protocol(&self) -> bool {
         !matches!(self, Self::Pay(..) | Self::Answer(..) | Self::Elsewhere(..))
     }
 }
 
-/// What comes from outside.
+/// Input from the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Somebody moves money.
     Pay(Rc<[Leg]>),
-    /// An operator ends all that this shard is in doubt about: commit if true.
+    /// Heuristically commits (true) or aborts all prepared transfers on a shard.
     Resolve(bool),
-    /// Somebody adds up all accounts.
     Audit,
 }
 
 tagged!(Request { 0 Pay(a), 1 Resolve(a), 2 Audit });
 
-/// Alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// A client begins with a new transfer.
     Next(u32),
-    /// A client tries again.
     Again(u32),
-    /// A client has waited for long enough.
     Silent(u32),
-    /// A coordinator has waited for long enough for an answer.
+    /// A reply is overdue, or the commit wait has ended.
     Waited(Txn),
-    /// A shard has waited for long enough for a decision.
+    /// A prepared participant has received no decision.
     Doubt(Txn),
-    /// An auditor begins, or has waited for long enough.
+    /// Starts an audit or times it out.
     Audit(u32),
-    /// A lock was let go that somebody may wait for.
     Wake,
-    /// A shard tells the others its counters.
     Reconcile,
-    /// An alarm of a replica's log.
     Raft(raft::Timer),
 }
 
@@ -352,27 +313,21 @@ tagged!(Timer {
     8 Raft(a),
 });
 
-/// A trace annotation: what became of a transfer, and what the node has spent since it last said something.
+/// A trace event, with the protocol cost that the node incurred since its previous event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Note {
-    /// Which transfer.
     pub txn: Txn,
-    /// What became of it.
     pub what: What,
-    /// Messages to other nodes.
     pub sent: u32,
-    /// Writes that something waited for.
     pub forced: u32,
 }
 
 impl Note {
-    /// One for which nothing was spent.
     #[must_use]
     pub fn free(txn: Txn, what: What) -> Self {
         Self { txn, what, sent: 0, forced: 0 }
     }
 
-    /// Whether it is about a transfer, and not about an audit or a node.
     #[must_use]
     pub fn is_of_transfer(&self) -> bool {
         let of_audit = matches!(
@@ -383,57 +338,45 @@ impl Note {
     }
 }
 
-/// What a new leader finds.
+/// The state that a new Raft leader inherits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Takeover {
-    /// The first replica of its group.
+    /// The group's first replica.
     pub group: NodeId,
-    /// Its term.
     pub term: u32,
-    /// The transfers that hold locks there.
     pub promises: Vec<Txn>,
 }
 
-/// What became of a transfer at a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
-    /// A client wants it, for the first time or again.
+    /// A client started an attempt.
     Wanted(Rc<Transfer>),
-    /// A shard has promised its part and locked its accounts.
     Prepared,
-    /// A shard takes no part.
     Refused(End),
-    /// A shard has promised, hears nothing, and asks.
     Doubted,
-    /// It is decided, for good: the decision is on a disk.
+    /// The final decision: true if committed.
     Decided(bool),
-    /// A shard has done its part, which changed its accounts by so much; the least that one of them has now.
+    /// A participant committed: net balance change and lowest resulting balance.
     Applied(i64, i64),
-    /// A shard has given up what it had promised.
+    /// A participant rolled back its prepared branch.
     Dropped,
-    /// A shard has taken back what it had done, which changed its accounts by so much; the least that one has now.
+    /// A saga step was undone: net balance change and lowest resulting balance.
     Undone(i64, i64),
-    /// An operator has ended it at a shard.
+    /// An operator forced a commit (true) or abort on one shard.
     ByHand(bool),
-    /// The client has its answer, so long after it began to want that.
+    /// The client's outcome, and the time since its first attempt.
     Heard(End, Span),
-    /// An audit begins.
     Auditing,
-    /// It has met an uncertain commit, and reads again.
+    /// The audit found a commit within its uncertainty interval.
     Uncertain,
-    /// It has ended.
     Audited(Rc<Audit>),
-    /// It has failed.
     Unaudited,
-    /// The transfer waits at a shard for a lock of that one.
+    /// Blocked by the given lock holder.
     Waits(Txn),
-    /// It has this place in the order, for good.
+    /// Durably assigned this Calvin sequence number.
     Sequenced(u64),
-    /// The stock has changed at a shard, or what that knows of it.
     Tallied(Rc<Tally>),
-    /// A replica leads its group.
     Leads(Rc<Takeover>),
-    /// An operator has found nothing to end at a shard.
     NoDoubt,
 }
 

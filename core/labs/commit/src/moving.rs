@@ -1,14 +1,11 @@
-//! Accounts that move while transfers run. A move is a transfer of its own, under two-phase commit: one shard gives up the account
-//! with all that is in it, and another one gets both. Spanner's Movedir copies in the background, and ends with such a transaction.
+//! Online account migration as a two-phase commit, like the final transaction of Spanner's Movedir.
 //!
-//! ```text
-//! coordinator ─Prepare─▶ old shard: locks the account ─Leaves, with 70─▶ coordinator ─Prepare, with 70─▶ new shard ─Vote─▶ …
-//! ```
+//! The source shard prepares first and returns the balance with its vote; the destination then
+//! prepares with that balance. A migration therefore respects locks and can be in doubt like any
+//! transfer, and an audit counts the money once. There is no directory: the source keeps a
+//! forwarding address and redirects clients.
 //!
-//! So a move heeds locks and can be in doubt like any transfer, and an audit sees the money on one side.
-//! Nobody keeps a map of accounts: the old shard has a forwarding address, which it tells to clients that still come to it.
-//!
-//! **Invariant:** at most one shard has an account without a lock on it.
+//! Invariant: at most one shard holds an account unlocked.
 
 use super::books::Books;
 use super::message::{End, Leg, Message, Txn, Work};
@@ -17,26 +14,23 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// No move carries more, and no right bank has as much. Where locks are not heeded each move can double the money, which must
-/// not outgrow its numbers.
+/// Prevents overflow when a planted locking bug doubles the money on each migration. A correct run
+/// never reaches it.
 const CARRIED_MAX: i64 = 1 << 32;
 
-/// Where the account of a leg lies as far as its client knows, or that it moves. A shard is named by its index.
+/// Where the client believes an account to be, or how it migrates. Shards are given by index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Place {
-    /// Where it lay at the start.
     #[default]
     First,
-    /// On that shard.
     At(u8),
-    /// It goes from one to the other; if these are the same, the move only makes sure that it is there.
+    /// Source and destination. If they are equal, the migration only verifies the location.
     Leaves(u8, u8),
-    /// It comes to that shard.
     Arrives(u8),
 }
 
 impl Leg {
-    /// The shard to which its account goes away, if it does.
+    /// `None` unless the account leaves its shard.
     pub(super) fn goes_to(&self) -> Option<u8> {
         match self.place {
             Place::Leaves(from, to) if from != to => Some(to),
@@ -45,12 +39,11 @@ impl Leg {
     }
 }
 
-/// The wish that an account lies on a shard; [`addressed`] says from where.
+/// An unrouted migration request; `route_legs` fills in the source.
 pub(super) fn wish(account: u32, to: u8) -> Rc<[Leg]> {
     [Leg { account, by: 0, place: Place::Leaves(to, to) }].into()
 }
 
-/// The shard on which an account is to lie, if these are the legs of a move.
 pub(super) fn goal(legs: &[Leg]) -> Option<u8> {
     match legs.first()?.place {
         Place::Leaves(_, to) => Some(to),
@@ -58,7 +51,7 @@ pub(super) fn goal(legs: &[Leg]) -> Option<u8> {
     }
 }
 
-/// Gives each leg the shard on which its client believes the account to lie; a move gets its second leg.
+/// Addresses each leg to its cached shard, and adds the incoming leg of a migration.
 pub(super) fn addressed(
     legs: &[Leg],
     setting: &super::setting::Setting,
@@ -78,13 +71,12 @@ pub(super) fn addressed(
     all.into()
 }
 
-/// The part of a move, with what its shard gains by it.
 fn carrying(work: &Work, by: i64) -> Rc<Work> {
     Rc::new(Work { legs: work.legs.iter().map(|leg| Leg { by, ..*leg }).collect(), ..work.clone() })
 }
 
 impl Books {
-    /// Adds the money of a leg. An account that arrives is opened for it, and one that leaves is closed.
+    /// Applies the balance change, creating an incoming account or removing an outgoing one.
     pub(super) fn book(&mut self, leg: &Leg, sign: i64, stamp: u64) {
         if let Place::Arrives(_) = leg.place {
             self.left.remove(&leg.account);
@@ -92,13 +84,13 @@ impl Books {
         }
         self.add(leg.account, sign * leg.by, stamp);
         if let Some(to) = leg.goes_to() {
-            // Nothing is left in it, unless its lock was not heeded.
+            // The balance is zero by now, unless a planted bug ignored the lock.
             self.sum -= self.accounts.remove(&leg.account).map_or(0, |it| it.balance);
             self.left.insert(leg.account, to);
         }
     }
 
-    /// A part as it is promised: an account that leaves gives all that it has.
+    /// Makes an outgoing leg debit the account's entire balance.
     pub(super) fn filled(&self, work: &Rc<Work>) -> Rc<Work> {
         let leaves = work.legs.first().filter(|leg| leg.goes_to().is_some());
         let account = leaves.and_then(|leg| self.accounts.get(&leg.account));
@@ -108,7 +100,7 @@ impl Books {
         )
     }
 
-    /// How many accounts it has, once those of its promises are kept that are committed.
+    /// The number of accounts once all committed migrations are applied here.
     pub(super) fn count(&self, is_committed: impl Fn(Txn) -> bool) -> i64 {
         let kept = self.promises.iter().filter(|(txn, _)| txn.is_move() && is_committed(**txn));
         let gain = |leg: &Leg| match leg.place {
@@ -119,7 +111,6 @@ impl Books {
         self.accounts.len() as i64 + gained
     }
 
-    /// What is in the account that a promise gives away.
     pub(super) fn given(&self, txn: Txn) -> Option<i64> {
         let leg = self.promises.get(&txn)?.work.legs.first()?;
         leg.goes_to().map(|_| -leg.by)
@@ -127,7 +118,7 @@ impl Books {
 }
 
 impl Node {
-    /// Tells the clients where the accounts of a part have gone.
+    /// Sends clients the forwarding addresses of the branch's migrated accounts.
     pub(super) fn redirect(&mut self, work: &Work, turn: Out<'_, '_>) {
         for leg in &*work.legs {
             if let Some(to) = self.books.left.get(&leg.account).copied() {
@@ -140,7 +131,7 @@ impl Node {
         }
     }
 
-    /// The old shard of an account votes yes: now the new one can be asked.
+    /// Copies the source's balance into the destination's branch, then counts the vote.
     pub(super) fn leaves(
         &mut self,
         from: NodeId,

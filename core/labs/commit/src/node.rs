@@ -1,4 +1,5 @@
-//! A node: it keeps accounts, coordinates transfers, and gives out timestamps, whatever it is asked for.
+//! The state machine shared by participants, coordinators and the timestamp oracle. Each protocol's
+//! module adds its handlers.
 
 use super::books::{Books, Kept, Line};
 use super::bugs::Bug;
@@ -16,37 +17,35 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Input, Turn};
 use shardlab_base::{NodeId, Span, Time};
 
-/// A node.
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(super) setting: Rc<Setting>,
     pub(super) books: Books,
+    /// Transfers that this node coordinates.
     pub(super) open: BTreeMap<Txn, Open>,
-    /// When it started, by its clock, which no crash sets back. In a group: the number of earlier terms.
+    /// Boot time on a clock that is monotonic across crashes. In a Raft group, the term minus one.
     life: Time,
-    /// The last timestamp that it has given out, or seen in a vote.
+    /// Highest timestamp issued or seen in a vote.
     pub(super) stamp: u64,
-    /// The read of each auditor that waits for locks.
+    /// Reads blocked on locks, by auditor.
     pub(super) reads: BTreeMap<u32, PendingRead>,
-    /// Parts that wait for locks.
     pub(super) waiters: Vec<Waiter>,
-    /// Ordered transfers that came too early, by the place of the one before.
+    /// Calvin: transfers received out of order, by their predecessor's sequence number.
     pub(super) ahead: BTreeMap<u64, Rc<Ordered>>,
-    /// Of ordered transfers: whether shards have the money.
+    /// Calvin: whether each debited shard has sufficient funds.
     pub(super) covered: BTreeMap<Txn, BTreeMap<NodeId, bool>>,
-    /// Records that are collected for one write.
+    /// Records collected since `begin_batch`.
     batch: Option<Vec<Kept>>,
-    /// Of transfers that it is in doubt about: the other shards that have promised their parts, and by which timestamps.
+    /// Parallel commits: prepare timestamps collected from other participants while in doubt.
     pub(super) recalled: BTreeMap<Txn, BTreeMap<NodeId, u64>>,
-    /// What it has spent since its last note: messages, and writes that something waited for.
+    /// Messages and forced writes since the last trace event.
     spent: (u32, u32),
 }
 
 pub(super) type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
-/// So many timestamps are reserved by one write.
+/// Timestamps that the oracle reserves per log write.
 const STAMPS: u64 = 1_000;
-/// Whoever starts anew goes on with what it finds after so long.
 const SOON: Span = Span::millis(1);
 
 impl Node {
@@ -73,7 +72,7 @@ impl Node {
         }
     }
 
-    /// Goes on with what its books have open.
+    /// Resumes the unfinished transfers in the durable state.
     pub(super) fn recover(&mut self, turn: Out<'_, '_>) {
         let books = &self.books;
         for txn in books.promises.keys() {
@@ -103,13 +102,11 @@ impl Node {
         self.serve_reads(turn);
     }
 
-    /// What it remembers.
     #[must_use]
     pub fn books(&self) -> &Books {
         &self.books
     }
 
-    /// The transfers that it coordinates.
     pub fn open(&self) -> impl Iterator<Item = &Open> {
         self.open.values()
     }
@@ -123,18 +120,19 @@ impl Node {
         turn.send(to, message);
     }
 
-    /// Tells a client how its transfer ended.
     pub(super) fn answer(&mut self, client: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) {
         self.send(client, Message::Answer(txn, end, self.life), turn);
     }
 
-    /// Writes a record; what is said later in this turn waits for it.
+    /// Logs a record and counts it as a forced write. Later effects of this step wait until it is
+    /// durable.
     pub(super) fn force(&mut self, kept: Kept, turn: Out<'_, '_>) {
         self.spent.1 += 1;
         self.jot(kept, turn);
     }
 
-    /// Writes a record for which nothing waits.
+    /// Logs a record without counting it toward protocol cost. Later effects of this step still
+    /// wait for it.
     pub(super) fn jot(&mut self, kept: Kept, turn: Out<'_, '_>) {
         if let Some(batch) = &mut self.batch {
             self.books.write(&kept);
@@ -145,7 +143,8 @@ impl Node {
         turn.save(Write::Line(line));
     }
 
-    /// Collects records for one write. A second write in a turn could be overtaken by that of a later turn.
+    /// Starts collecting records into one write. A second write in one step could be overtaken by a
+    /// later step's write.
     pub(super) fn begin_batch(&mut self) {
         self.batch = Some(Vec::new());
     }
@@ -162,7 +161,7 @@ impl Node {
         turn.note(Note { txn, what, sent, forced });
     }
 
-    /// Divides a transfer among shards, in the order of its accounts.
+    /// Returns one branch per shard, in leg order. `decider` defaults to the first shard.
     pub(super) fn parts(
         &self,
         transfer: &Transfer,
@@ -184,7 +183,7 @@ impl Node {
         shards.iter().map(part).collect()
     }
 
-    /// Asks all shards of a transfer for their votes, or the next one if locks are taken in order or an account moves.
+    /// Prepares all participants, or only the next one under ordered locking and for migrations.
     pub(super) fn ask_all(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.get_mut(&txn) else { return };
         open.phase = Phase::Voting;
@@ -211,7 +210,7 @@ impl Node {
         }
     }
 
-    /// A vote; true if it was the last one that was missing.
+    /// Returns true once all participants have voted yes. A no vote aborts the transfer.
     pub(super) fn vote(&mut self, from: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) -> bool {
         let Some(open) = self.open.get_mut(&txn).filter(|open| open.phase == Phase::Voting) else {
             return false;
@@ -232,7 +231,7 @@ impl Node {
         is_last
     }
 
-    /// Ends a transfer that is not decided: it is aborted.
+    /// Aborts a transfer if it is still active.
     pub(super) fn give_up(&mut self, txn: Txn, why: End, turn: Out<'_, '_>) {
         let Some(open) = self.open.remove(&txn) else { return };
         turn.disarm(Timer::Waited(txn));
@@ -248,24 +247,24 @@ impl Node {
         if self.stamp > self.books.stamps {
             self.jot(Kept::Stamps(self.stamp + STAMPS), turn);
         } else {
-            // The record that allows it may still be on its way.
+            // The reservation covering this timestamp may not be durable yet.
             turn.fence();
         }
         turn.send(to, Message::Stamped(txn, self.stamp, purpose));
     }
 
-    /// A client wants money moved. What was meant for this node before it fell may have begun then, and is not begun again:
-    /// old votes and decisions are still about.
+    /// Handles a client request. One addressed to an earlier incarnation must not start afresh: it
+    /// may already have run, and its votes and decisions may still be in flight.
     fn pay(&mut self, from: NodeId, transfer: Rc<Transfer>, life: Time, turn: Out<'_, '_>) {
-        // A leader that was deposed knows nothing of what is meant for a later one.
+        // A deposed leader ignores requests addressed to a successor.
         if life > self.life || !self.books.begin(transfer.txn) {
             return;
         }
         match self.setting.protocol {
-            // Here each vote is on a disk and holds for good, whoever asks for it.
+            // Votes are durable and final, so collecting them again is safe.
             Protocol::Parallel => self.begin(from, transfer, turn),
             Protocol::Percolator => self.begin_stamped(from, transfer, life == self.life, turn),
-            // All that has begun for good would be in the log.
+            // A transfer that took effect would be in the log, and was deduplicated above.
             _ if life != self.life => self.answer(from, transfer.txn, End::Fallen, turn),
             Protocol::TwoPhase => self.begin(from, transfer, turn),
             Protocol::Saga | Protocol::Queued => self.begin_saga(from, transfer, turn),
@@ -301,7 +300,7 @@ impl Node {
             }
             Message::Stamp(txn, purpose) => self.give_stamp(from, txn, purpose, turn),
             Message::Stamped(txn, stamp, purpose) => {
-                // An oracle notes nothing, so its message counts here.
+                // The oracle emits no events, so its reply is counted here.
                 self.spent.0 += 1;
                 self.stamped(txn, stamp, purpose, turn);
             }

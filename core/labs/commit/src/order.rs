@@ -1,4 +1,4 @@
-//! What a text can have done: `pay 30 from 1 to 2`, `relocate 1 to n3`, `audit`, and `resolve n2 abort`.
+//! Scenario commands: `pay 30 from 1 to 2`, `relocate 1 to n3`, `audit` and `resolve n2 abort`.
 
 use super::message::{Leg, Request};
 use super::moving::wish;
@@ -7,27 +7,22 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{Read, Reader};
 
-/// An order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Deed {
-    /// A client moves money.
     Pay(Rc<[Leg]>),
-    /// A client has an account moved to the shard of that index.
+    /// An account and its destination shard index.
     Relocate(u32, u8),
-    /// An operator ends what a shard is in doubt about.
+    /// Heuristically commits (true) or aborts a shard's prepared transfers.
     Resolve(bool),
-    /// A client adds up all accounts.
     Audit,
 }
 
-/// So much is paid at once at most.
 const AMOUNT_MAX: u64 = 1_000_000;
 
 fn account(reader: &mut Reader<'_, '_>) -> Read<u32> {
     Ok(reader.count("the number of an account, from 1", 1, super::spec::ACCOUNTS_MAX)? as u32 - 1)
 }
 
-/// Reads accounts up to a word, or to the end.
 fn accounts(reader: &mut Reader<'_, '_>, end: &str) -> Read<Vec<u32>> {
     let mut all = Vec::from([account(reader)?]);
     while reader.peek().is_some_and(|token| token.raw != end) {
@@ -36,7 +31,7 @@ fn accounts(reader: &mut Reader<'_, '_>, end: &str) -> Read<Vec<u32>> {
     Ok(all)
 }
 
-/// Reads `30 from 1 to 2 3`: each of several accounts gives or gets an equal part.
+/// Parses `30 from 1 to 2 3`. The amount is split evenly among the accounts on each side.
 fn pay(reader: &mut Reader<'_, '_>) -> Read<Rc<[Leg]>> {
     let amount = reader.count("how much is paid", 1, AMOUNT_MAX)? as i64;
     if !reader.accept("from") {
@@ -56,7 +51,6 @@ fn pay(reader: &mut Reader<'_, '_>) -> Read<Rc<[Leg]>> {
     for (sign, accounts) in [(-1, from), (1, to)] {
         let count = accounts.len() as i64;
         for (place, account) in (0..).zip(accounts) {
-            // What cannot be divided is up to the first.
             let more = if place == 0 { amount % count } else { 0 };
             legs.push(Leg::new(account, sign * (amount / count + more)));
         }
@@ -64,7 +58,7 @@ fn pay(reader: &mut Reader<'_, '_>) -> Read<Rc<[Leg]>> {
     Ok(legs.into())
 }
 
-/// Reads `1 to n3`.
+/// Parses `1 to n3`.
 fn relocate(reader: &mut Reader<'_, '_>) -> Read<Deed> {
     let account = account(reader)?;
     let shard = reader.accept("to").then(|| reader.ahead().strip_prefix('n')?.parse::<u32>().ok());
@@ -75,7 +69,7 @@ fn relocate(reader: &mut Reader<'_, '_>) -> Read<Deed> {
     Ok(Deed::Relocate(account, u8::try_from(place).unwrap_or(u8::MAX)))
 }
 
-/// Reads what stands behind the word of an order.
+/// Parses a command's arguments. Also returns the names of its target nodes.
 pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {
     if word == "pay" {
         return Ok((Vec::new(), Deed::Pay(pay(reader)?)));
@@ -96,7 +90,7 @@ pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)
 }
 
 impl Deed {
-    /// What it asks of the clients, or of a node with accounts.
+    /// `None` if the command does not apply to this kind of node.
     #[must_use]
     pub fn request(&self, is_client: bool) -> Option<Request> {
         match self {

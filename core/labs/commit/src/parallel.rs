@@ -1,12 +1,15 @@
-//! Parallel commits: a transfer is committed once all its shards have promised their parts, whoever knows of it.
+//! Parallel commits. Invariant: a transfer is committed exactly when all participants have durably
+//! prepared, whether or not any node knows it.
 //!
-//! So the client has its answer one write earlier than under two-phase commit, and the coordinator needs no log. The price is paid
-//! by those in doubt: they ask all other shards. One that has promised nothing writes down that it never will, and with that
-//! the transfer is aborted. For the same reason a coordinator cannot give up because it has waited for long enough: it asks, too.
+//! The coordinator needs no log and responds one write earlier than in two-phase commit. In
+//! exchange, an in-doubt participant must query all others. One that has not prepared logs that it
+//! never will, which aborts the transfer. Likewise, a coordinator that times out must query instead
+//! of aborting.
 //!
-//! With hybrid clocks each promise is logged with a timestamp, and the commit has the highest of them. So whoever has heard from all
-//! shards finds the same one, as in TiKV's async commit. CockroachDB stages a record with a timestamp that is chosen before, and
-//! takes the slow way if a write is pushed above it.
+//! With hybrid clocks the commit timestamp is the maximum of the logged prepare timestamps, so
+//! every recovering node derives the same one, as in TiKV's async commit. CockroachDB instead
+//! stages a record with a preselected timestamp and falls back to the slow path if a write is
+//! pushed above it.
 
 use super::books::{Books, Kept};
 use super::message::{End, Message, Timer, Txn, What, Work};
@@ -15,7 +18,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 impl Books {
-    /// The timestamp of its promise, or of the commit that has come of it; 0 if there is none.
+    /// The prepare or commit timestamp; 0 if there is neither.
     pub(super) fn logged_stamp(&self, txn: Txn) -> u64 {
         let promised = self.promises.get(&txn).map(|it| it.stamp);
         promised.or_else(|| *self.outcomes.get(&txn)?).unwrap_or(0)
@@ -23,7 +26,7 @@ impl Books {
 }
 
 impl Node {
-    /// A vote comes to a coordinator, or to a shard that has asked for it.
+    /// Handles a vote at the coordinator or at a recovering participant.
     pub(super) fn vote_parallel(
         &mut self,
         from: NodeId,
@@ -40,7 +43,6 @@ impl Node {
         }
     }
 
-    /// All have promised.
     fn commit_unlogged(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.remove(&txn) else { return };
         turn.disarm(Timer::Waited(txn));
@@ -51,7 +53,6 @@ impl Node {
         self.note(txn, What::Decided(true), turn);
     }
 
-    /// Votes are missing.
     pub(super) fn waited_parallel(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.get(&txn) else { return };
         let missing: Vec<NodeId> =
@@ -62,7 +63,7 @@ impl Node {
         turn.arm(Timer::Waited(txn), self.setting.timeout);
     }
 
-    /// Somebody wants to know whether this shard has promised its part.
+    /// Repeats this shard's vote, or durably aborts if it has not prepared.
     pub(super) fn recall(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
         let has = self.books.promises.contains_key(&txn);
         let end = match self.books.outcomes.get(&txn) {
@@ -74,22 +75,21 @@ impl Node {
                 End::Late
             }
         };
-        // The record that this rests on may still be on its way.
+        // The record behind this vote may not be durable yet.
         turn.fence();
         self.send_vote(from, txn, end, turn);
     }
 
-    /// A shard in doubt asks all others.
     pub(super) fn ask_others(&mut self, work: &Work, turn: Out<'_, '_>) {
         let txn = work.txn;
         turn.arm(Timer::Doubt(txn), self.setting.timeout);
         if self.open.contains_key(&txn) {
-            // Its own coordinator asks.
+            // This node is also the coordinator, which already queries.
             return;
         }
         let own = turn.id;
         if *work.shards == [own] {
-            // There is nobody to ask: its own promise is all of them.
+            // A sole participant's prepare implies the commit.
             return self.recalled(own, txn, (End::Committed, 0), turn);
         }
         for shard in work.shards.iter().filter(|shard| **shard != own) {
@@ -98,7 +98,6 @@ impl Node {
         self.note(txn, What::Doubted, turn);
     }
 
-    /// A shard in doubt hears whether another one has promised.
     fn recalled(&mut self, from: NodeId, txn: Txn, (end, stamp): (End, u64), turn: Out<'_, '_>) {
         let Some(work) = self.books.promises.get(&txn).map(|it| it.work.clone()) else { return };
         let known = self.recalled.entry(txn).or_default();

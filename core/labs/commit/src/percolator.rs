@@ -1,8 +1,11 @@
-//! Commit after Percolator: the coordinator writes nothing down. One of the shards, the primary, has the record that counts.
+//! Percolator's commit protocol (Peng and Dabek, 2010). The coordinator logs nothing.
 //!
-//! Two timestamps frame a transfer. A shard refuses it if an account was changed after the first; the second is that of the
-//! change. Once the primary has committed, the client has its answer, and the others are told when there is time. Locks whose
-//! coordinator has gone are abandoned: their shards ask the primary, which aborts what has waited for too long.
+//! Invariant: a transfer is committed exactly when its primary, the first shard, has logged the
+//! commit. A shard rejects the prewrite if an account changed after the start timestamp. The client
+//! gets its response once the primary commits; secondaries commit asynchronously.
+//!
+//! In the paper, later transactions clean up abandoned locks. Here a secondary queries the primary
+//! on a timer, and the primary aborts expired locks.
 
 use super::books::Kept;
 use super::bugs::Bug;
@@ -52,7 +55,7 @@ impl Node {
                 }
                 self.ask_all(txn, turn);
             }
-            // The first timestamp may arrive twice.
+            // Ignore a duplicate of the start timestamp.
             Phase::Stamping if purpose == Purpose::Commit => self.commit_at(txn, stamp, turn),
             _ => {}
         }
@@ -68,7 +71,7 @@ impl Node {
         turn.arm(Timer::Waited(txn), self.setting.timeout);
     }
 
-    /// Tells the primary to commit, or the others.
+    /// Sends the commit to either the primary or the secondaries.
     fn tell_parts(&mut self, txn: Txn, primary: bool, turn: Out<'_, '_>) {
         let Some(open) = self.open.get(&txn) else { return };
         let stamp = open.stamp;
@@ -79,7 +82,6 @@ impl Node {
         }
     }
 
-    /// The primary has committed, or it was too late.
     pub(super) fn primary_done(&mut self, from: NodeId, txn: Txn, ok: bool, turn: Out<'_, '_>) {
         let Some(open) = self.open.get_mut(&txn) else { return };
         let client = open.from;
@@ -107,15 +109,15 @@ impl Node {
         }
     }
 
-    /// A shard asks its primary, which is this one, or a coordinator that has fallen does.
+    /// At the primary: answers an outcome query from a secondary or a restarted coordinator.
     pub(super) fn primary_asked(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
         if self.books.promises.contains_key(&txn) {
-            // The primary waits itself, and ends it if nothing comes.
+            // Undecided. The primary's own timer aborts the transfer if no commit arrives.
             return;
         }
         let outcome = self.books.outcomes.get(&txn).copied();
         match outcome {
-            // It never promised anything, and must not do so later.
+            // Log a rollback so that a delayed prewrite cannot succeed.
             None => self.force(Kept::Dropped(txn, true), turn),
             Some(_) => turn.fence(),
         }
@@ -128,7 +130,6 @@ impl Node {
         self.send(from, told, turn);
     }
 
-    /// An answer is missing.
     pub(super) fn waited_stamped(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.get(&txn) else { return };
         match open.phase {
@@ -136,7 +137,7 @@ impl Node {
                 let Some(primary) = open.parts.first().map(|part| part.0) else { return };
                 self.send(primary, Message::Doubt(txn), turn);
             }
-            // The primary may have committed: only it knows.
+            // The primary may have committed, so aborting is unsafe.
             Phase::Committing => self.tell_parts(txn, true, turn),
             Phase::CommittingOthers => self.tell_parts(txn, false, turn),
             _ => return self.give_up(txn, End::Late, turn),

@@ -1,4 +1,4 @@
-//! What a transfer has cost, beside what it should by the papers.
+//! Measured cost per transfer, compared with each protocol's theoretical cost.
 
 use super::Process;
 use super::ledger::Ledger;
@@ -9,7 +9,8 @@ use shardlab_base::Span;
 use shardlab_base::number::{Number, part};
 use shardlab_runtime::lab::View;
 
-/// Corbett and others, Spanner (OSDI 2012), table 4: participants, and mean and 99th percentile in microseconds.
+/// Corbett et al., Spanner (OSDI 2012), table 4: participants, then mean and p99 latency in
+/// microseconds.
 pub const SPANNER: [(u32, [u64; 2]); 5] = [
     (1, [17_000, 75_000]),
     (2, [24_500, 87_600]),
@@ -18,24 +19,24 @@ pub const SPANNER: [(u32, [u64; 2]); 5] = [
     (25, [35_500, 100_400]),
 ];
 
-/// The price in one bank.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Price {
-    /// Its name, or that of its protocol.
+    /// The cluster name, or the protocol if unnamed.
     pub name: String,
-    /// How many shards its last transfers were about: the least and the most.
+    /// Minimum and maximum participant count of recent transfers.
     pub shards: (u32, u32),
-    /// Messages and forced writes for each transfer that was committed; those of tries that failed count, too.
+    /// Messages and forced writes per committed transfer, including failed attempts.
     pub counts: [Number; 2],
-    /// How many these are without a conflict or a fault: a formula, and its value. Nothing where transfers differ in size,
-    /// or accounts move.
+    /// Formula and value of each count without conflicts or faults. `None` if transfers vary in
+    /// size or accounts migrate.
     pub formulas: Option<[(&'static str, u32); 2]>,
-    /// The mean and the 99th percentile of its latency.
+    /// Mean and p99.
     pub times: [Span; 2],
 }
 
-/// A timestamp of an oracle costs two messages, and a coordinator at a shard saves those to that one. Of the `n` shards `payers` give money,
-/// if that is the same in all transfers.
+/// Expected messages and forced writes for `n` participants, `payers` of them debited (`None` if
+/// that varies). An oracle timestamp costs two messages; a coordinator on a shard saves the
+/// messages to that shard.
 fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, u32); 2]> {
     let (asks, at_first) = (spec.has_oracle(), spec.at_first);
     let (twice, once) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
@@ -46,12 +47,13 @@ fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, 
         (Protocol::TwoPhase, true, false) => [("4n + 2", 4 * n + 2), twice],
         (Protocol::Parallel, _, true) => [("3n − 3", 3 * n - 3), ("n", n)],
         (Protocol::Parallel, _, false) => [("3n", 3 * n), ("n", n)],
-        // Two timestamps, a lock at each shard, the commit of the primary, and a word to the others.
+        // Two timestamps, a prewrite per shard, the primary's commit and one message per secondary.
         (Protocol::Percolator, true, true) => [("3n + 1", 3 * n + 1), once],
         (Protocol::Percolator, true, false) => [("3n + 5", 3 * n + 5), once],
         (Protocol::Saga, _, true) => [("2n − 2", 2 * n - 2), once],
         (Protocol::Saga, _, false) => [("2n", 2 * n), once],
-        // The order and a confirmation for each shard; one that pays tells all others and the sequencer whether it can.
+        // A request and an acknowledgment per shard. Each payer also sends its read result to the
+        // other shards and the sequencer.
         (Protocol::Calvin, ..) => match payers? {
             1 => [("3n", 3 * n), ("1", 1)],
             payers if payers + 1 == n => [("n² + n", n * n + n), ("1", 1)],
@@ -62,7 +64,7 @@ fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, 
 }
 
 impl Price {
-    /// Nothing before a transfer was committed.
+    /// `None` until a transfer has committed.
     #[must_use]
     pub fn of(view: View<'_, Process>) -> Option<Self> {
         let (spec, counts) =

@@ -1,7 +1,7 @@
-//! How a message finds the leader of a group. Protocols address a group by its first replica.
+//! Routes messages to Raft leaders. Protocols address a group by its first replica.
 //!
-//! Only leaders speak for a group, so the replica that was heard last gets the next message. If a question stays without an
-//! answer, all replicas get the following ones.
+//! Only leaders send on behalf of a group, so the last sender is the presumed leader. Once a
+//! request times out, messages are broadcast to all replicas until one answers.
 
 use super::machine::Process;
 use super::message::Message;
@@ -12,11 +12,10 @@ use alloc::rc::Rc;
 use shardlab_base::machine::Effect;
 use shardlab_base::{NodeId, Time};
 
-/// What a node believes of the leaders of groups.
 #[derive(Clone, Debug)]
 pub(super) struct Routes {
     setting: Rc<Setting>,
-    /// The leader of each group, and since when it owes an answer.
+    /// By group: the presumed leader and the time of the oldest unanswered request.
     leaders: BTreeMap<NodeId, (NodeId, Option<Time>)>,
 }
 
@@ -25,14 +24,14 @@ impl Routes {
         Self { setting: setting.clone(), leaders: BTreeMap::new() }
     }
 
-    /// A node has spoken: the group for which it did.
+    /// Records the sender as leader and returns its group's address.
     pub(super) fn heard(&mut self, from: NodeId) -> NodeId {
         let group = self.setting.group(from);
         self.leaders.insert(group, (from, None));
         group
     }
 
-    /// Passes on what a node inside this machine has said.
+    /// Emits an effect of an embedded node, routing any message.
     pub(super) fn pass_on(&mut self, effect: Effect<Process>, turn: Out<'_, '_>) {
         match effect {
             Effect::Send { to, message } => self.send(to, message, turn),

@@ -1,10 +1,12 @@
-//! A saga at the coordinator: one step after the other, each final at once; if one is refused, those before it are undone.
+//! Saga coordinator (Garcia-Molina and Salem, 1987). Steps commit one at a time; if one fails, the
+//! earlier ones are compensated in reverse order.
 //!
-//! The coordinator writes down that a saga begins and that it turns back, and forgets it at its end. After a crash it asks for all
-//! steps again, from the first or from where it turned: shards know what they have done and undone.
+//! The coordinator logs only the start, the switch to compensation and the end. Recovery resends
+//! steps from the last logged point, and shards deduplicate them.
 //!
-//! Steps that take money come first: they can be refused, and to undo them is to give back. What was added may be spent already, so
-//! that is never undone: such a step is asked for until there is an answer, and only the last one that takes may add, too.
+//! Invariant: a credit is never compensated, because it may already be spent. Debits, which can
+//! fail, therefore run first, and only the last of them (the pivot) may also credit. A step with a
+//! credit is retried until it is answered.
 
 use super::books::Kept;
 use super::message::{End, Leg, Message, Step, Timer, Transfer, Txn, What, Work};
@@ -19,8 +21,8 @@ fn takes(part: &Part) -> bool {
     part.1.legs.iter().any(|leg| leg.by < 0)
 }
 
-/// Orders the steps of a saga. Shards that give money come first already; what they get is a step of its own at the end, but for
-/// the last of them.
+/// Moves the credits of all debiting shards but the last into separate final steps. Debiting shards
+/// already come first.
 fn order(mut parts: Vec<Part>) -> Vec<Part> {
     let taking = parts.iter().filter(|part| takes(part)).count();
     let mut later = Vec::new();
@@ -49,7 +51,6 @@ impl Node {
         self.open.insert(transfer.txn, Open { transfer, from, parts, phase, stamp: 0 });
     }
 
-    /// Goes on with what the log tells.
     pub(super) fn reopen_sagas(&mut self) {
         for saga in self.books.sagas.clone().values() {
             let back = saga.back.map(|(at, why)| Phase::Back(at, why));
@@ -58,7 +59,6 @@ impl Node {
         }
     }
 
-    /// Asks for the step whose turn it is.
     fn ask_step(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.get(&txn) else { return };
         let (at, message): (usize, fn(_) -> Message) = match open.phase {
@@ -84,13 +84,13 @@ impl Node {
         self.ask_step(txn, turn);
     }
 
-    /// Undoes all steps up to this one. That it does so must outlive it: what a shard once said of its step no longer counts.
+    /// Compensates steps `index` down to 0. The decision is logged first, so that a stale success
+    /// reply cannot resume the saga after a crash.
     fn turn_back(&mut self, txn: Txn, at: usize, why: End, turn: Out<'_, '_>) {
         self.force(Kept::Back(txn, at, why), turn);
         self.go(txn, Phase::Back(at, why), turn);
     }
 
-    /// A step is done, or refused.
     pub(super) fn stepped(&mut self, step: Step, end: End, turn: Out<'_, '_>) {
         let Some(open) = self.is_at(step) else { return };
         let txn = step.0;
@@ -100,7 +100,7 @@ impl Node {
             End::Committed => {
                 let is_taken = takes(&open.parts[at]) && !open.parts[at + 1..].iter().any(takes);
                 if is_taken && self.setting.protocol == Protocol::Queued {
-                    // No later step can be refused, so the client need not wait for them.
+                    // The remaining steps cannot fail, so respond early.
                     let client = open.from;
                     self.answer(client, txn, end, turn);
                 }
@@ -111,7 +111,6 @@ impl Node {
         }
     }
 
-    /// A step is undone.
     pub(super) fn undone(&mut self, step: Step, turn: Out<'_, '_>) {
         let Some(open) = self.is_at(step) else { return };
         let txn = step.0;
@@ -125,13 +124,13 @@ impl Node {
     fn end_saga(&mut self, txn: Txn, end: End, turn: Out<'_, '_>) {
         let Some(open) = self.open.remove(&txn) else { return };
         turn.disarm(Timer::Waited(txn));
-        // Whoever asks for its steps again finds them done, or refused for good.
+        // The response need not wait for the end record: replaying the steps yields the same
+        // outcome.
         self.answer(open.from, txn, end, turn);
         self.note(txn, What::Decided(end == End::Committed), turn);
         self.jot(Kept::Forgotten(txn), turn);
     }
 
-    /// A shard does not answer.
     pub(super) fn waited_saga(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(open) = self.open.get(&txn) else { return };
         match open.phase {

@@ -1,7 +1,9 @@
-//! The sequencer of Calvin: it logs each transfer with its place in one order, and that is the only write that a client waits for.
+//! Calvin's sequencer (Thomson et al., 2012). It logs each transfer with a sequence number, the
+//! only write that a client waits for.
 //!
-//! It decides nothing. It keeps a transfer until all its shards have the outcome on their disks, and sends it again until then.
-//! Calvin has a sequencer on each node and merges their batches by epoch; here there is one, and its disk does the batching.
+//! The sequencer decides no outcomes. It retransmits a transfer until every participant has logged
+//! the result. Calvin runs a sequencer per node and merges their batches by epoch; here there is
+//! one, and its disk does the batching.
 
 use super::books::Kept;
 use super::message::{End, Message, Timer, Transfer, Txn, What};
@@ -11,19 +13,15 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// With so many transfers open the sequencer takes no more.
 const OPEN_MAX: usize = 256;
 
-/// A transfer with its place in the order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ordered {
-    /// What is wanted.
     pub transfer: Rc<Transfer>,
-    /// Its place, from 1.
+    /// One-based position in the global order.
     pub number: u64,
-    /// Its shards, each with the place of the transfer before it there.
+    /// Each participant with the sequence number of its previous transfer.
     pub after: Vec<(NodeId, u64)>,
-    /// Who has ordered it.
     pub sequencer: NodeId,
 }
 
@@ -54,7 +52,7 @@ impl Node {
             .insert(transfer.txn, Open { transfer, from, parts, phase: Phase::Voting, stamp: 0 });
     }
 
-    /// Sends a transfer to the shards that have not confirmed it.
+    /// Sends a transfer to the participants that have not acknowledged it.
     pub(super) fn send_ordered(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let ordered = self.books.ordered.get(&txn).cloned();
         let (Some(ordered), Some(open)) = (ordered, self.open.get(&txn)) else { return };
@@ -64,7 +62,7 @@ impl Node {
         turn.arm(Timer::Waited(txn), self.setting.timeout);
     }
 
-    /// Tells the client the outcome, once.
+    /// Responds to the client, at most once.
     pub(super) fn report(&mut self, txn: Txn, commit: bool, turn: Out<'_, '_>) {
         let Some(open) = self.open.get_mut(&txn).filter(|it| it.phase == Phase::Voting) else {
             return;
@@ -75,7 +73,6 @@ impl Node {
         self.note(txn, What::Decided(commit), turn);
     }
 
-    /// A shard has the outcome on its disk.
     pub(super) fn ran(&mut self, from: NodeId, txn: Txn, commit: bool, turn: Out<'_, '_>) {
         self.report(txn, commit, turn);
         let Some(open) = self.open.get_mut(&txn) else { return };
@@ -90,7 +87,7 @@ impl Node {
         }
     }
 
-    /// Gives an audit its place: behind all that is ordered so far.
+    /// Orders an audit after all transfers sequenced so far.
     pub(super) fn give_cut(&self, to: NodeId, audit: Txn, turn: Out<'_, '_>) {
         let cut = self.setting.shards.iter().map(|shard| self.last_on(*shard)).collect();
         turn.fence();

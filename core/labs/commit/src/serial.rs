@@ -1,17 +1,16 @@
-//! Whether some order of the transfers, one after the other, explains what each of them found. It knows no locks and no
-//! timestamps: only in which order shards read and changed their accounts.
+//! Online serializability checker. It uses only the order in which shards read and write accounts,
+//! not locks or timestamps.
 //!
-//! A transfer reads each account that it changes, so all dependencies are on the last one that changed an account. Of Adya's
-//! anomalies three are left:
+//! A transfer reads every account that it writes, so all dependencies are on an account's last
+//! writer. Three anomalies remain (Adya, 1999):
 //!
-//! | | seen when |
-//! | --- | --- |
-//! | lost update | an account has changed between a shard's promise and its doing it |
-//! | G1a | a step of a saga is taken back which another transfer has built on |
-//! | G1c | a transfer comes to an account that was changed by somebody who came after it elsewhere |
+//! - Lost update: an account changes between a shard's prepare and its commit.
+//! - G1a: a saga step is compensated after another transfer has read it.
+//! - G1c: a transfer precedes another on one account and follows it on another.
 //!
-//! Only a transfer that is half done can close a cycle. So no graph is kept, but for each of these what has come after it.
-//! What no note tells, as a crash came between, is left out: that can hide an anomaly, and never makes one.
+//! Only a partly applied transfer can close a cycle, so the checker keeps the transitive successors
+//! of those instead of a full graph. Events lost in a crash can hide an anomaly but never cause a
+//! false one.
 
 use super::law::First;
 use super::message::{Leg, Note, Txn, What};
@@ -21,32 +20,28 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// So many transfers that are half done are followed; with more the judge gives up.
+/// Beyond this limit the check is inconclusive.
 const HALF_MAX: usize = 256;
 
-/// What can come after a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Later {
-    /// The balance that an account has now.
+    /// The current version of an account.
     Account(u32),
-    /// A transfer that is half done itself.
+    /// Another partly applied transfer.
     Transfer(Txn),
 }
 
-/// A transfer that has changed some of its accounts.
 #[derive(Clone, Debug, Default)]
 struct Half {
-    /// How many.
     done: usize,
-    /// What has come after it, each since which step of whom.
+    /// Each with the step number and transfer that created the dependency.
     later: BTreeMap<Later, (u64, Txn)>,
-    /// The first one that has built on it and is done everywhere.
+    /// The first fully applied transfer that depends on this one.
     follower: Option<Txn>,
-    /// What is wrong with it, unless it is taken back.
+    /// Reported only if this transfer completes.
     flaw: Option<String>,
 }
 
-/// An account that was read for a promise, and who has changed it since.
 #[derive(Clone, Debug)]
 struct Read {
     txn: Txn,
@@ -54,29 +49,25 @@ struct Read {
     overtaker: Option<Txn>,
 }
 
-/// What is watched of the order of transfers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Serial {
     reads: Vec<Read>,
     halves: BTreeMap<Txn, Half>,
-    /// How many times a shard has done its part.
+    /// Logical clock: the number of branches applied.
     steps: u64,
-    /// How many transfers are done everywhere.
     pub(super) whole: u64,
-    /// Too many were half done at once.
     pub(super) gave_up: bool,
     pub(super) anomaly: First,
 }
 
 impl Serial {
-    /// Reads the note of a shard that has these of a transfer's `all` legs.
     pub(super) fn read(&mut self, seq: u32, note: &Note, mut own: Vec<Leg>, all: usize) {
         let txn = note.txn;
-        // A move changes no balance.
+        // A migration changes no balance.
         if txn.is_move() || self.gave_up || self.anomaly.is_some() {
             return;
         }
-        // A saga may take at a shard in one step, and add in another.
+        // A saga may debit and credit one shard in separate steps.
         if let What::Applied(by, _) = note.what {
             step(&mut own, by);
         } else if let What::Undone(by, _) = note.what {
@@ -106,7 +97,6 @@ impl Serial {
         self.anomaly = anomaly.map(|how| (seq, how));
     }
 
-    /// A transfer changes accounts: a lost update if one is not as it was read.
     fn overtaken(&mut self, txn: Txn, accounts: &[u32]) -> Option<String> {
         let mut lost = None;
         self.reads.retain_mut(|read| {
@@ -126,7 +116,7 @@ impl Serial {
         ))
     }
 
-    /// A transfer changes accounts, and so comes after all that these came after.
+    /// Records a write, making `txn` a successor of everything that precedes these accounts.
     fn apply(&mut self, txn: Txn, accounts: &[u32], all: usize) -> Option<String> {
         let mut own = self.halves.remove(&txn).unwrap_or_default();
         self.steps += 1;
@@ -168,7 +158,7 @@ impl Serial {
         None
     }
 
-    /// A saga takes a step back.
+    /// Records a compensation and checks for aborted reads.
     fn undo(&mut self, txn: Txn, accounts: &[u32]) -> Option<String> {
         let mut own = self.halves.remove(&txn)?;
         let dirty = |other| {
@@ -193,7 +183,7 @@ impl Serial {
     }
 }
 
-/// Keeps those legs of a shard that change it by so much: all, or those of that sign.
+/// Keeps the legs that sum to `delta`: all of them, or else those with its sign.
 fn step(legs: &mut Vec<Leg>, by: i64) {
     if legs.iter().map(|leg| leg.by).sum::<i64>() != by {
         legs.retain(|leg| (leg.by < 0) == (by < 0));
@@ -209,13 +199,13 @@ mod tests {
 
     const ACCOUNTS: u64 = 5;
 
-    /// The judge of histories has the whole graph, and knows nothing of this one.
+    /// The history checker is an independent oracle that builds the full dependency graph.
     #[test]
     fn it_finds_what_the_judge_of_histories_finds() {
         let mut verdicts = [0; 2];
         for seed in 0..3_000 {
             let mut rng = Rng::derive(seed, 0x7365);
-            // For each transfer its accounts, and what is left to do: to read one, and then to change it.
+            // Per transfer: the accounts yet to write, and whether each has been read.
             let mut left: Vec<Vec<(u32, bool)>> = Vec::new();
             for _ in 0..rng.between(2, 5) {
                 let first = rng.below(ACCOUNTS);
@@ -233,7 +223,7 @@ mod tests {
             while left.iter().any(|it| !it.is_empty()) {
                 let who = rng.below(left.len() as u64) as usize;
                 let at = rng.below(left[who].len().max(1) as u64) as usize;
-                // Mostly an account is changed as soon as it is read, so that cycles have their turn.
+                // Usually write right after reading, so that lost updates do not mask cycles.
                 for _ in 0..1 + u32::from(rng.below(8) > 0) {
                     let Some((account, is_read)) = left[who].get(at).copied() else { break };
                     let key = history.words.take(&format!("a{account}"));
@@ -261,14 +251,14 @@ mod tests {
         assert!(verdicts.iter().all(|count| *count > 500), "{verdicts:?}");
     }
 
-    /// The same of sagas, of which some are taken back.
     #[test]
     fn of_sagas_only_those_count_that_are_done_everywhere() {
         let mut verdicts = [0; 2];
         for seed in 0..3_000 {
             let mut rng = Rng::derive(seed, 0x7361);
             let (mut serial, mut history) = (Serial::default(), Transactions::default());
-            // For each saga how many accounts it has, and its steps from the last to the first: true if one takes back.
+            // Per saga: its account count and its steps in reverse order; true marks a
+            // compensation.
             let mut sagas: Vec<(usize, Vec<(u32, bool)>)> = Vec::new();
             for place in 0..rng.between(2, 5) as u32 {
                 let (first, size) = (rng.below(ACCOUNTS), rng.between(2, 3));

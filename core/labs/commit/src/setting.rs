@@ -1,4 +1,4 @@
-//! What all nodes of a bank are told at first.
+//! Static configuration shared by all nodes of a bank.
 
 use super::bugs::Bug;
 use super::clock::Clock;
@@ -10,46 +10,36 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span};
 
-/// How a node is set up.
 #[derive(Clone, Debug)]
 pub struct Setting {
-    /// By which protocol transfers are committed.
     pub protocol: Protocol,
-    /// The nodes with accounts: account 0 lies on the first, account 1 on the next.
+    /// Accounts are initially assigned to these round-robin.
     pub shards: Rc<[NodeId]>,
-    /// Who gives out timestamps.
     pub oracle: Option<NodeId>,
-    /// Whether clocks do so in its place.
     pub clock: Clock,
-    /// What a transfer does that finds a lock.
     pub locking: Locking,
-    /// The replicas of each group; none if every node is on its own.
+    /// Replicas of each Raft group; empty without replication.
     pub groups: Vec<Vec<NodeId>>,
-    /// The node of the clients.
+    /// The node that hosts all clients.
     pub clients: NodeId,
-    /// What account 1 has at first.
+    /// Initial balance of account 1.
     pub stock: i64,
-    /// What all accounts have at first.
+    /// Initial sum of all balances.
     pub total: i64,
-    /// How long a node waits for another one.
     pub timeout: Span,
-    /// Mistakes that are switched on.
     pub bugs: Rc<[Bug]>,
 }
 
 impl Setting {
-    /// The place among the shards of the one on which an account lies at the start.
     pub(super) fn first_place(&self, account: u32) -> usize {
         account as usize % self.shards.len()
     }
 
-    /// That shard.
     #[must_use]
     pub fn shard(&self, account: u32) -> NodeId {
         self.shards[self.first_place(account)]
     }
 
-    /// The shard that a leg is meant for.
     #[must_use]
     pub fn shard_of(&self, leg: &Leg) -> NodeId {
         match leg.place {
@@ -60,18 +50,18 @@ impl Setting {
         }
     }
 
-    /// The shards that give money in a transfer.
+    /// The debited shards.
     #[must_use]
     pub fn payers(&self, legs: &[Leg]) -> Vec<NodeId> {
         let taken: Vec<Leg> = legs.iter().filter(|leg| leg.by < 0).copied().collect();
         self.shards_of(&taken)
     }
 
-    /// The shards that take part in a transfer, in the order of its accounts.
+    /// The participants, in leg order.
     #[must_use]
     pub fn shards_of(&self, legs: &[Leg]) -> Vec<NodeId> {
         let mut shards = Vec::new();
-        // A stock in shares is wherever the other account is.
+        // The shared account is debited on the shard of the credited account.
         for leg in legs.iter().skip(usize::from(self.protocol.has_shares())) {
             let shard = self.shard_of(leg);
             if !shards.contains(&shard) {
@@ -81,13 +71,12 @@ impl Setting {
         shards
     }
 
-    /// The replicas of a node's group, if it is in one.
     #[must_use]
     pub fn replicas(&self, node: NodeId) -> Option<&[NodeId]> {
         self.groups.iter().map(Vec::as_slice).find(|group| group.contains(&node))
     }
 
-    /// The address of a node's group, which is its first replica; or the node itself.
+    /// The address of a node's group: its first replica, or the node itself if unreplicated.
     #[must_use]
     pub fn group(&self, node: NodeId) -> NodeId {
         self.replicas(node).map_or(node, |replicas| replicas[0])

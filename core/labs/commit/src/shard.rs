@@ -1,4 +1,5 @@
-//! A shard: it promises its part of a transfer, keeps its accounts locked until it hears how that ended, and does steps of sagas.
+//! The participant role: prepares branches, holds their locks until the decision, and executes saga
+//! steps.
 
 use super::books::{Kept, Mark, Promise};
 use super::bugs::Bug;
@@ -11,13 +12,11 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 impl Node {
-    /// The transfer whose lock stands in the way of a leg.
     pub(super) fn holder(&self, leg: &Leg) -> Option<Txn> {
         let is_blind = self.has(Bug::MoveLocked) && leg.goes_to().is_some();
         self.books.holder(leg.account).filter(|_| !is_blind)
     }
 
-    /// Why accounts cannot be changed so now; nothing if they can.
     pub(super) fn hinders(&self, work: &Work) -> Option<End> {
         let locks = !self.has(Bug::UnlockAtPrepare);
         for leg in &*work.legs {
@@ -41,7 +40,6 @@ impl Node {
         None
     }
 
-    /// It is asked to promise its part.
     pub(super) fn prepare(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) {
         let txn = work.txn;
         if self.books.promises.contains_key(&txn) {
@@ -57,7 +55,7 @@ impl Node {
         let late = self.books.has_seen(txn).then_some(End::Late);
         if let Some(why) = late.or_else(|| self.hinders(work)) {
             if self.setting.protocol == Protocol::Parallel {
-                // That it will never promise this must hold, as others go by it.
+                // Other participants act on this no vote, so it must survive a crash.
                 self.force(Kept::Dropped(txn, true), turn);
             }
             self.books.see(txn);
@@ -79,7 +77,7 @@ impl Node {
         self.note(txn, What::Prepared, turn);
     }
 
-    /// True if others ask this shard how a transfer ended.
+    /// Whether other nodes may query this shard for the outcome.
     fn decides(&self, work: &Work, turn: Out<'_, '_>) -> bool {
         match self.setting.protocol {
             Protocol::Parallel | Protocol::Calvin => true,
@@ -88,7 +86,6 @@ impl Node {
         }
     }
 
-    /// It hears how a transfer ended.
     pub(super) fn decide(
         &mut self,
         from: NodeId,
@@ -101,7 +98,7 @@ impl Node {
         if commit && !is_known {
             turn.fence();
         } else if !is_known {
-            // What was asked before may still be on its way.
+            // The abort may have overtaken the prepare, which must then be rejected.
             self.books.see(txn);
         }
         let counts = match self.setting.protocol {
@@ -112,7 +109,7 @@ impl Node {
             _ => true,
         };
         if commit && counts {
-            // A primary that has aborted it meanwhile says so.
+            // A primary may have aborted in the meantime.
             let ok = is_known || self.books.outcomes.get(&txn) != Some(&None);
             self.send(from, Message::Done(txn, ok), turn);
         }
@@ -121,7 +118,8 @@ impl Node {
         }
     }
 
-    /// Does what it has promised, or gives it up; what is to be told of that, if it has promised anything.
+    /// Commits or aborts a prepared branch. Returns the event to emit, or `None` if it was not
+    /// prepared.
     pub(super) fn end(
         &mut self,
         txn: Txn,
@@ -140,7 +138,7 @@ impl Node {
         let applied = Kept::Applied(txn, stamp, decides);
         let of_primary = self.setting.protocol == Protocol::Percolator && !decides;
         if of_primary || matches!(self.setting.protocol, Protocol::Parallel | Protocol::Calvin) {
-            // Nobody waits for it: until it is written the promise stands.
+            // No forced write is needed: the prepare record stands until this one is durable.
             self.jot(applied, turn);
         } else {
             self.force(applied, turn);
@@ -149,7 +147,7 @@ impl Node {
         Some(What::Applied(by, self.books.least(&work.legs)))
     }
 
-    /// It has waited for long enough: it asks, or ends it if it decides itself.
+    /// Queries the outcome, or aborts if this shard is the Percolator primary.
     pub(super) fn doubt(&mut self, txn: Txn, turn: Out<'_, '_>) {
         let Some(work) = self.books.promises.get(&txn).map(|it| it.work.clone()) else { return };
         if self.setting.protocol == Protocol::Parallel {
@@ -171,7 +169,7 @@ impl Node {
         self.note(txn, What::Doubted, turn);
     }
 
-    /// An operator ends all that it has promised.
+    /// Applies an operator's decision to all prepared branches, which may violate atomicity.
     pub(super) fn resolve(&mut self, commit: bool, turn: Out<'_, '_>) {
         let all: Vec<Txn> = self.books.promises.keys().copied().collect();
         if all.is_empty() {
@@ -189,7 +187,7 @@ impl Node {
         }
     }
 
-    /// A step of a saga: done at once, for good, and once.
+    /// Commits a saga step immediately. Idempotent.
     pub(super) fn do_step(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) {
         let txn = work.txn;
         match self.books.marks.get(&work.step()) {
@@ -204,7 +202,7 @@ impl Node {
             None => {}
         }
         if let Some(why) = self.hinders(work) {
-            // The same message may come again when there is enough money.
+            // Log the rejection, or a duplicate could succeed once funds arrive.
             self.force(Kept::Undone(work.clone()), turn);
             self.send(from, Message::Stepped(work.step(), why), turn);
             return self.note(txn, What::Refused(why), turn);
@@ -215,7 +213,7 @@ impl Node {
         self.note(txn, What::Applied(by, self.books.least(&work.legs)), turn);
     }
 
-    /// Undoes a step, once; one that was never done will not be.
+    /// Undoes a saga step, or bars it if it has not run. Idempotent.
     pub(super) fn undo_step(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) {
         let txn = work.txn;
         let mark = self.books.marks.get(&work.step()).copied();

@@ -1,4 +1,5 @@
-//! What a screen shows of a transfer: a lane for each shard, with its vote, its locks and how it ended there.
+//! Timeline view of a transfer, with one lane per participant. Times are relative to the transfer's
+//! start.
 
 use super::fact::BankFact;
 use super::measure::Story;
@@ -10,50 +11,35 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::{NodeId, NodeTable, Span, Time};
 
-/// How a transfer stands for its client.
+/// The status as known to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum State {
-    /// It is on its way.
     Open,
-    /// It is committed.
     Committed,
-    /// It is aborted.
     Aborted,
-    /// The client does not know.
     Unknown,
 }
 
-/// A transfer, from when it was wanted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TransferFact {
-    /// Its name.
     pub name: String,
-    /// What it moves.
     pub what: String,
-    /// How it stands.
     pub state: State,
-    /// The same in words.
     pub said: String,
-    /// How long it has taken in all, until everybody was done.
+    /// Time until the last participant finished, or until now.
     pub took: Span,
-    /// When it was decided, since it began.
     pub decided: Option<Span>,
-    /// What each node did that keeps accounts of it.
     pub lanes: Vec<LaneFact>,
 }
 
-/// What a shard did for a transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LaneFact {
-    /// The name of the node.
     pub name: String,
-    /// From when to when it held locks, or until now.
+    /// The interval in which locks were held; ends now if they still are.
     pub locked: Option<(Span, Span)>,
-    /// When it did its part, or took that back.
+    /// When the branch was compensated, or else applied.
     pub done: Option<Span>,
-    /// It is in doubt, or was.
     pub doubted: bool,
-    /// What it did, in words.
     pub said: String,
 }
 
@@ -103,7 +89,6 @@ fn lane(story: &Story, node: NodeId, began: Time, now: Time, nodes: &NodeTable) 
 }
 
 impl TransferFact {
-    /// What is known of a transfer; its accounts lie on these nodes.
     #[must_use]
     pub fn of(story: &Story, shards: &[NodeId], now: Time, nodes: &NodeTable) -> Self {
         let began = story.steps.first().map_or(now, |step| step.0);
@@ -143,7 +128,6 @@ impl TransferFact {
 }
 
 impl BankFact {
-    /// How things stand, in a sentence.
     #[must_use]
     pub fn said(&self) -> String {
         let accounts = || self.shards.iter().flat_map(|shard| &shard.accounts);
@@ -171,7 +155,7 @@ impl BankFact {
         }
     }
 
-    /// What the last audit found, in a sentence, and whether that is the bank's total.
+    /// Describes the last audit and returns whether it found the correct total.
     #[must_use]
     pub fn audited(&self) -> Option<(String, bool)> {
         let parts: Vec<String> = self.audit.iter().map(ToString::to_string).collect();

@@ -1,10 +1,12 @@
-//! A shard answers an audit: what its accounts add up to, now or at a timestamp.
+//! Snapshot reads of a shard's total balance.
 //!
-//! A read waits for the locks that it finds, as their transfers may commit below its timestamp; later ones commit above it. It
-//! takes no lock itself. An older state is the present one without the commits since, of which a shard keeps the last ones.
+//! A read takes no locks but waits for those present on arrival, whose transfers may commit below
+//! its timestamp; later ones commit above it. A past state is reconstructed by subtracting newer
+//! commits from the current sum.
 //!
-//! Where clocks give timestamps, a shard logs those of reads, so that it votes above them after a crash too. Products save that
-//! write by a lease, which again relies on clocks.
+//! With clock-based timestamps a shard logs each new highest read timestamp, so that it still votes
+//! above it after a crash. Production systems avoid that write with leases, which in turn rely on
+//! clocks.
 
 use super::books::{Books, Kept};
 use super::clock::Clock;
@@ -15,32 +17,27 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// The timestamp of a read that takes whatever is there.
+/// Read timestamp that selects the current state.
 pub const LATEST: u64 = u64::MAX;
 
-/// What an audit asks of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Query {
-    /// Which audit.
     pub audit: Txn,
-    /// Commits up to this timestamp count.
+    /// Inclusive.
     pub at: u64,
-    /// Those above it and up to here are uncertain: they may have happened before the audit began.
+    /// Commits above `read_ts` and up to this limit may have completed before the audit began.
     pub limit: u64,
 }
 
-/// What a shard has at a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Subtotal {
-    /// The sum of its accounts.
     pub sum: i64,
-    /// How many changes have led to it.
+    /// Number of writes included in `sum`.
     pub changes: u64,
-    /// The timestamp of the newest uncertain commit; 0 if there is none.
+    /// Timestamp of the newest uncertain commit; 0 if there is none.
     pub uncertain: u64,
 }
 
-/// A read that waits for locks.
 #[derive(Clone, Debug)]
 pub(super) struct PendingRead {
     from: NodeId,
@@ -49,7 +46,7 @@ pub(super) struct PendingRead {
 }
 
 impl Books {
-    /// What it had at a timestamp; nothing if that is too long ago.
+    /// `None` if the needed versions have been evicted.
     fn subtotal(&self, query: Query) -> Option<Subtotal> {
         let mut found = Subtotal { sum: self.sum, changes: self.changes, uncertain: 0 };
         for (stamp, by) in self.versions.iter().filter(|(stamp, _)| *stamp > query.at) {
@@ -76,7 +73,7 @@ impl Node {
         self.reads.insert(query.audit.client, PendingRead { from, query, locks });
     }
 
-    /// Answers the reads that need not wait any more.
+    /// Answers the pending reads that are no longer blocked.
     pub(super) fn serve_reads(&mut self, turn: Out<'_, '_>) {
         let (books, is_ordered) = (&self.books, self.setting.protocol == Protocol::Calvin);
         self.reads.retain(|_, PendingRead { from, query, locks }| {

@@ -1,4 +1,5 @@
-//! How accounts on several shards are set up: `3 shards, 12 accounts = 100, 4 clients, two-phase`.
+//! Options of the `transfers` statement, such as `3 shards, 12 accounts = 100, 4 clients,
+//! two-phase`.
 
 use super::clock::Clock;
 use super::waiting::Locking;
@@ -9,41 +10,34 @@ use shardlab_base::text::Entry;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_runtime::lab::Head;
 
-/// Accounts lie on at most so many shards.
 pub const SHARDS_MAX: u64 = 32;
-/// There are at most so many accounts.
 pub const ACCOUNTS_MAX: u64 = 2_000;
-/// At most so many clients move money.
 pub const CLIENTS_MAX: u64 = 200;
-/// The most that an account has at the start.
 const BALANCE_MAX: u64 = 1_000_000;
 
-/// Why an account cannot move.
 pub(super) const NO_MOVES: &str = "Accounts move under two-phase only.";
 
-/// By which protocol transfers are committed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
     /// Two-phase commit with presumed abort.
     #[default]
     TwoPhase,
-    /// The record of a primary decides; timestamps come from an oracle.
+    /// The primary shard's record is the commit point.
     Percolator,
-    /// Two-phase commit whose decision is that all shards have promised: nobody writes it down.
+    /// Implicitly committed once all participants have prepared.
     Parallel,
-    /// Steps that are final at once, and are undone if a later one fails.
+    /// Local commits, compensated on failure.
     Saga,
-    /// The same, with the answer before the last step.
+    /// A saga that responds after its last debit.
     Queued,
-    /// A sequencer orders all transfers first, and shards run them in that order.
+    /// Deterministic execution in a sequencer's order.
     Calvin,
-    /// Each shard pays from its own share of account 1.
+    /// Account 1 is a bounded counter, split into per-shard shares.
     Escrow,
-    /// Each shard counts what it takes from account 1; they reconcile later.
+    /// Account 1 is an eventually consistent counter and can be overdrawn.
     Counters,
 }
 
-/// All protocols, with the word of each.
 pub const PROTOCOLS: &[(Protocol, Entry)] = &[
     (
         Protocol::TwoPhase,
@@ -80,53 +74,43 @@ pub const PROTOCOLS: &[(Protocol, Entry)] = &[
 ];
 
 impl Protocol {
-    /// Whether every shard has a share of account 1.
+    /// Whether account 1 is split across all shards.
     #[must_use]
     pub fn has_shares(self) -> bool {
         matches!(self, Self::Escrow | Self::Counters)
     }
 
-    /// Its word.
     #[must_use]
     pub fn word(self) -> &'static str {
         PROTOCOLS.iter().find(|(it, _)| *it == self).map_or("", |(_, (word, _))| word)
     }
 }
 
-/// What the text says, beside how long nodes wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// By which protocol.
     pub protocol: Protocol,
-    /// How many shards there are.
     pub shards: u32,
-    /// Of how many nodes each shard, the coordinator and the oracle consist.
+    /// Replication factor of each shard, the coordinator and the oracle.
     pub replicas: u32,
-    /// Where timestamps come from.
     pub clock: Clock,
-    /// Audits read all shards at one timestamp of the oracle or the sequencer.
+    /// Audits read at a timestamp from the oracle or sequencer.
     pub snapshots: bool,
-    /// How many clients add up all accounts by themselves.
     pub auditors: u32,
-    /// What a transfer does that finds a lock.
     pub locking: Locking,
-    /// What account 1 has at the start, if all clients take from it.
+    /// If set, the initial balance of account 1, which every background transfer then debits.
     pub stock: Option<i64>,
-    /// How many accounts there are.
     pub accounts: u32,
-    /// What each has at the start.
+    /// Initial balance of each account.
     pub balance: i64,
-    /// How many clients move money by themselves.
+    /// Number of background transfer clients.
     pub clients: u32,
-    /// How many more move accounts by themselves.
+    /// Number of background clients that migrate accounts.
     pub movers: u32,
-    /// How many accounts a transfer of theirs is about, each on another shard; 1 for two on the same one.
+    /// A transfer touches one account per shard; 1 means two accounts on one shard.
     pub across: u32,
-    /// There is no node that only coordinates: the shard that gives money first does.
     pub at_first: bool,
-    /// Or the machine of the clients does.
     pub at_client: bool,
-    /// The clients begin with nothing after that.
+    /// The background workload stops at this time.
     pub until: Time,
 }
 
@@ -155,27 +139,27 @@ impl Default for Spec {
 }
 
 impl Spec {
-    /// Whether there is a node that only coordinates.
+    /// Whether there is a dedicated coordinator node.
     #[must_use]
     pub fn has_coordinator(&self) -> bool {
         !self.at_first && !self.at_client && !self.protocol.has_shares()
     }
 
-    /// Whether there is one that only gives out timestamps.
     #[must_use]
     pub fn has_oracle(&self) -> bool {
         let for_audits = self.protocol == Protocol::TwoPhase && self.snapshots;
         self.clock == Clock::Oracle && (self.protocol == Protocol::Percolator || for_audits)
     }
 
-    /// How many nodes have numbers: the shards, and then all replicas but the first of each group.
+    /// Counts the nodes named `n1`, `n2`, ...: the shards, then the additional replicas of every
+    /// group.
     #[must_use]
     pub fn numbered(&self) -> u32 {
         let groups = self.shards + u32::from(self.has_coordinator()) + u32::from(self.has_oracle());
         self.shards + groups * (self.replicas - 1)
     }
 
-    /// Why its options do not go together, if they do not.
+    /// An error message if the options are incompatible.
     #[must_use]
     pub fn clash(&self, head: &Head) -> Option<&'static str> {
         let is_stamped = matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
@@ -210,7 +194,7 @@ impl Spec {
         })
     }
 
-    /// Reads an option about timestamps, locks or the stock; false if none comes.
+    /// Returns false if the next option is not about timestamps, locking or `stock`.
     fn manner(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
         const BOUND: &str = "the largest error of a clock";
         if reader.accept("snapshot-reads") {
@@ -231,7 +215,6 @@ impl Spec {
         Ok(true)
     }
 
-    /// Reads one option.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>, head: &mut Head) -> Read<()> {
         let ahead = reader.ahead();
         if let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, (word, _))| *word == ahead) {

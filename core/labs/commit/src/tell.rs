@@ -1,4 +1,4 @@
-//! What happens to transfers, in words.
+//! Human-readable descriptions of messages, timers and trace events.
 
 use super::message::{End, Leg, Purpose, Txn, What};
 use super::moving::Place;
@@ -11,20 +11,18 @@ use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft as raft;
 
-/// A transfer by its client and the number of the try.
 #[must_use]
 pub fn name(txn: Txn) -> String {
     let word = if txn.is_move() { "relocation" } else { "transfer" };
     format!("{word} {}.{}", txn.client % Txn::MOVERS + 1, txn.turn)
 }
 
-/// An audit by its auditor and its number.
 #[must_use]
 pub fn audit_name(audit: Txn) -> String {
     format!("audit {}.{}", audit.client + 1, audit.turn)
 }
 
-/// What accounts get: `10 from 3 to 7`.
+/// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
 pub fn legs(legs: &[Leg]) -> String {
     if let [Leg { account, place: Place::Leaves(_, to), .. }, ..] = *legs {
@@ -45,7 +43,6 @@ pub fn legs(legs: &[Leg]) -> String {
     }
 }
 
-/// How a transfer ended, or why not.
 #[must_use]
 pub fn end(end: End) -> &'static str {
     match end {
@@ -72,7 +69,6 @@ fn why(end: End) -> &'static str {
     }
 }
 
-/// What a shard is asked to promise.
 fn asked(own: &[Leg]) -> String {
     match *own {
         [Leg { account, place: Place::Arrives(_), by }] => {
@@ -86,7 +82,6 @@ fn asked(own: &[Leg]) -> String {
     }
 }
 
-/// What a message says.
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     let (txn, text) = match message {
@@ -139,7 +134,6 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
     format!("{name}: {text}")
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -156,7 +150,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -167,7 +160,6 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// What a node lets be seen.
 #[must_use]
 pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     let name = if note.is_of_transfer() { name(note.txn) } else { audit_name(note.txn) };
@@ -227,7 +219,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     Told::new(lane, kind, text)
 }
 
-/// The word of the language for what a node lets be seen, and the node that it is about.
+/// The `when` keyword that an event triggers, and the node it concerns.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     let word = match note.what {
@@ -242,7 +234,6 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some((word, node))
 }
 
-/// Whether it is a mark on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note.what {

@@ -1,7 +1,8 @@
-//! Two-phase commit at the coordinator, with presumed abort: only commits are written down.
+//! Coordinator of two-phase commit with presumed abort (Mohan et al., 1986). Only commits are
+//! logged.
 //!
-//! A commit counts from the moment at which its record is on the coordinator's disk; then everybody is told. It is forgotten
-//! once all shards have confirmed it, so whoever asks about a transfer that is not known is told that it was aborted.
+//! Invariant: the commit record is durable before the decision is sent, and is kept until all
+//! participants acknowledge it. An unknown transfer can therefore be reported as aborted.
 
 use super::books::Kept;
 use super::bugs::Bug;
@@ -19,7 +20,7 @@ impl Node {
         self.ask_all(txn, turn);
     }
 
-    /// All have said yes.
+    /// Logs and announces the commit after a unanimous yes vote.
     pub(super) fn commit(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
         let Some(open) = self.open.remove(&txn) else { return };
         let shards: Rc<[NodeId]> = open.parts.iter().map(|part| part.0).collect();
@@ -45,7 +46,6 @@ impl Node {
         }
     }
 
-    /// A shard has carried a commit out.
     pub(super) fn confirmed(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
         let Some((shards, _)) = self.books.commits.get_mut(&txn) else { return };
         *shards = shards.iter().copied().filter(|shard| *shard != from).collect();
@@ -55,18 +55,18 @@ impl Node {
         }
     }
 
-    /// A shard is in doubt. Of what is not decided yet it will hear.
+    /// Answers an in-doubt participant; stays silent while undecided.
     pub(super) fn asked(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
         if self.open.contains_key(&txn) {
             return;
         }
         let stamp = self.books.commits.get(&txn).map(|commit| commit.1);
-        // The decision may still be on its way to the disk.
+        // The commit record may not be durable yet.
         turn.fence();
         self.send(from, Message::Decide(txn, stamp.is_some(), stamp.unwrap_or(0)), turn);
     }
 
-    /// Votes or confirmations are missing.
+    /// Aborts if votes are missing; resends the commit if acknowledgments are.
     pub(super) fn waited(&mut self, txn: Txn, turn: Out<'_, '_>) {
         self.give_up(txn, End::Late, turn);
         let Some((shards, stamp)) = self.books.commits.get(&txn).cloned() else { return };

@@ -1,7 +1,8 @@
-//! Transfers that wait for locks in place of voting no, and the deadlocks that come of it.
+//! Lock waiting and distributed deadlocks.
 //!
-//! A shard takes all locks of a transfer at once, so each deadlock spans shards and none of them can see it. The coordinator's
-//! timeout ends it. If shards are asked one after the other in one order there is none, at the price of a round trip for each.
+//! A shard acquires all locks of a branch at once, so every deadlock spans shards and is invisible
+//! to each of them. The coordinator's timeout breaks it. Preparing shards in a global order
+//! prevents deadlocks, at one round trip per shard.
 
 use super::message::{Timer, Txn, What, Work};
 use super::node::{Node, Out};
@@ -10,19 +11,16 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span};
 
-/// What a transfer does that finds a lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Locking {
-    /// The shard votes no.
+    /// Vote no on a conflict.
     #[default]
     Refuse,
-    /// It waits.
     Wait,
-    /// It waits, and all take their locks in the order of the shards.
+    /// Wait, and acquire locks in shard order.
     InOrder,
 }
 
-/// A part that waits for a lock.
 #[derive(Clone, Debug)]
 pub(super) struct Waiter {
     from: NodeId,
@@ -31,7 +29,7 @@ pub(super) struct Waiter {
 }
 
 impl Node {
-    /// Lets a part wait if one of its accounts is locked; true if it does.
+    /// Returns true if the branch is queued behind a lock.
     pub(super) fn waits(&mut self, from: NodeId, work: &Rc<Work>, turn: Out<'_, '_>) -> bool {
         if self.setting.locking == Locking::Refuse || self.books.has_seen(work.txn) {
             return false;
@@ -45,7 +43,7 @@ impl Node {
         true
     }
 
-    /// Takes the first waiter whose holder has gone, and forgets those that were aborted.
+    /// Drops aborted waiters and retries the first whose blocker has finished.
     pub(super) fn wake(&mut self, turn: Out<'_, '_>) {
         self.waiters.retain(|it| !self.books.has_seen(it.work.txn));
         let is_free = |it: &Waiter| !self.books.promises.contains_key(&it.holder);
@@ -62,12 +60,12 @@ impl Node {
     }
 }
 
-/// Who waits for whom, on all shards together: only an observer has this graph.
+/// The global waits-for graph. Used for metrics only; no node can see it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WaitsFor {
-    /// For a transfer at a shard, the holder of the lock.
+    /// Maps a waiter and shard to the lock holder.
     edges: BTreeMap<(Txn, NodeId), Txn>,
-    /// How many deadlocks there were; nothing if nobody ever waited.
+    /// Number of deadlocks; `None` if no transfer ever waited.
     pub(super) cycles: Option<u64>,
 }
 
@@ -88,12 +86,10 @@ impl WaitsFor {
         }
     }
 
-    /// A shard has lost its memory.
     pub(super) fn forget(&mut self, shard: NodeId) {
         self.edges.retain(|(_, at), _| *at != shard);
     }
 
-    /// True if one transfer waits for another one, perhaps through others.
     fn leads(&self, from: Txn, to: Txn) -> bool {
         let (mut reached, mut at) = (Vec::from([from]), 0);
         while let Some(next) = reached.get(at).copied() {
@@ -107,7 +103,7 @@ impl WaitsFor {
         reached.contains(&to)
     }
 
-    /// Two transfers of a deadlock, if there is one now.
+    /// One edge of a current cycle, if any.
     pub(super) fn deadlock(&self) -> Option<(Txn, Txn)> {
         let mut edges = self.edges.iter().map(|((waiter, _), holder)| (*waiter, *holder));
         edges.find(|(waiter, holder)| self.leads(*holder, *waiter))

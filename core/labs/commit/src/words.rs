@@ -1,16 +1,13 @@
-//! The words that transactions across shards bring into the language.
+//! Scenario keywords of this lab, with their help texts.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring them into being.
 pub const STATEMENTS: &[Entry] =
     &[("transfers", "accounts on several shards, and money that is moved between them")];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] =
     &[("transfers", "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase")];
 
-/// What such a statement can be told, beside its protocols.
 pub const OPTIONS: &[Entry] = &[
     ("shards", "on how many nodes the accounts lie: 3 shards"),
     ("accounts", "how many accounts there are, and what each has: 12 accounts = 100"),
@@ -42,7 +39,6 @@ pub const OPTIONS: &[Entry] = &[
     ("timeout", "how long a node waits for another one: timeout 250ms"),
 ];
 
-/// What only its nodes understand, each with a statement.
 pub const ORDERS: &[Entry] = &[
     ("pay", "move money from one account to others: pay 30 from 1 to 2"),
     ("relocate", "move an account to another shard, by two-phase commit: relocate 1 to n3"),
@@ -50,7 +46,7 @@ pub const ORDERS: &[Entry] = &[
     ("resolve", "an operator ends all that a shard is in doubt about: resolve n2 abort"),
 ];
 
-/// What `when` can wait for.
+/// Triggers for `when`.
 pub const EVENTS: &[Entry] = &[
     ("prepared", "a shard has promised its part of a transfer, and holds its locks"),
     ("in-doubt", "a shard has promised its part, hears nothing, and asks"),
@@ -60,7 +56,6 @@ pub const EVENTS: &[Entry] = &[
     ("audited", "a client has added up the accounts of all shards"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("transferred", "transfers that were committed, as their clients know"),
     ("conflicts", "tries that met a lock, or an account that had changed"),
@@ -83,13 +78,12 @@ pub const METRICS: &[Entry] = &[
     ("oversold", "how much more was taken from account 1 than it had"),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &["lock-time", "longest-lock", "doubt-time", "wrong-time", "audit-time"];
 
-/// Measures of clients' operations that are counted of transfers, too.
+/// Generic client metrics that this lab also reports.
 pub const OF_CLIENTS: &[&str] = &["throughput", "latency", "p50", "p99", "failed", "retries"];
 
-/// Laws by name.
+/// Must be in the same order as `invariants::ALL`.
 pub const LAWS: &[Entry] = &[
     (
         "bank-total",
@@ -116,5 +110,4 @@ pub const LAWS: &[Entry] = &[
     ),
 ];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect bank-total";

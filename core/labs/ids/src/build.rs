@@ -1,4 +1,4 @@
-//! Nodes that make ids, from the text into the world.
+//! Builds a cluster of ID generators from a scenario.
 
 use super::spec::IDS_MAX;
 use super::{Process, Spec, spec, words};
@@ -46,7 +46,7 @@ impl Setup for Spec {
 
     fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
         let spec = Self::read(reader)?;
-        // No keys are placed here.
+        // The strategy is unused: this lab places no keys.
         let head = Head { nodes: spec.nodes, ..Head::of(Strategy::Directory) };
         Ok((spec, head))
     }
@@ -84,7 +84,7 @@ impl Setup for Spec {
         }
     }
 
-    /// Makers never talk to each other, and nobody speaks for all.
+    /// Generators are independent and have no coordinator.
     fn desk((): &()) -> NodeId {
         NodeId::WORLD
     }

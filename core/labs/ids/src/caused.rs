@@ -1,4 +1,4 @@
-//! Which messages of makers of ids are caused by reads: there are no messages.
+//! Read-cost attribution. This lab sends no messages.
 
 use super::{Message, Note, Process};
 use shardlab_runtime::lab::{Errand, Reads};

@@ -1,4 +1,4 @@
-//! What a screen may know of a machine that makes ids.
+//! UI views of ID generators.
 
 use super::Process;
 use alloc::format;
@@ -10,7 +10,7 @@ use shardlab_base::machine::Machine;
 use shardlab_base::number::many;
 use shardlab_runtime::lab::View;
 
-/// What a machine says about itself: labels with their values.
+/// Label-value pairs for the node inspector.
 #[must_use]
 pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
@@ -26,7 +26,6 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     lines
 }
 
-/// What the disk of a machine that is off holds, in words.
 #[must_use]
 pub fn on_disk(
     _: &<Process as Machine>::Config,
@@ -35,44 +34,33 @@ pub fn on_disk(
     Some(format!("{} given", many(*given, "id")))
 }
 
-/// Nodes that make ids of one kind, and the index that the ids are put into.
+/// A cluster of generators and the B-tree index that receives their IDs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct IdsFact {
-    /// Their name in the text.
     pub name: String,
-    /// The word for the kind.
     pub kind: &'static str,
-    /// The number of the first of them among all that have nodes, as in `NodeFact::cluster`.
     pub party: u32,
-    /// Ids made.
     pub made: u64,
-    /// Ids that had been made before.
     pub collisions: u64,
-    /// Ids below one that was made before.
+    /// IDs smaller than an earlier one.
     pub out_of_order: u64,
-    /// Asks that were refused.
     pub refused: u64,
-    /// Asks that had to wait.
+    /// Requests that were deferred.
     pub waits: u64,
     /// Each node's name and its most recent ID.
     pub last: Vec<(String, String)>,
-    /// How many entries a page of the index holds.
     pub page: u32,
-    /// How full the leaves of the index are from first to last, in thousandths: evenly picked, at most
-    /// [`LEAVES_MAX`].
+    /// Fill factor in thousandths of at most `MAX_SAMPLED_LEAVES` evenly sampled leaves, in key
+    /// order.
     pub leaves: Vec<u32>,
-    /// How many leaves there are.
     pub leaf_count: u64,
-    /// How often a leaf was split.
     pub splits: u64,
-    /// Leaves that a thousand new ids touch, in millionths.
+    /// Leaves touched per thousand inserts, in millionths.
     pub touched: u64,
 }
 
-/// More leaves than this are counted, not listed.
 pub const LEAVES_MAX: usize = 400;
 
-/// A group of makers, as far as it has come.
 #[must_use]
 pub fn makers(view: View<'_, Process>) -> Option<IdsFact> {
     let (site, ids) = (view.site, view.counts()?);

@@ -1,20 +1,17 @@
-//! The law of ids: none is made twice.
+//! The uniqueness invariant. It needs no monitor, because the metrics already index every ID.
 
 use crate::Process;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::many;
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Known;
-// The index knows every id, so nothing is watched beside what is counted.
-use alloc::format;
-use alloc::string::String;
-use alloc::vec::Vec;
 pub use shardlab_runtime::lab::Unwatched as Laws;
 
-/// One law.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
-    /// No id is made twice.
     Unique,
 }
 

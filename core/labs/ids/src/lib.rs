@@ -1,6 +1,6 @@
-//! Nodes that make unique ids under simulated clocks.
+//! Unique ID generation under simulated clocks.
 //!
-//! **Invariant:** a maker sees its own clock and what it has given; makers never talk to each other.
+//! Invariant: a generator uses only its own clock and state; generators never communicate.
 #![no_std]
 
 extern crate alloc;

@@ -1,8 +1,8 @@
-//! A node that makes ids: it is asked for so many a second, and goes by its wall clock.
+//! A node that generates IDs at a fixed request rate from its wall clock.
 //!
-//! What it is asked for in a millisecond it makes at once and shows as one note. What it has given is
-//! written down before it is shown, so a counter goes on behind a crash; the time of its last id is
-//! not, as in the products.
+//! Each tick produces one batch and one trace event. The count of issued IDs is persisted before
+//! the batch is emitted, so counters survive a crash. As in production generators, the last
+//! timestamp is not persisted.
 
 use super::message::{Given, Made, Message, Note, Request, Timer};
 use alloc::rc::Rc;
@@ -13,62 +13,56 @@ use shardlab_base::{Span, Time};
 use shardlab_ids::{Backwards, Kind, Maker, Refusal};
 use shardlab_runtime::client::{Noted, Reply};
 
-/// What a maker is told at first.
 #[derive(Clone, Debug)]
 pub struct MakerConfig {
-    /// What it makes.
     pub kind: Kind,
-    /// Its number, from one.
+    /// One-based.
     pub number: u32,
-    /// Ids that it is asked for in a second, in millionths.
+    /// Requests per second, in millionths.
     pub rate: u64,
-    /// Ids that it is asked for in all.
+    /// Total number of requests.
     pub count: u32,
-    /// How many entries a page of the index holds.
+    /// Entries per index page.
     pub page: u32,
-    /// What it does when its clock goes back.
     pub backwards: Backwards,
 }
 
-/// The moment at which every run begins, in milliseconds since 1970: the start of 2026.
+/// Simulated time zero: 2026-01-01 00:00 UTC.
 pub const BEGIN: u64 = 1_767_225_600_000;
 
-/// Asks are taken together over at least so long.
 const TICK: Span = Span::millis(1);
 
-/// The machine that makes ids.
 #[derive(Clone, Debug)]
 pub struct Making {
     config: Rc<MakerConfig>,
     maker: Maker,
     every: Span,
-    /// Asked for, from the first on; the part of an ask that is not whole yet, in millionths of it.
+    /// Requests so far. `fractional_request` carries the remainder, in units of 10^-12 requests.
     asked: u32,
     part: u64,
-    /// Asked for, and put off.
+    /// Deferred requests.
     waiting: u32,
     given: u32,
     last: Option<u128>,
-    /// What was wrong at the last turn, so that it is said once.
+    /// The previous tick's stall, so that only changes are reported.
     trouble: Option<Trouble>,
 }
 
-/// What can keep a maker from making.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Trouble {
-    /// All ids of this millisecond are given.
+    /// All IDs of the current millisecond are used.
     Exhausted = 0,
-    /// Its clock shows less than it did, so it waits.
+    /// The clock went backwards; requests are deferred.
     Waits = 1,
-    /// Its clock shows less than it did, so it refuses.
+    /// The clock went backwards; requests are rejected.
     Refuses = 2,
-    /// Its kind of id has no room for its time, its number or its count.
+    /// The timestamp, worker ID or counter does not fit its bit field.
     NoRoom = 3,
 }
 
 impl Making {
-    /// Starts behind what was given before.
+    /// Resumes after `issued` IDs.
     fn start(config: &Rc<MakerConfig>, given: u32, turn: &mut Turn<'_, Self>) -> Self {
         let rate = u128::from(config.rate.max(1));
         let every = Span((1_000_000_000_000 / rate).clamp(TICK.0.into(), 1 << 50) as u64);
@@ -88,19 +82,17 @@ impl Making {
         making
     }
 
-    /// What it makes.
     #[must_use]
     pub fn kind(&self) -> Kind {
         self.config.kind
     }
 
-    /// How many it has given, how many wait, and the last one.
+    /// Returns the issued count, the deferred count and the last ID.
     #[must_use]
     pub fn given(&self) -> (u32, u32, Option<u128>) {
         (self.given, self.waiting, self.last)
     }
 
-    /// What keeps it from making.
     #[must_use]
     pub fn trouble(&self) -> Option<Trouble> {
         self.trouble
@@ -130,7 +122,7 @@ impl Making {
                 Err(Refusal::Wait(until)) => {
                     let soon = until <= shown(turn.wall) + 1;
                     trouble = Some(if soon { Trouble::Exhausted } else { Trouble::Waits });
-                    // Those that waited already are not counted again.
+                    // Count each deferred request only once.
                     made.waits = left - self.waiting.min(left);
                     break;
                 }
@@ -162,7 +154,7 @@ impl Making {
 
 impl Machine for Making {
     type Config = Rc<MakerConfig>;
-    /// How many ids it has given.
+    /// The number of IDs issued.
     type Durable = u32;
     type Write = Given;
     type Message = Message;
@@ -182,7 +174,7 @@ impl Machine for Making {
     fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
         match input {
             Input::Timer(Timer::Next) => {
-                // First the alarm: what follows a write waits until it has landed.
+                // Set the timer first: effects after a write wait until it is durable.
                 self.arm(turn);
                 self.make(turn);
             }
@@ -213,7 +205,6 @@ impl Machine for Making {
     }
 }
 
-/// A time of the run, in milliseconds since 1970.
 #[must_use]
 pub fn shown(now: Time) -> u64 {
     BEGIN.saturating_add(now.0 / 1_000)

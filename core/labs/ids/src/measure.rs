@@ -1,5 +1,4 @@
-//! What became of the ids that nodes made: the index that they were put into, in the order in which
-//! they were made.
+//! ID metrics. All IDs are inserted into a model B-tree index in generation order.
 
 use super::maker::shown;
 use super::message::{Made, Note};
@@ -10,30 +9,22 @@ use shardlab_ids::{Insert, Kind, Leaves};
 use shardlab_runtime::lab::Measure;
 use shardlab_runtime::metric::Common;
 
-/// The numbers of one group of makers.
 #[derive(Clone, Debug)]
 pub struct Measures {
-    /// Ids made.
     pub made: u64,
-    /// Ids that had been made before.
     pub collisions: u64,
-    /// The event of the first such id.
     pub collision_at: Option<u32>,
-    /// Ids below one that was made before.
+    /// IDs smaller than an earlier one.
     pub out_of_order: u64,
-    /// The event of the first such id.
     pub disorder_at: Option<u32>,
-    /// Asks that were refused.
     pub refused: u64,
-    /// The event of the first such ask.
     pub refused_at: Option<u32>,
-    /// Asks that had to wait.
+    /// Requests that were deferred.
     pub waits: u64,
-    /// Ids whose bits name the node that made them.
+    /// IDs that encode their generator's worker ID.
     pub traceable: u64,
-    /// How far the time in an id was from the true time, at most.
+    /// Largest difference between an embedded timestamp and true time.
     pub time_error: u64,
-    /// The index.
     pub leaves: Leaves,
     largest: u128,
     nodes: BTreeMap<NodeId, u64>,
@@ -89,7 +80,7 @@ impl Measure for Measures {
         (word == "ids").then(|| Number::count(self.nodes.get(&node).copied().unwrap_or(0)))
     }
 
-    // Of several indexes, it is the number of the one that fares worst.
+    // Across clusters, counts are summed and index metrics report the worst.
     fn number<'m>(
         word: &str,
         each: &(impl Iterator<Item = &'m Self> + Clone),
@@ -117,7 +108,6 @@ impl Measure for Measures {
 }
 
 impl Measures {
-    /// Reads what a node made at a moment.
     fn read(&mut self, node: NodeId, made: &Made, now: Time, seq: u32) {
         if self.kind.is_none() {
             self.leaves = Leaves::new(made.page as usize);

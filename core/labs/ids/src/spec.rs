@@ -1,4 +1,4 @@
-//! How nodes that make ids are set up: `snowflake, 3 nodes, 1000/s each, 10000 ids`.
+//! Options of the `ids` statement, such as `snowflake, 3 nodes, 1000/s each, 10000 ids`.
 
 use super::maker::MakerConfig;
 use alloc::format;
@@ -9,42 +9,36 @@ use shardlab_base::text::reader::{Read, Reader};
 use shardlab_ids::{Backwards, Kind};
 use shardlab_runtime::lab::NODES_MAX;
 
-/// Ids that a scenario may ask for in all: every checkpoint holds their index.
+/// Per scenario. Bounded because every checkpoint holds the index.
 pub const IDS_MAX: u64 = 100_000;
 const RATE_MAX: u64 = 10_000_000;
 const PAGE_MAX: u64 = 10_000;
 
-/// What nodes are to make, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// What they make.
     pub kind: Kind,
-    /// How many there are.
     pub nodes: u32,
-    /// Ids that each is asked for in a second, in millionths.
+    /// Requests per second and node, in millionths.
     pub rate: u64,
-    /// Ids that all of them together are asked for.
+    /// Total requests across all nodes.
     pub count: u32,
-    /// How many entries a page of the index holds.
+    /// Entries per index page.
     pub page: u32,
-    /// What they do when their clock goes back.
     pub backwards: Backwards,
 }
 
-/// The kinds of ids, for readers and completions.
+/// ID scheme keywords, for diagnostics and completion.
 #[must_use]
 pub fn kinds() -> [Entry; Kind::ALL.len()] {
     Kind::ALL.map(|kind| (kind.name(), kind.about()))
 }
 
-/// What a node can do when its clock goes back, for readers and completions.
 #[must_use]
 pub fn ways() -> [Entry; Backwards::ALL.len()] {
     Backwards::ALL.map(|(_, word, what)| (word, what))
 }
 
 impl Spec {
-    /// Reads what stands behind the name: a kind, and options.
     pub fn read(reader: &mut Reader<'_, '_>) -> Read<Self> {
         let kind = match reader.take() {
             Some(token) => match Kind::named(token.raw) {
@@ -119,7 +113,7 @@ impl Spec {
         Ok(())
     }
 
-    /// What the node of that number, from one, is told at first: each is asked for its share.
+    /// Gives the node with this one-based ID an even share of the requests.
     #[must_use]
     pub fn build(&self, number: u32) -> MakerConfig {
         MakerConfig {

@@ -1,4 +1,4 @@
-//! What makers of ids do, in words.
+//! Human-readable descriptions of timers and trace events.
 
 use super::maker::Trouble;
 use super::message::{Message, Note, Request, Timer};
@@ -7,13 +7,11 @@ use alloc::string::String;
 use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_base::{NodeId, NodeTable};
 
-/// What a message says.
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     match *message {}
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -21,13 +19,11 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match *request {}
 }
 
-/// Trace annotations of a maker.
 #[must_use]
 pub fn note(note: &Note, _: &NodeTable) -> Told {
     match note {
@@ -56,7 +52,7 @@ pub fn note(note: &Note, _: &NodeTable) -> Told {
     }
 }
 
-/// The event of the language that a note of a maker is, and the node that it is about.
+/// The `when` keyword that an event triggers, and the node it concerns.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
@@ -67,7 +63,6 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     }
 }
 
-/// Whether it is a mark on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

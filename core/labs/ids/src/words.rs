@@ -1,21 +1,18 @@
-//! The words that makers of ids bring into the language.
+//! Scenario keywords of this lab, with their help texts.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
 pub const STATEMENTS: &[Entry] = &[("ids", "nodes that make unique ids")];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] = &[("ids", "ids      a: snowflake, 3 nodes, 1000/s each, 10000 ids")];
 
-/// What `when` can wait for.
+/// Triggers for `when`.
 pub const EVENTS: &[Entry] = &[
     ("exhausted", "a node has given all ids of a millisecond"),
     ("refuses", "a node makes no id, as its clock went back"),
     ("waiting", "a node waits for its clock to catch up before it makes ids"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("ids", "ids made"),
     ("collisions", "ids that had been made before"),
@@ -30,11 +27,8 @@ pub const METRICS: &[Entry] = &[
     ("at-the-end", "the share of new ids that went into the last leaf of the index"),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &["time-error"];
 
-/// Laws by name.
 pub const LAWS: &[Entry] = &[("unique", "no id is made twice")];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect unique";

@@ -1,4 +1,5 @@
-//! A survey, from the text into the world: one machine, and nodes that are names.
+//! Builds a placement analysis from a scenario. Only the analyzer is simulated; storage nodes are
+//! just names.
 
 use super::finding::Revision;
 use super::{Process, Request, Spec, words};
@@ -13,10 +14,8 @@ use shardlab_runtime::lab::setup::{Builder, Change, Head, NoOrder, NoWay, Setup}
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_runtime::lab::{Found, Site, strategy};
 
-/// What a survey has beside its machine.
 #[derive(Clone, Debug)]
 pub struct Built {
-    /// The node that places.
     pub survey: NodeId,
 }
 
@@ -97,7 +96,8 @@ impl Setup for Spec {
         let survey = site.machine(built.survey)?;
         let spot = Spot::of(key.as_bytes());
         let owners = survey.placed().owners(spot, 3);
-        // Where load decides, only the keys that there are have a node.
+        // With bounded loads the owner depends on load, so it is defined only for keys that were
+        // placed.
         let held = matches!(survey.placed(), Placed::Bounded(_)).then(|| survey.holder(spot));
         let held = held.flatten();
         let others = owners.as_slice().iter().copied().filter(|node| Some(*node) != held);

@@ -1,4 +1,4 @@
-//! What a screen may know of a survey.
+//! Node inspector content for the placement analyzer.
 
 use super::Process;
 use super::tell::finding_text;
@@ -7,7 +7,6 @@ use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
 
-/// What a machine says about itself: labels with their values.
 #[must_use]
 pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
@@ -18,7 +17,6 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     lines
 }
 
-/// What the disk of a machine that is off holds, in words.
 #[must_use]
 pub fn on_disk(
     _: &<Process as Machine>::Config,

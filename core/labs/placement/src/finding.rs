@@ -1,26 +1,22 @@
-//! A change on paper, and what it has made of the keys.
+//! Placement changes and reports of their effects.
 
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
 
-/// A change on paper.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Revision {
-    /// The first placing.
     Start,
-    /// A node comes, with that weight in hundredths.
+    /// Node name and weight in hundredths.
     Join(Rc<str>, u32),
-    /// A node goes.
     Leave(Rc<str>),
-    /// A node has another weight.
     Weight(Rc<str>, u32),
-    /// A range is cut so that a new one begins at this key.
+    /// Starts a new range at this key.
     Split(Rc<str>),
-    /// The range that begins at this key is joined to the one before it.
+    /// Merges the range that starts at this key into its predecessor.
     Merge(Rc<str>),
-    /// What a key belongs to is laid on a node.
+    /// Assigns the partition containing a key to a node.
     Give(Rc<str>, Rc<str>),
 }
 
@@ -34,61 +30,53 @@ tagged!(Revision {
     6 Give(a, b),
 });
 
-/// What a node would hold.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Holding {
-    /// The node.
     pub name: Rc<str>,
-    /// Its weight in hundredths.
+    /// In hundredths.
     pub weight: u32,
-    /// Keys on it.
     pub keys: u32,
-    /// Its share of all places, in millionths, whatever keys there are.
+    /// Fraction of the key space owned, in millionths, regardless of the actual keys.
     pub share: u32,
 }
 
-/// What was found after a change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Finding {
-    /// The change.
     pub revision: Revision,
-    /// How many keys there are.
     pub keys: u32,
-    /// How many of them this change moved.
+    /// Keys moved by this change.
     pub moved: u32,
-    /// How many all changes so far moved.
+    /// Keys moved by all changes so far.
     pub moved_all: u64,
-    /// The share that theory expects to move, of all changes so far, in millionths.
+    /// Theoretical fraction of keys moved by all changes so far, in millionths.
     pub expected_all: u64,
-    /// Keys that moved from a node to another, by place in `nodes`; a node that left is behind them.
+    /// Source, destination and key count. Nodes are indexes into `nodes`; `nodes.len()` denotes
+    /// `removed_node`.
     pub pairs: Vec<(u32, u32, u32)>,
-    /// The nodes.
     pub nodes: Vec<Holding>,
-    /// The node that left in this change.
     pub left: Option<Rc<str>>,
-    /// How many nodes a range query asks, in the mean, in thousandths.
+    /// Mean number of nodes per range query, in thousandths.
     pub fan_out: u32,
-    /// What a router must remember, in bytes.
     pub bytes: u64,
-    /// About how many different keys there are.
+    /// Estimated number of distinct keys.
     pub distinct: u64,
-    /// How often the most frequent key comes, at most.
+    /// Upper bound on the count of the most frequent key.
     pub hottest: u64,
-    /// Nodes that took keys over in this change.
+    /// Number of nodes that received keys in this change.
     pub heirs: u32,
-    /// What a range query asks that is about what stands behind a random prefix, if keys begin with one.
+    /// If keys have a random prefix, the fan-out of a range query over their suffix.
     pub behind: Aside,
 }
 
 impl Finding {
-    /// How many nodes a range query asks, in the mean, in thousandths. Nobody asks for a range of random prefixes.
+    /// Prefers `salted_fan_out`, because ranges of random prefixes are never queried.
     #[must_use]
     pub fn asked(&self) -> u32 {
         self.behind.0.unwrap_or(self.fan_out)
     }
 }
 
-/// A figure that is no part of the hash of a trace, so that texts of old have the one that they had.
+/// Excluded from the trace hash, to keep the hashes of existing scenarios stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Aside(pub Option<u32>);
 

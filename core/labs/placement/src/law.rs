@@ -1,3 +1,3 @@
-//! The laws of keys on paper: none.
+//! This lab has no invariants.
 
 pub use shardlab_runtime::lab::{NoLaw as Law, Unwatched as Laws};

@@ -1,5 +1,5 @@
-//! Keys on paper: one machine that places very many keys by a strategy, and says what a change would
-//! move.
+//! Placement analysis: computes where a strategy puts a large key set and how many keys a topology
+//! change moves.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! What surveys found, as numbers.
+//! Metrics derived from the latest placement report.
 
 use super::finding::Finding;
 use super::message::Note;
@@ -9,10 +9,8 @@ use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::Measure;
 use shardlab_runtime::metric::Common;
 
-/// What one survey found last.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// It, if it has found anything.
     pub finding: Option<Rc<Finding>>,
 }
 
@@ -41,7 +39,7 @@ impl Measure for Measures {
         (is_of_keys && none).then_some("no key was placed")
     }
 
-    // Its nodes are names.
+    // Analyzed nodes are not simulated, so they are looked up by name.
     fn of_name(&self, word: &str, name: &str) -> Option<Number> {
         let finding = self.finding.as_deref()?;
         let holding = finding.nodes.iter().find(|holding| *holding.name == *name)?;
@@ -54,7 +52,7 @@ impl Measure for Measures {
         }
     }
 
-    // Of several surveys it is the largest number; there is none before one has found anything.
+    // The maximum across clusters; `None` before the first report.
     fn number<'m>(
         word: &str,
         each: &(impl Iterator<Item = &'m Self> + Clone),
@@ -68,7 +66,7 @@ impl Measure for Measures {
             "keys" => (&|f| whole(keys(f)), Reading::Count),
             "moved" => (&|f| part(f.moved_all, keys(f)), Reading::Share),
             "moved-keys" => (&|f| whole(f.moved_all), Reading::Count),
-            // Where somebody decides what moves, theory expects nothing.
+            // There is no theoretical value for explicitly directed moves.
             "expected-moved"
                 if most(&|f| i64::from(f.expected_all > 0 || f.moved_all == 0)) == Some(0) =>
             {
@@ -88,7 +86,7 @@ impl Measure for Measures {
     }
 }
 
-/// The same of a survey, each node by what it would hold with the largest weight.
+/// Max/mean load and coefficient of variation, in millionths, with loads normalized by weight.
 #[must_use]
 pub fn evenness(finding: &Finding) -> (i64, i64) {
     let most = finding.nodes.iter().map(|holding| u64::from(holding.weight)).fold(1, u64::max);

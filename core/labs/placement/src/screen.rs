@@ -1,5 +1,4 @@
-//! What a screen may know of keys on paper: a survey at a moment, a table of several, and where one
-//! key goes by every strategy and by every product.
+//! UI views of a placement analysis, and the strategy comparison table.
 
 use super::finding::Finding;
 use super::measure::evenness;
@@ -17,98 +16,79 @@ use shardlab_placement::way::circle;
 use shardlab_placement::{Placed, Placement};
 use shardlab_runtime::lab::Site;
 
-/// A node of a survey.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HoldingFact {
-    /// Its name.
     pub name: String,
-    /// Its number in the survey, by which points, pieces and dots mean it.
+    /// Local to this analysis; not a simulator node.
     pub node: NodeId,
-    /// Its weight in hundredths.
+    /// In hundredths.
     pub weight: u32,
-    /// Keys on it.
     pub keys: u32,
-    /// Its share of all places, in millionths.
+    /// Fraction of the key space owned, in millionths.
     pub share: u32,
 }
 
-/// A range of keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RangeFact {
-    /// The first key that belongs to it.
+    /// Inclusive.
     pub start: String,
-    /// The node that it lies on.
     pub node: NodeId,
-    /// Keys in it.
     pub keys: u32,
 }
 
-/// A key on paper.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DotFact {
-    /// Its text.
     pub key: String,
-    /// Where it lies on the circle of 2^64 places, by this strategy's own hash.
+    /// Position on the 64-bit ring under the strategy's hash function.
     pub position: u64,
-    /// The node that it is on.
     pub node: NodeId,
-    /// The node that it was on before the last change.
+    /// The owner before the last change.
     pub was: NodeId,
 }
 
-/// A survey at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SurveyFact {
-    /// The name of the cluster in the text.
     pub name: String,
-    /// The word of its strategy.
     pub strategy: &'static str,
-    /// The nodes that are there.
     pub nodes: Vec<HoldingFact>,
-    /// How many keys there are.
     pub keys: u32,
-    /// The most that a node may hold of them, if there is a bound.
+    /// Maximum keys per node under bounded loads.
     pub bound: Option<u32>,
-    /// How many of them the last change moved.
+    /// Keys moved by the last change.
     pub moved: u32,
-    /// How many all changes so far moved.
     pub moved_all: u64,
-    /// The share that theory expects all changes so far to move, in millionths.
+    /// Theoretical fraction of keys moved by all changes so far, in millionths.
     pub expected_all: u64,
-    /// The last change, in words.
+    /// Description of the last change.
     pub change: String,
-    /// Keys that the last change moved, from a name to a name.
+    /// Source, destination and key count for the last change.
     pub pairs: Vec<(String, String, u32)>,
-    /// Keys on the fullest node over the mean, weights allowed for.
+    /// Max/mean load, normalized by weight.
     pub balance: Number,
-    /// Deviation of the nodes' keys over their mean.
+    /// Coefficient of variation of the load.
     pub spread: Number,
-    /// Nodes that a query for neighbouring keys asks, in thousandths.
+    /// Mean number of nodes per range query, in thousandths.
     pub fan_out: u32,
-    /// What a router must remember, in bytes.
     pub bytes: u64,
-    /// The points on the circle, by position; empty where there are none.
+    /// Ring tokens in position order; empty for other strategies.
     pub points: Vec<(u64, NodeId)>,
-    /// The node of each fixed piece; empty where there are none.
+    /// Empty unless the strategy has fixed slots.
     pub pieces: Vec<NodeId>,
-    /// The ranges in order; empty where there are none.
+    /// In key order; empty unless range-partitioned.
     pub ranges: Vec<RangeFact>,
-    /// How many keys lie in each of 360 even stretches of the circle.
+    /// Key counts in 360 equal arcs of the ring.
     pub density: Vec<u32>,
 }
 
-/// One row of the table of all surveys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RowFact {
-    /// The name of the survey.
     pub name: String,
-    /// The word of its strategy.
     pub strategy: &'static str,
-    /// Its cells, in the order of [`COLUMNS`].
+    /// In the order of `COLUMNS`.
     pub cells: Vec<Number>,
 }
 
-/// The columns of the table: a heading, and what it means.
+/// Heading and description of each comparison column.
 pub const COLUMNS: [(&str, &str); 6] = [
     ("balance", "max/mean load: the most keys on a node, over the mean"),
     ("spread", "deviation of the nodes' keys over their mean"),
@@ -118,7 +98,7 @@ pub const COLUMNS: [(&str, &str); 6] = [
     ("memory", "bytes that a router must remember"),
 ];
 
-/// Every strategy that places any key, as a text says it: what is compared when all are.
+/// Scenario syntax of every strategy that accepts arbitrary keys.
 pub const STRATEGIES: [&str; 13] = [
     "modulo",
     "ring, 150 vnodes",
@@ -135,7 +115,7 @@ pub const STRATEGIES: [&str; 13] = [
     "directory",
 ];
 
-/// A `place` statement for every strategy, each under its name.
+/// The arguments of a `place` statement for each strategy.
 #[must_use]
 pub fn all_strategies(nodes: usize) -> Vec<String> {
     let placed = |strategy: &str| {
@@ -150,7 +130,6 @@ fn survey(site: Site<'_, Survey>) -> Option<&Survey> {
     site.nodes().find_map(|node| site.machine(node))
 }
 
-/// Who gave how many keys to whom in the last change.
 #[must_use]
 pub fn pairs(finding: &Finding) -> Vec<(String, String, u32)> {
     let name = |at: u32| {
@@ -160,14 +139,14 @@ pub fn pairs(finding: &Finding) -> Vec<(String, String, u32)> {
     finding.pairs.iter().map(|(from, to, count)| (name(*from), name(*to), *count)).collect()
 }
 
-/// The facts of a survey; nothing if the party is none.
+/// `None` if the cluster is not a placement analysis.
 #[must_use]
 pub fn survey_of(site: Site<'_, Survey>) -> Option<SurveyFact> {
     let survey = survey(site)?;
     let finding = survey.finding()?;
     let circle = circle(survey.placed());
     let keys = survey.keys();
-    // Where the strategy has a hash of its own, keys lie elsewhere than by ours.
+    // The precomputed density assumes XXH3; recompute it for other hash functions.
     let mut density = keys.density().to_vec();
     density.resize(STRETCHES, 0);
     if let Some(circle) = circle.filter(|circle| *circle != Circle::Wide(Family::Xxh3)) {
@@ -228,14 +207,14 @@ pub fn survey_of(site: Site<'_, Survey>) -> Option<SurveyFact> {
     })
 }
 
-/// A number that differs when the facts of a survey do, and costs nothing to ask for.
+/// A cheap hash that changes whenever `analysis_view` does.
 #[must_use]
 pub fn stamp(site: Site<'_, Survey>) -> u64 {
     let finding = survey(site).and_then(Survey::finding);
     finding.map_or(0, |finding| Fold::of(&**finding))
 }
 
-/// Up to so many keys of a survey, evenly picked, each with its node now.
+/// At most `limit` evenly sampled keys.
 #[must_use]
 pub fn dots(site: Site<'_, Survey>, most: usize) -> Vec<DotFact> {
     let Some(survey) = survey(site) else { return Vec::new() };
@@ -252,7 +231,7 @@ pub fn dots(site: Site<'_, Survey>, most: usize) -> Vec<DotFact> {
         .collect()
 }
 
-/// The row of one survey in the table of all; changes are tried on a copy.
+/// Simulates a join and a leave on copies of the placement.
 #[must_use]
 pub fn row(site: Site<'_, Survey>) -> Option<RowFact> {
     let survey = survey(site)?;
@@ -274,8 +253,8 @@ pub fn row(site: Site<'_, Survey>) -> Option<RowFact> {
     })
 }
 
-/// Looks up at most so many keys of a survey, for a caller that has a clock: how many it were, fewer if the
-/// keys are very long, and the sum of the owners' numbers, so that nothing is left out.
+/// Runs up to `count` lookups for the caller to time, fewer if keys are very long. Returns the
+/// number run and a checksum that keeps them from being optimized away.
 #[must_use]
 pub fn lookups(site: Site<'_, Survey>, count: usize) -> (usize, u64) {
     const BYTES: usize = 16 << 20;

@@ -1,4 +1,4 @@
-//! How a survey is set up, beside its strategy: `scans of 1%`.
+//! Strategy-independent options of the `place` statement: `scans of 1%`.
 
 use super::survey::SurveyConfig;
 use alloc::rc::Rc;
@@ -8,10 +8,9 @@ use shardlab_placement::Strategy;
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::placing::Start;
 
-/// What is asked of the paper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// How much of all keys a range query is about, in millionths.
+    /// Fraction of all keys that a range query covers, in millionths.
     pub scan: u32,
 }
 
@@ -22,7 +21,7 @@ impl Default for Spec {
 }
 
 impl Spec {
-    /// Reads one option; false if what comes is none.
+    /// Returns false if the next option does not belong to this lab.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
         if !reader.accept("scans") {
             return Ok(false);
@@ -32,7 +31,6 @@ impl Spec {
         Ok(true)
     }
 
-    /// What the survey is told at first: nodes with their weights, keys, and where those are placed.
     #[must_use]
     pub fn build(
         &self,

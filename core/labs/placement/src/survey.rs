@@ -1,8 +1,8 @@
-//! A survey: keys placed on paper, to the last one. Nothing is stored and nothing is sent.
+//! The placement analyzer, which assigns every key to a node without simulating storage or
+//! messages.
 //!
-//! What it finds is exact for the keys that it was given: who would hold how many, how many would
-//! move, between whom, how many nodes a range query would ask, and what a router would remember. It
-//! knows a million keys, which a cluster with machines and messages does not.
+//! It reports exact load and key movement for the given keys, as well as range-query fan-out and
+//! routing table size. Unlike a simulated cluster, it scales to a million keys.
 
 use super::finding::{Aside, Finding, Holding, Revision};
 use super::message::{Message, Note, Request, Timer, Write};
@@ -21,35 +21,29 @@ use shardlab_placement::ring::Circle;
 use shardlab_placement::{Place, Placed, Placement, Spot, Strategy};
 use shardlab_runtime::client::{Noted, Reply};
 
-/// What a survey is told at first.
 #[derive(Clone, Debug)]
 pub struct SurveyConfig {
-    /// How keys are placed.
     pub strategy: Rc<Strategy>,
-    /// The nodes at the start, by name, with their weights in hundredths.
+    /// Initial node names and weights in hundredths.
     pub nodes: Vec<(Rc<str>, u32)>,
-    /// The keys.
     pub keys: Rc<KeySet>,
-    /// Where they are placed at the start.
     pub start: Rc<Start>,
-    /// What share of all keys a range query is about, in millionths.
+    /// Fraction of all keys that a range query covers, in millionths.
     pub scan: u32,
 }
 
-/// The machine that keeps the paper.
 #[derive(Clone, Debug)]
 pub struct Survey {
     config: Rc<SurveyConfig>,
-    /// All nodes that ever were, by number, with their names.
+    /// Indexed by node ID; includes removed nodes.
     names: Vec<Rc<str>>,
-    /// Those that are there, with their weights.
+    /// Current members and their weights.
     nodes: Vec<(NodeId, u32)>,
     placed: Rc<Placed>,
     held: Rc<Vec<NodeId>>,
-    /// Where each key was before the last change.
     before: Rc<Vec<NodeId>>,
     finding: Option<Rc<Finding>>,
-    /// The next change, while it is worked out ahead of the request for it, and once it is.
+    /// The next change while it is precomputed; moves to `prepared` when complete.
     working: Option<Box<Revising>>,
     prepared: Option<Box<Revising>>,
 }
@@ -106,7 +100,6 @@ impl Machine for Survey {
 }
 
 impl Survey {
-    /// Places the keys for the first time.
     fn start(config: &Rc<SurveyConfig>, turn: &mut Turn<'_, Self>) -> Self {
         let names: Vec<Rc<str>> = config.nodes.iter().map(|(name, _)| name.clone()).collect();
         let nodes: Vec<(NodeId, u32)> = (0..)
@@ -130,25 +123,22 @@ impl Survey {
         survey
     }
 
-    /// The paper.
     #[must_use]
     pub fn placed(&self) -> &Placed {
         &self.placed
     }
 
-    /// The keys.
     #[must_use]
     pub fn keys(&self) -> &KeySet {
         &self.config.keys
     }
 
-    /// The node of each key before the last change.
     #[must_use]
     pub fn before(&self) -> &[NodeId] {
         &self.before
     }
 
-    /// The node of a key, if it is one of those that were placed.
+    /// `None` if the key is not in the key set.
     #[must_use]
     pub fn holder(&self, spot: Spot<'_>) -> Option<NodeId> {
         let keys = &self.config.keys;
@@ -156,38 +146,34 @@ impl Survey {
         (0..keys.len()).find(is).and_then(|at| self.held.get(at).copied())
     }
 
-    /// The node of each key, in the order of the keys.
+    /// The owner of each key, in key set order.
     #[must_use]
     pub fn held(&self) -> &[NodeId] {
         &self.held
     }
 
-    /// How keys are placed.
     #[must_use]
     pub fn strategy(&self) -> &Strategy {
         &self.config.strategy
     }
 
-    /// What was found last.
     #[must_use]
     pub fn finding(&self) -> Option<&Rc<Finding>> {
         self.finding.as_ref()
     }
 
-    /// The name of a node.
     #[must_use]
     pub fn name(&self, node: NodeId) -> &str {
         self.names.get(node.index()).map_or("nobody", |name| name)
     }
 
-    /// The nodes that are there.
     #[must_use]
     pub fn nodes(&self) -> &[(NodeId, u32)] {
         &self.nodes
     }
 
-    /// What share of the keys, in millionths, would move if one more node came, and if the first one
-    /// left, each by itself. Every key is placed again.
+    /// Fractions of keys, in millionths, that would move if one node joined and, separately, if the
+    /// first left. Reassigns every key.
     #[must_use]
     pub fn trials(&self) -> (u32, u32) {
         let newcomer = NodeId(self.names.len() as u32);
@@ -205,12 +191,11 @@ impl Survey {
         (moved(wider), moved(fewer))
     }
 
-    /// Where each key is after a change, starting from where it is now.
     fn hold(&self, placed: Placed) -> (Placed, Vec<NodeId>) {
         Placing::again(placed, &self.config.keys, &self.held).finish()
     }
 
-    /// Begins to work a change out; nothing if it changes nothing and is not even noted.
+    /// `None` if the change reweights an unknown node, which is silently ignored.
     #[must_use]
     pub fn begin(&self, revision: &Revision) -> Option<Revising> {
         let mut next = Revising {
@@ -236,8 +221,8 @@ impl Survey {
         Some(next)
     }
 
-    /// Works a change out ahead of the request for it, until so much work is done, so that a million keys
-    /// can be placed in parts; true once it is ready.
+    /// Precomputes a change within `budget`, so that large key sets can be placed incrementally.
+    /// Returns true when done.
     pub fn prepare(&mut self, revision: &Revision, left: &mut u64) -> bool {
         if self.working.is_none() {
             self.working = self.begin(revision).map(Box::new);
@@ -250,7 +235,7 @@ impl Survey {
         ready
     }
 
-    /// How many keys the change that is worked out has placed so far, and of how many.
+    /// Keys placed so far and in total.
     #[must_use]
     pub fn working(&self) -> Option<(usize, usize)> {
         self.working.as_deref().map(Revising::progress)
@@ -270,7 +255,6 @@ impl Survey {
         self.find(revision, &before, expected, turn);
     }
 
-    /// Writes down what a change has made of the keys.
     fn find(
         &mut self,
         revision: Revision,
@@ -329,7 +313,7 @@ impl Survey {
         turn.note(Note::Surveyed(finding));
     }
 
-    /// How many nodes a query for neighbouring keys must ask, in the mean, in thousandths.
+    /// Mean number of nodes per range query, in thousandths.
     fn fan_out(&self) -> u32 {
         let keys = &self.config.keys;
         let ordered = keys.ordered();
@@ -351,7 +335,8 @@ impl Survey {
                     nodes.dedup();
                     nodes.len() as u64
                 }
-                // What shares its first part lies together; a query across asks everybody.
+                // Keys with the same first component are co-located; other queries go to every
+                // node.
                 Placed::List(_) | Placed::Directory(_) if first_part(from) == first_part(to) => 1,
                 Placed::Layered(layered) => layered.between(from, to) as u64,
                 _ => all,
@@ -361,8 +346,8 @@ impl Survey {
         (asked * 1_000 / queries) as u32
     }
 
-    /// The same where keys begin with something random and go on in the order in which they came, such as a time: a query
-    /// is about a stretch of that. Nothing where keys are otherwise, or where every node is asked anyway.
+    /// Fan-out of a query over the suffix, for keys with a random prefix and an ascending suffix
+    /// such as a timestamp. `None` for other keys, or without range partitioning.
     fn behind_prefixes(&self) -> Option<u32> {
         let keys = &self.config.keys;
         let ordered = keys.ordered();
@@ -391,7 +376,6 @@ impl Survey {
     }
 }
 
-/// A change of a survey while it is worked out.
 #[derive(Clone, Debug)]
 pub struct Revising {
     revision: Revision,
@@ -402,12 +386,12 @@ pub struct Revising {
 }
 
 impl Revising {
-    /// Goes on until so much work is done, or a little more; true once nothing is left but to take it.
+    /// Advances by roughly `budget` units of work. Returns true when done.
     pub fn step(&mut self, work: &mut u64) -> bool {
         self.placing.as_mut().is_none_or(|placing| placing.step(work))
     }
 
-    /// How many keys are placed so far, and of how many.
+    /// Keys placed so far and in total.
     #[must_use]
     pub fn progress(&self) -> (usize, usize) {
         self.placing.as_ref().map_or((0, 0), Placing::progress)
@@ -425,8 +409,8 @@ impl Revising {
         self.nodes.iter().any(|(other, _)| *other == node)
     }
 
-    /// The nodes after the change, as far as no table takes long to fill; nothing if nobody of that
-    /// name is there to weigh more or less.
+    /// Updates the topology, deferring expensive table rebuilds. `None` if the change reweights an
+    /// unknown node.
     fn change(&mut self, mut placed: Placed) -> Option<Placed> {
         match self.revision.clone() {
             Revision::Start => {}
@@ -444,7 +428,7 @@ impl Revising {
             }
             Revision::Leave(name) => {
                 let node = self.number(&name);
-                // The last node stays: somebody must hold the keys.
+                // Never remove the last node: keys need an owner.
                 if self.knows(node) && self.nodes.len() > 1 {
                     self.nodes.retain(|(other, _)| *other != node);
                     placed.leave_later(node);
@@ -474,13 +458,13 @@ impl Revising {
     }
 }
 
-/// Keys that moved from a node to a node.
+/// Source, destination and key count.
 type Move = ((NodeId, NodeId), u32);
 
-/// So many pairs of nodes are counted in a table; of more only those that are met.
+/// Above this many node pairs, moves are counted in a map instead of a matrix.
 const TABLE_MAX: usize = 1 << 20;
 
-/// How many keys each node holds, and how many moved from each node to each other, in order.
+/// Returns the key count of each node and the moves, sorted by node pair.
 fn tally(before: &[NodeId], held: &[NodeId], nodes: usize) -> (Vec<u32>, Vec<Move>) {
     let width = nodes + 1;
     let mut counts = alloc::vec![0_u32; width];
@@ -499,7 +483,7 @@ fn tally(before: &[NodeId], held: &[NodeId], nodes: usize) -> (Vec<u32>, Vec<Mov
         table[was.index().min(nodes) * width + is.index().min(nodes)] += 1;
     }
     let mut pairs = Vec::new();
-    // Nobody's keys are the world's, whose number is behind all others.
+    // The extra index stands for unowned keys; `NodeId::WORLD` also sorts last.
     let node = |at: usize| if at == nodes { NodeId::WORLD } else { NodeId(at as u32) };
     for (at, count) in table.into_iter().enumerate().filter(|(_, count)| *count > 0) {
         let (was, is) = (at / width, at % width);
@@ -511,20 +495,20 @@ fn tally(before: &[NodeId], held: &[NodeId], nodes: usize) -> (Vec<u32>, Vec<Mov
     (counts, pairs)
 }
 
-/// True if a formula tells what share of all keys a change moves.
+/// Whether the expected key movement has a closed form.
 fn has_formula(strategy: &Strategy, before: usize, after: usize) -> bool {
     match strategy {
-        // Who leaves from the middle changes the weights of branches above the one that takes its place.
+        // Removing an inner node reweights the branches above its replacement.
         Strategy::Skeleton { .. } => after >= before,
-        // Where there is no bucket left, there are twice as many, and the keys are laid anew.
+        // Exceeding the capacity doubles it and reassigns all keys.
         Strategy::Anchor { capacity } => after <= before.max(*capacity as usize),
-        // A node that comes halves the longest arcs.
+        // Cassandra's token allocation bisects the longest arcs.
         Strategy::Ring { circle, .. } => *circle != Circle::Cassandra,
         _ => true,
     }
 }
 
-/// The share of keys drawn by chance that go elsewhere after a change, in millionths.
+/// Monte Carlo estimate of the fraction of keys moved, in millionths.
 fn drawn(before: &Placed, after: &Placed) -> u32 {
     let moves = |number: &u64| {
         let key = mix(*number).to_le_bytes();
@@ -533,11 +517,10 @@ fn drawn(before: &Placed, after: &Placed) -> u32 {
     ((0..DRAWS).filter(moves).count() as u64 * 1_000_000 / DRAWS) as u32
 }
 
-/// So many keys are drawn where no formula is known: their share is right to three in a thousand.
+/// Gives a standard error of about 0.3 percentage points.
 const DRAWS: u64 = 20_000;
 
-/// What share of all keys theory expects to move, in millionths; nought where a strategy moves what
-/// somebody decides.
+/// Theoretical fraction of keys moved, in millionths; 0 for strategies with explicit assignment.
 fn expected(
     strategy: &Strategy,
     before: &[(NodeId, u32)],
@@ -550,15 +533,15 @@ fn expected(
     match strategy {
         Strategy::Range { .. } | Strategy::List { .. } | Strategy::Directory => 0,
         _ if old == new && !strategy.weighs() => 0,
-        // A key stays only if both divisions leave the same rest: one in the larger number does.
+        // A key stays only if both remainders agree, with probability 1 / max(old, new).
         Strategy::Modulo => of(old.max(new) - 1, old.max(new)),
-        // Who leaves from the middle gives its number to the last one, whose own keys move too.
+        // The last node takes over the removed bucket's number, so its own keys move too.
         Strategy::Jump if new < old && !at_end => of(2 * old - 3, old * (old - 1).max(1)),
         Strategy::Jump | Strategy::MultiProbe { .. } | Strategy::Anchor { .. } => {
             of(1, old.max(new))
         }
         _ => {
-            // Each node gains or loses the difference of its shares; what is gained is what moves.
+            // The moved fraction is the sum of all increases in share.
             let (all_before, all_after) = (weigh(before), weigh(after));
             let mut gained = 0;
             for (node, weight) in after {

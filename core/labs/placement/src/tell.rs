@@ -1,4 +1,4 @@
-//! What happens on paper, in words.
+//! Human-readable descriptions of placement changes.
 
 use super::finding::{Finding, Revision};
 use super::message::{Message, Note, Request, Timer};
@@ -9,19 +9,16 @@ use shardlab_base::number::{Number, Reading};
 use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_base::{NodeId, NodeTable};
 
-/// What a message says.
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     match *message {}
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {}
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -29,7 +26,6 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// What a survey found, in words.
 #[must_use]
 pub fn finding_text(finding: &Finding) -> String {
     let change = change_text(finding);
@@ -40,7 +36,6 @@ pub fn finding_text(finding: &Finding) -> String {
     format!("{change} ({})", Number { millionths, unit: Reading::Share }.shown())
 }
 
-/// The last change, and how many keys it moved.
 #[must_use]
 pub fn change_text(finding: &Finding) -> String {
     let moved = format!("{} of {} keys move", finding.moved, finding.keys);
@@ -59,7 +54,6 @@ pub fn change_text(finding: &Finding) -> String {
     }
 }
 
-/// Trace annotations of a survey.
 #[must_use]
 pub fn note(note: &Note, _: &NodeTable) -> Told {
     match note {
@@ -67,7 +61,7 @@ pub fn note(note: &Note, _: &NodeTable) -> Told {
     }
 }
 
-/// The word of the language for it: there is none.
+/// This lab has no `when` triggers.
 #[must_use]
 pub fn happening(note: &Note, _: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
@@ -75,8 +69,7 @@ pub fn happening(note: &Note, _: NodeId) -> Option<(&'static str, NodeId)> {
     }
 }
 
-/// Whether it is a mark on the timeline. Of several surveys each has its own numbers; what happened is
-/// the same.
+/// Markers omit the key counts, which differ between analyses of the same change.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

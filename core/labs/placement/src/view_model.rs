@@ -9,10 +9,10 @@ use shardlab_runtime::session::Session;
 
 pub use crate::screen::{DotFact, HoldingFact, RangeFact, SurveyFact};
 
-/// The keys that a survey's last change moved between its nodes.
+/// The keys that the last change moved between nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Moves {
-    /// The survey's name, or its strategy if it is unnamed.
+    /// The cluster name, or its strategy if unnamed.
     pub label: String,
     /// Node names in display order.
     pub nodes: Vec<String>,
@@ -20,31 +20,31 @@ pub struct Moves {
     pub pairs: Vec<(String, String, u32)>,
 }
 
-/// Every survey with its cluster index. This may visit all keys; see [`fingerprints`].
+/// Every analysis with its cluster index. This may visit all keys; see `fingerprints`.
 #[must_use]
 pub fn surveys(session: &Session) -> Vec<(usize, SurveyFact)> {
     session.sites().filter_map(|site| Some((site.party(), screen::survey_of(site)?))).collect()
 }
 
-/// Cheap hashes that change whenever [`surveys`] does within one scenario.
+/// Cheap hashes that change whenever `analyses` does within one scenario.
 #[must_use]
 pub fn fingerprints(session: &Session) -> Vec<u64> {
     session.sites().map(screen::stamp).collect()
 }
 
-/// At most `limit` evenly sampled keys of a survey, with their owners.
+/// At most `limit` evenly sampled keys, with their owners.
 #[must_use]
 pub fn sample_keys(session: &Session, cluster: usize, limit: usize) -> Vec<DotFact> {
     screen::dots(session.site(cluster), limit)
 }
 
-/// Each survey's last change up to the current time.
+/// The last change of each analysis up to the current time.
 #[must_use]
 pub fn moves(session: &Session) -> Vec<Moves> {
     session.views().filter_map(last_moves).collect()
 }
 
-/// Each survey's last change in the whole run, as far as it has been simulated.
+/// The last change of each analysis in the computed part of the run.
 #[must_use]
 pub fn final_moves(session: &Session) -> Vec<Moves> {
     session.final_views().filter_map(last_moves).collect()

@@ -1,17 +1,14 @@
-//! The words that keys on paper bring into the language.
+//! Scenario keywords of this lab, with their help texts.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
 pub const STATEMENTS: &[Entry] = &[(
     "place",
     "placement analysis: where a strategy puts up to a million keys, without machines",
 )];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] = &[("place", "place    a: jump, 10 nodes")];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     (
         "expected-moved",
@@ -31,8 +28,6 @@ pub const METRICS: &[Entry] = &[
     ("distinct", "how many different keys there are, in a placement analysis"),
 ];
 
-/// Laws by name: none.
 pub const LAWS: &[Entry] = &[];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect balance < 1.5";

@@ -1,19 +1,18 @@
-//! Known mistakes of quorum stores that a scenario can switch on, so that the laws can be seen to catch them.
+//! Planted bugs that a scenario can enable to show that the invariants catch them.
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// A delete removes the record at once.
+    /// A delete removes the record instead of writing a tombstone.
     NoTombstones,
-    /// A node says that it keeps a hint and keeps nothing.
+    /// A node acknowledges a hint without storing it.
     DropHints,
-    /// A repair puts the first answer in place of what a copy holds.
+    /// Read repair overwrites replicas with the first response, ignoring versions.
     BlindRepair,
-    /// A copy at a node that stands in counts as a copy at a home.
+    /// A hint on a fallback node is reported as a replica acknowledgement.
     SloppyStrict,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (Bug::NoTombstones, "no-tombstones", "a delete removes the record and leaves no tombstone"),
     (Bug::DropHints, "drop-hints", "a node says that it keeps a hint and keeps nothing"),

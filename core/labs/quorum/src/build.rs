@@ -1,4 +1,4 @@
-//! A quorum store, from the text into the world: its nodes, with what is loaded on their disks.
+//! Builds a quorum cluster from a scenario and preloads its disks.
 
 use super::layout::{Layout, VNODES};
 use super::reach::{ClientConfig, Start};
@@ -22,14 +22,12 @@ use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_runtime::lab::{Found, MapFact, MemberFact, Order, Site, Standing};
 use shardlab_storage::{Batch, Key, Value};
 
-/// What a store has beside its machines.
 #[derive(Clone, Debug)]
 pub struct Built {
-    /// Who the homes of a key are.
     pub layout: Rc<Layout>,
 }
 
-/// The order that nodes compare what they hold with all others.
+/// Makes a node run anti-entropy with all its peers immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repair;
 
@@ -52,7 +50,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// Clients give versions; nodes only look how old a tombstone is.
+    /// Clients assign versions; nodes read the wall clock only to age tombstones.
     fn reads_wall(&self, _: &Head, deeds: Deeds) -> bool {
         deeds.deletes
     }
@@ -69,7 +67,7 @@ impl Capabilities for Spec {
         Some(head.strategy.work(head.nodes.into()))
     }
 
-    /// A write may be on no more copies than it waited for.
+    /// An acknowledged write may exist on only W replicas.
     fn bears(&self, _: &Head) -> Option<u32> {
         Some(self.writes().saturating_sub(1))
     }
@@ -82,7 +80,7 @@ impl Setup for Spec {
     type Own = Repair;
 
     fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
-        // As the layout has it, which is fixed.
+        // Must match `Layout`, whose strategy is fixed.
         let (mut spec, mut head) = (Self::default(), Head::of(Strategy::ring(VNODES)));
         head.options(reader, |reader, head| spec.option(reader, &mut head.nodes))?;
         spec.check(reader, head.nodes)?;
@@ -149,12 +147,12 @@ impl Setup for Spec {
         Built { layout }
     }
 
-    /// Nobody keeps the map: the first node stands for all.
     fn in_line(process: &Process) -> u64 {
         if let Process::Client(client) = process { client.in_line() } else { 0 }
     }
 
     fn desk(built: &Built) -> NodeId {
+        // There is no controller, so the first node represents the cluster.
         built.layout.nodes().next().unwrap_or(NodeId::WORLD)
     }
 
@@ -166,7 +164,6 @@ impl Setup for Spec {
         owners
     }
 
-    /// The homes of a key are its preference list.
     fn find(site: Site<'_, Process>, built: &Built, key: &str) -> Option<Found> {
         let key = Key::new(key);
         let homes = built.layout.preference(&key).homes;
@@ -179,7 +176,6 @@ impl Setup for Spec {
         fact::signs(process)
     }
 
-    /// Its ring does not change.
     fn map(_: Site<'_, Process>, built: &Built) -> Option<MapFact> {
         let mut members = BTreeMap::new();
         for (node, share) in built.layout.shares().iter() {
@@ -229,7 +225,7 @@ impl Setup for Spec {
                 }
                 let level = Some(*way.as_ref()?.get::<Process>()?);
                 match verb {
-                    // Somebody that only keeps a hint answers no read.
+                    // `ANY` applies only to writes: hints do not serve reads.
                     Verb::Get if level == Some(Level::Any) => return None,
                     Verb::Get => Request::Get(key.clone(), level),
                     Verb::Put | Verb::Delete => {

@@ -1,4 +1,4 @@
-//! Which messages of a quorum store are caused by reads.
+//! Attributes messages to the client reads that caused them.
 
 use super::message::Why;
 use super::{Message, Note, Process};

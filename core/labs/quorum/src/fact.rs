@@ -1,4 +1,4 @@
-//! What a screen may know of the machines of a quorum store.
+//! Builds view models from the state of a quorum cluster.
 
 use super::node::{DEPTH, NodeConfig};
 use super::record::{Record, digest};
@@ -15,7 +15,7 @@ use shardlab_quorum::{Context, Tree};
 use shardlab_runtime::lab::Site;
 use shardlab_storage::{CowMap, Key};
 
-/// What a machine has to say about itself, in lines with a label.
+/// Label-value pairs for the node inspector.
 #[must_use]
 pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
@@ -38,13 +38,12 @@ pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
     }
 }
 
-/// What the disk of a machine that is off holds, in words.
+/// Summarizes the disk of a node that is down.
 #[must_use]
 pub fn on_disk(_: &Config, disk: &Durable) -> Option<String> {
     Some(format!("{}, {}", many(disk.records.len(), "record"), many(disk.hints.len(), "hint")))
 }
 
-/// What a node is about, in two or three words each.
 #[must_use]
 pub fn signs(process: &Process) -> Vec<String> {
     let Process::Node(node) = process else { return Vec::new() };
@@ -53,7 +52,7 @@ pub fn signs(process: &Process) -> Vec<String> {
         1 => Some(String::from("1 hint")),
         count => Some(many(count, "hint")),
     };
-    // A screen asks at every frame: what is too much to be looked through is not.
+    // Runs on every frame, so large stores are not scanned.
     let few = (node.records().len() <= RECORDS_MAX).then(|| node.records().iter());
     let records = few.into_iter().flatten();
     let beside = records.filter(|record| record.cells.values().len() > 1).count();
@@ -62,63 +61,52 @@ pub fn signs(process: &Process) -> Vec<String> {
     [refilling, hints, siblings].into_iter().flatten().collect()
 }
 
-/// What one node has of a key.
+/// One node's state for one key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CopyFact {
-    /// The node.
     pub node: NodeId,
-    /// Its name.
     pub name: String,
-    /// Its place in the preference list, from one; nothing if it is no home.
+    /// One-based rank in the preference list; `None` if the node is not a replica.
     pub place: Option<u32>,
-    /// It runs.
     pub is_up: bool,
-    /// The values that it holds side by side; none if it holds nothing of the key.
+    /// Sibling values; empty if the node has no record.
     pub values: Vec<String>,
-    /// It knows all that anybody knows of the key.
+    /// Whether the node's causal context covers every stored or hinted write of the key.
     pub is_newest: bool,
-    /// What it keeps for a home: its name, and what.
+    /// Intended replica name and value of each hint.
     pub hints: Vec<(String, String)>,
 }
 
-/// A key on all nodes of a store: its homes first, in the order of the preference list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KeyCopies {
-    /// The key.
     pub key: String,
-    /// Where it lies on the circle of 2^64 places.
+    /// Position on the 64-bit hash ring.
     pub position: u64,
-    /// Its homes, and other nodes that hold something of it.
+    /// Replicas in preference order, then other nodes with a record or hint.
     pub copies: Vec<CopyFact>,
-    /// In a sentence, how its copies stand.
+    /// One-line summary of replica agreement.
     pub said: String,
 }
 
-/// Hints that one node keeps for another.
+/// Number of hints that `keeper` stores for the replica `home`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HintFact {
-    /// Who keeps them.
     pub keeper: NodeId,
-    /// For whom.
     pub home: NodeId,
-    /// How many.
     pub count: u32,
 }
 
-/// Two nodes whose hash trees of what they share differ.
+/// Two nodes whose Merkle trees over their shared keys differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TreeFact {
-    /// One of them.
     pub one: String,
-    /// The other.
     pub other: String,
-    /// The stretches in which they differ, as numbers of leaves, of [`LEAVES`].
+    /// Indices of the differing leaves, below `MERKLE_LEAVES`.
     pub leaves: Vec<u32>,
 }
 
-/// A tree has so many leaves.
 pub const LEAVES: u32 = 1 << DEPTH;
-/// More records than this are not compared for a screen.
+/// Bounds the records scanned to build one view.
 const RECORDS_MAX: u64 = 20_000;
 
 fn setup(site: Site<'_, Process>) -> Option<Rc<NodeConfig>> {
@@ -128,7 +116,7 @@ fn setup(site: Site<'_, Process>) -> Option<Rc<NodeConfig>> {
     })
 }
 
-/// The records of a node: in its memory while it runs, else on its disk.
+/// A node's records: from memory while it is up, otherwise from disk.
 fn records(site: Site<'_, Process>, node: NodeId) -> Option<&CowMap<Record>> {
     match site.machine(node) {
         Some(Process::Node(node)) => Some(node.records()),
@@ -137,7 +125,7 @@ fn records(site: Site<'_, Process>, node: NodeId) -> Option<&CowMap<Record>> {
     }
 }
 
-/// What a node keeps for homes, with the home of each.
+/// A node's hints, each with its intended replica.
 fn kept(site: Site<'_, Process>, node: NodeId) -> Vec<(NodeId, &Record)> {
     match site.machine(node) {
         Some(Process::Node(node)) => {
@@ -151,7 +139,7 @@ fn kept(site: Site<'_, Process>, node: NodeId) -> Vec<(NodeId, &Record)> {
     }
 }
 
-/// A key on all nodes; nothing if the party is no quorum store.
+/// The state of `key` across the cluster; `None` if there are no storage nodes.
 #[must_use]
 pub fn copies(site: Site<'_, Process>, key: &str) -> Option<KeyCopies> {
     let setup = setup(site)?;
@@ -220,8 +208,8 @@ fn sentence(copies: &[CopyFact]) -> String {
     said
 }
 
-/// The key that is most worth looking at: with most values side by side, or else the first that is not the
-/// same on all its homes, or else the first at all. Of very many keys only the first ones are looked at.
+/// The key with the most siblings, else the first divergent key, else the first key. Scans at most
+/// `MAX_RECORDS` records.
 #[must_use]
 pub fn notable(site: Site<'_, Process>) -> Option<String> {
     let setup = setup(site)?;
@@ -246,7 +234,7 @@ pub fn notable(site: Site<'_, Process>) -> Option<String> {
     best.map(|(_, record)| String::from(record.key.text()))
 }
 
-/// All hints, by who keeps them and for whom.
+/// Hint counts by holder and intended replica.
 #[must_use]
 pub fn hints(site: Site<'_, Process>) -> Vec<HintFact> {
     let mut all: Vec<HintFact> = Vec::new();
@@ -262,8 +250,7 @@ pub fn hints(site: Site<'_, Process>) -> Vec<HintFact> {
     all
 }
 
-/// The pairs of nodes whose hash trees differ at this moment, over the keys of which both are homes; nothing
-/// if there is too much to compare.
+/// Node pairs whose Merkle trees differ; `None` above `MAX_RECORDS` records.
 #[must_use]
 pub fn trees(site: Site<'_, Process>) -> Option<Vec<TreeFact>> {
     let setup = setup(site)?;
@@ -277,7 +264,7 @@ pub fn trees(site: Site<'_, Process>) -> Option<Vec<TreeFact>> {
         let mut tree = Tree::new(DEPTH);
         for record in records(site, node).into_iter().flat_map(CowMap::iter) {
             let homes = layout.preference(&record.key).homes;
-            // As the nodes themselves do, which leave out old tombstones.
+            // Skip expired tombstones, as anti-entropy does.
             let is_past = record.is_past(grace, site.wall(node));
             if homes.contains(&node) && homes.contains(&other) && !is_past {
                 tree.add(record.key.position(), digest(&record.cells));

@@ -1,7 +1,7 @@
-//! The laws of a quorum store, folded from the notes of its machines.
+//! Checks the quorum invariants against trace events.
 //!
-//! Writes are told apart by their versions, which clients give them; copies by their dots. A law that nothing
-//! put to the test says so: it does not count as held.
+//! Writes are identified by their client-assigned versions and dots. An invariant that a run never
+//! exercises is reported as untested rather than as holding.
 
 mod copies;
 mod disks;
@@ -21,21 +21,20 @@ use shardlab_base::number::many;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Known;
-/// Everything is watched together with the measures.
+/// No separate monitor: `QuorumMetrics` drives the checker.
 pub use shardlab_runtime::lab::Unwatched as Laws;
 use shardlab_storage::{CowMap, Key};
 use state::{Open, State};
 
-/// One law.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
-    /// A read whose copies overlap those of the last write sees it.
+    /// A read whose quorum intersects that of the last acknowledged write observes it.
     SeesLast,
-    /// Nothing acknowledged is lost while fewer copies are lost than had it.
+    /// An acknowledged write survives unless every disk that acknowledged it is lost.
     Kept,
-    /// The homes of each key hold the same values.
+    /// The replicas of each key hold the same values at the end of the run.
     Converged,
-    /// What was deleted is not read again.
+    /// A read whose quorum intersects that of a delete never returns the deleted value.
     DeletedStays,
 }
 
@@ -76,37 +75,33 @@ impl Invariant<Process> for Law {
     }
 }
 
-/// A law was broken.
 #[derive(Clone, Debug)]
 pub struct Violation {
-    /// Which.
     pub law: Law,
-    /// By which event it was seen.
+    /// Sequence number of the event that exposed the violation.
     pub seq: u32,
-    /// What was seen.
     pub words: String,
 }
 
-/// How often each law was put to the test.
+/// How often each invariant was exercised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tested {
-    /// Reads that had to see the last write.
+    /// Reads required to observe the last write.
     pub reads: u64,
-    /// Of these, reads that one region alone has answered.
+    /// The subset of `reads` served by a local quorum.
     pub near: u64,
-    /// Of all these, reads that missed it.
+    /// The subset of `reads` that missed the write.
     pub missed: u64,
     /// Copies of acknowledged writes that were lost.
     pub losses: u64,
-    /// Acknowledged writes that lost every copy that they had, which is no fault of the store.
+    /// Acknowledged writes that lost every copy to disk faults; not a violation.
     pub gone: u64,
-    /// Keys whose homes differed for a while and then agreed again.
+    /// Times a key converged after diverging for at least `MIN_DIVERGENCE`.
     pub healed: u64,
-    /// Reads of a key after a delete that they had to see.
+    /// Reads required to observe a delete.
     pub deletes: u64,
 }
 
-/// The laws of one store.
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
     keys: CowMap<State>,
@@ -117,41 +112,38 @@ pub struct Watch {
     count: u64,
 }
 
-/// So many violations are told in words.
+/// Beyond this limit only the first violation of each invariant is recorded.
 const TOLD: usize = 16;
 
 impl Watch {
-    /// What was broken, the first ones in words.
     #[must_use]
     pub fn violations(&self) -> &[Violation] {
         &self.violations
     }
 
-    /// How often each law was put to the test.
     #[must_use]
     pub fn tested(&self) -> Tested {
         self.tested
     }
 
-    /// Keys whose homes hold different values.
+    /// Number of keys whose replicas currently disagree.
     #[must_use]
     pub fn differing(&self) -> u64 {
         self.differing
     }
 
-    /// The event of the first read that missed what it had to see.
+    /// Event sequence number of the first `ReadsLatestWrite` violation.
     #[must_use]
     pub fn missed_at(&self) -> Option<u32> {
         self.violations.iter().find(|it| it.law == Law::SeesLast).map(|it| it.seq)
     }
 
-    /// The keys whose homes differ, with what each home holds.
+    /// Keys whose replicas disagree, with each replica's values.
     pub fn apart(&self) -> impl Iterator<Item = (&Key, &[(NodeId, Rc<Cells>)])> {
         let apart = self.keys.iter().filter(|state| state.differs.is_some());
         apart.map(|state| (&state.key, &*state.holders))
     }
 
-    /// Whether a law holds so far.
     #[must_use]
     pub fn holds(&self, law: Law) -> bool {
         match law {
@@ -160,7 +152,6 @@ impl Watch {
         }
     }
 
-    /// Why a law says nothing: what it is about never happened.
     #[must_use]
     pub fn idle(&self, law: Law) -> Option<&'static str> {
         if !self.holds(law) {
@@ -180,7 +171,7 @@ impl Watch {
         (count == 0).then_some(words)
     }
 
-    /// What was seen of a law.
+    /// The first violation, or a coverage summary if there is none.
     #[must_use]
     pub fn measured(&self, law: Law) -> String {
         if let Some(first) = self.violations.iter().find(|violation| violation.law == law) {
@@ -218,7 +209,6 @@ impl Watch {
         self.keys.at(key, || State::new(key))
     }
 
-    /// Reads a note.
     pub fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Note) {
         match note {
             Note::Reads { op, key, needs } => self.began((node, *op), key, None, (*needs, false)),
@@ -255,7 +245,7 @@ impl Watch {
                 state.hints.retain(|(keeper, known, _)| (*keeper, *known) != (node, *number));
             }
             Note::Expired { numbers } => {
-                // No disk is lost by that: it excuses nothing.
+                // Hint expiry is not a disk fault, so it cannot excuse a lost write.
                 let gone =
                     |keeper: NodeId, number: u64| keeper == node && numbers.contains(&number);
                 let mut keys = Vec::new();
@@ -287,7 +277,7 @@ impl Watch {
         }
     }
 
-    /// The process of a node has ended: if it is a client, its operations are answered to nobody.
+    /// Abandons the pending operations of a client that has stopped.
     pub fn ended(&mut self, node: NodeId) {
         let own: Vec<(NodeId, u32)> =
             self.open.keys().filter(|(client, _)| *client == node).copied().collect();

@@ -1,4 +1,4 @@
-//! Who the homes of a key are: a ring, the places of the nodes, and how many copies each region has.
+//! Replica placement on a consistent-hash ring, aware of regions and racks.
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -9,21 +9,19 @@ use shardlab_placement::{Place, Placement, Ring};
 use shardlab_quorum::{Preference, Site};
 use shardlab_storage::Key;
 
-/// Points of each node on the ring.
+/// Virtual nodes per node.
 pub const VNODES: u32 = 16;
 
-/// What every node and every client of a store knows about its nodes. It does not change in a run.
+/// The topology shared by all nodes and clients; fixed for a run.
 #[derive(Clone, Debug)]
 pub struct Layout {
     ring: Ring,
     sites: BTreeMap<NodeId, Site>,
-    /// How many copies each region has.
     copies: Vec<(u32, usize)>,
 }
 
 impl Layout {
-    /// The layout of nodes with their names and places, with so many copies of each key: as many in each
-    /// region as can be, the first ones getting what is left over.
+    /// Divides `copies` evenly among the regions; the lowest-numbered regions get the remainder.
     #[must_use]
     pub fn new(nodes: &[(NodeId, Rc<str>, Site)], copies: usize) -> Self {
         let (mut ring, mut sites) = (Ring::new(VNODES), BTreeMap::new());
@@ -42,31 +40,30 @@ impl Layout {
         Self { ring, sites, copies }
     }
 
-    /// All nodes, by number.
+    /// All nodes, ordered by ID.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
         self.sites.keys().copied()
     }
 
-    /// The points of the ring, in their order.
+    /// Ring tokens, ordered by position.
     #[must_use]
     pub fn points(&self) -> &[(u64, NodeId)] {
         self.ring.points()
     }
 
-    /// The share of all keys that have each node as their first home, in millionths.
+    /// Each node's share of the ring as first replica, in millionths.
     #[must_use]
     pub fn shares(&self) -> BTreeMap<NodeId, u32> {
         let nodes: Vec<NodeId> = self.nodes().collect();
         nodes.iter().copied().zip(shares(self.ring.points(), &nodes)).collect()
     }
 
-    /// The region of a node.
     #[must_use]
     pub fn region(&self, node: NodeId) -> u32 {
         self.sites.get(&node).map_or(0, |site| site.region)
     }
 
-    /// The homes of a key and who may stand in, as they come clockwise from the key.
+    /// The replicas and fallback nodes of `key`, clockwise from its position.
     #[must_use]
     pub fn preference(&self, key: &Key) -> Preference {
         let points = self.ring.points();

@@ -1,34 +1,21 @@
-//! A store without a leader, after Dynamo: each key has N homes, a write waits for W of them, a read for R.
+//! A leaderless replicated store after Dynamo (DeCandia et al., SOSP 2007) and Cassandra (Lakshman
+//! and Malik, 2010). Each key has N replicas; a write waits for W of them and a read for R.
 //!
-//! ```text
-//!          put k                            get k
-//!            │                                │
-//!   coordinator: a home of k         coordinator: a home of k
-//!     │      │      │                  │      │      │
-//!    n1 ✓   n2 ✓   n3 ✗               n1     n2 ✓   n3 ✓      N = 3, W = 2, R = 2
-//!                   ╎                                ╎
-//!       hint at n4 or the coordinator     read repair: n3 is behind
-//! ```
+//! Any replica can coordinate, and a client tries the next one on timeout. Concurrent writes are
+//! kept as siblings or resolved by last write wins on client timestamps. Replicas converge through
+//! hinted handoff, read repair and Merkle-tree anti-entropy. Deletes write tombstones, which are
+//! purged after a grace period.
 //!
-//! Any home of a key can coordinate, and a client goes on to the next one if it hears nothing. Values that did
-//! not see each other stay side by side as siblings, or the last write wins by the wall clocks of clients.
-//! Copies come together again in three ways: hints for homes that were away, repairs by reads, and trees of
-//! hashes that nodes compare from time to time. A delete is a tombstone with a grace period.
+//! - `node`: storage, coordination, repair and tombstone collection
+//! - `router`: coordinator selection and causal contexts on the client
+//! - `record`: versioned values
+//! - `layout`: replica placement
+//! - `invariants`: the checker
 //!
-//! | file | what |
-//! | --- | --- |
-//! | [`node`] | records, coordination, hints, anti-entropy, tombstones |
-//! | [`reach`] | whom a client asks, and what it hands back |
-//! | [`record`] | what a copy of a key is |
-//! | [`layout`] | who the homes of a key are |
-//! | [`law`] | what must be so, and how often that was put to the test |
+//! Unlike Dynamo, membership is fixed, reads never consult hints, and there is no gossip: failures
+//! are detected by timeouts alone.
 //!
-//! What is left out: nodes do not join or leave, reads do not ask for hints, and a coordinator learns that a
-//! node is away from its silence alone, not from gossip.
-//!
-//! DeCandia et al.: *Dynamo* (SOSP 2007); Lakshman and Malik: *Cassandra* (2010).
-//!
-//! **Invariant:** a machine here sees inputs only: no other machine's state, no world, no trace.
+//! Invariant: machines see only their inputs, never another machine, the simulator or the trace.
 #![no_std]
 
 extern crate alloc;

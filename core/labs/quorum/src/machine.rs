@@ -1,4 +1,4 @@
-//! The machines of a quorum store as one: a node that holds records and coordinates, or a client.
+//! The `Machine` implementation, which dispatches to a storage node or a client.
 
 use super::message::{Message, Note, Reply, Request, Timer, Write};
 use super::node::{Node, NodeConfig};
@@ -14,35 +14,27 @@ use shardlab_quorum::Hint;
 use shardlab_runtime::client::{Client, Noted};
 use shardlab_storage::CowMap;
 
-/// A turn of any of them.
 pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
 
-/// What runs on a node.
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// It holds records and coordinates.
     Node(Box<Node>),
-    /// It reads and writes.
     Client(Client<ByHomes>),
 }
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub enum Config {
-    /// For one that holds records.
     Node(Rc<NodeConfig>),
-    /// For one that reads and writes.
     Client(Rc<ClientConfig>),
 }
 
-/// What survives a crash.
+/// State that survives a crash.
 #[derive(Clone, Debug, Default)]
 pub struct Durable {
-    /// The records of a node.
     pub records: CowMap<Record>,
-    /// What it keeps for others, by number.
+    /// Hints by ID.
     pub hints: BTreeMap<u64, Hint<Record>>,
-    /// It was emptied, and is not filled again yet: it lacks the mark that each disk of the store carries.
+    /// The disk was wiped and is not yet rebuilt. Models the absence of an initialization marker.
     pub emptied: bool,
 }
 
@@ -95,7 +87,7 @@ impl Machine for Process {
 
     fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
-            // The first records are whole, the rest never was; a single one carries its checksum.
+            // A torn batch keeps a prefix. Single records are checksummed and therefore atomic.
             Write::Records(records) => {
                 let kept = rng.below(records.len() as u64) as usize;
                 (kept > 0).then(|| Write::Records(Rc::new(records[..kept].to_vec())))
@@ -108,8 +100,8 @@ impl Machine for Process {
         }
     }
 
-    /// Disks carry a mark from the day on which the store was formed. An emptied one has lost it, whatever is
-    /// written to it before it is filled again.
+    /// A wiped disk lacks the initialization marker until its rebuild completes, whatever else is
+    /// written to it.
     fn wiped_disk(_: &Self::Config) -> Durable {
         Durable { emptied: true, ..Durable::default() }
     }
@@ -119,7 +111,7 @@ impl Machine for Process {
         if records.is_empty() {
             return false;
         }
-        // A damaged record fails its checksum when it is read, at the next start: to the node it is not there.
+        // A corrupt record fails its checksum at the next start and is treated as absent.
         let key = records[rng.below(records.len() as u64) as usize].key.clone();
         durable.records.take(&key);
         true

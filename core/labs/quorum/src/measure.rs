@@ -1,4 +1,4 @@
-//! What became of records, hints and reads, counted from the notes of nodes and clients.
+//! Per-cluster metrics derived from trace events.
 
 use super::law::Watch;
 use super::message::{Booted, Note, Why};
@@ -11,32 +11,23 @@ use shardlab_runtime::lab::Measure;
 use shardlab_runtime::metric::Common;
 use shardlab_storage::{Item, Key};
 
-/// The numbers of one store.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// Its laws.
     pub laws: Watch,
-    /// Values that a read found side by side, at most.
+    /// Most siblings returned by one read.
     pub siblings: u64,
-    /// Reads that repaired copies.
     pub repairs: u64,
-    /// What nodes keep for others now.
+    /// Keyed by holder and hint ID.
     kept: BTreeMap<(NodeId, u64), Key>,
-    /// Of which ends of processes the laws know.
+    /// Process exits per node already reported to the checker.
     ended: BTreeMap<NodeId, u32>,
-    /// Hints that were kept.
     pub hints: u64,
-    /// Hints that their homes were given.
     pub handed: u64,
-    /// Hints that were given up.
     pub expired: u64,
-    /// Times that two nodes compared hashes.
     pub compared: u64,
-    /// Records that repairs and anti-entropy brought to copies.
+    /// Records updated by read repair or anti-entropy.
     pub records: u64,
-    /// Tombstones that were forgotten.
     pub collected: u64,
-    /// Operations for which a coordinator had too few answers.
     pub unmet: u64,
 }
 
@@ -94,7 +85,7 @@ impl Measure for Measures {
             Note::Siblings { count, .. } => self.siblings = self.siblings.max(u64::from(*count)),
             Note::Repairs { .. } => self.repairs += 1,
             Note::Kept { number, record, .. } => {
-                // A tombstone takes the place of what it hides: that is no other hint.
+                // Replacing a hint with a tombstone reuses its ID and is not a new hint.
                 self.hints += u64::from(!self.kept.contains_key(&(node, *number)));
                 self.release(node, *number, at, common);
                 self.keep(node, *number, record, at, common);

@@ -1,4 +1,6 @@
-//! What the machines of a quorum store say to each other and to the outside, and their trace annotations.
+//! Messages, timers, requests, trace events and disk writes of the quorum lab.
+//!
+//! `op` is a client's operation ID. `token` correlates a request between nodes with its reply.
 
 use super::record::{Cell, Cells, Record, cells_bytes};
 use alloc::boxed::Box;
@@ -12,248 +14,187 @@ use shardlab_runtime::client::Rows;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_storage::{Key, Value, Version};
 
-/// Why a record goes to another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Why {
-    /// It has just been written.
     Write = 0,
-    /// A read found that the node lacks it.
+    /// Read repair or anti-entropy.
     Repair = 1,
-    /// The node was away, and somebody kept it as a hint.
+    /// Delivery of a hint to its intended replica.
     Handoff = 2,
-    /// It is to be kept as a hint for another node.
+    /// The receiver is a fallback node and should store the record as a hint.
     StandIn = 3,
-    /// It is a tombstone past its grace period: every home must have it before one may forget it.
+    /// An expired tombstone, which every replica must confirm before any purges it.
     Confirm = 4,
-    /// The node's disk was emptied.
+    /// The receiver's disk was wiped.
     Refill = 5,
 }
 
-/// What a client wants to be written.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Put {
-    /// The client's number for it.
     pub op: u32,
-    /// The key.
     pub key: Key,
-    /// The value and its version.
     pub cell: Cell,
-    /// Which write it is, wherever it is tried.
+    /// Identifies the write across retries.
     pub dot: Dot,
-    /// What the client has seen of the key: the value replaces just that.
+    /// The writes that the client has observed and that this one supersedes.
     pub seen: Context,
-    /// How many copies must have it; as the store is set up if `None`.
+    /// `None` uses the configured W.
     pub level: Option<Level>,
 }
 
-/// A write that a coordinator has taken in.
+/// A write that a coordinator has applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Coordinated {
-    /// The client that writes.
     pub client: NodeId,
-    /// The client's number for it.
     pub op: u32,
-    /// The key.
     pub key: Key,
-    /// The version.
     pub version: Version,
-    /// Which write it is.
     pub dot: Dot,
-    /// What it replaces; all that is older, if `None`.
+    /// The superseded writes; `None` under last write wins.
     pub replaces: Option<Context>,
-    /// The value is that the key is gone.
     pub gone: bool,
-    /// The homes of the key.
     pub homes: Rc<[NodeId]>,
 }
 
-/// Where the hashes of two nodes differ, and what one of them holds there.
+/// The differing Merkle leaves and one page of the sender's records in them.
 #[derive(Clone, Debug, Hash)]
 pub struct Differs {
-    /// The stretches.
     pub leaves: Rc<[u32]>,
-    /// Behind which place the records stand; from the first one on if 0.
+    /// Exclusive lower bound on ring position; 0 means unbounded.
     pub after: u64,
-    /// Up to which place.
+    /// Inclusive upper bound on ring position.
     pub until: u64,
-    /// The records there.
     pub records: Rc<[Record]>,
 }
 
-/// What a node whose disk was emptied held.
+/// One page of records for a wiped node.
 #[derive(Clone, Debug, Hash)]
 pub struct Refilled {
-    /// For which start of the receiver's.
+    /// Identifies the incarnation that requested the page.
     pub token: u32,
-    /// Behind which place the records stand.
+    /// Exclusive lower bound on ring position; 0 means unbounded.
     pub after: u64,
-    /// Up to which place; the last one if there are no more.
+    /// Inclusive upper bound; `u64::MAX` on the last page.
     pub until: u64,
-    /// The records there.
     pub records: Rc<[Record]>,
 }
 
-/// What a client begins to write.
 #[derive(Clone, Debug, Hash)]
 pub struct Writes {
-    /// Its number for it.
     pub op: u32,
-    /// The key.
     pub key: Key,
-    /// The version that it writes.
     pub version: Version,
-    /// How many copies must have it.
+    /// Write quorum size.
     pub needs: u32,
-    /// A hint for a home counts as much as its copy.
+    /// Whether hints count toward the quorum.
     pub hints: bool,
 }
 
-/// What a process finds on its disk when it starts.
+/// A node's disk contents at startup.
 #[derive(Clone, Debug, Hash)]
 pub struct Booted {
-    /// The records.
     pub records: Rc<[Record]>,
-    /// The hints, by number.
     pub hints: Rc<[(u64, Record)]>,
-    /// The homes of each record's key.
+    /// The replicas of each entry in `records`.
     pub homes: Rc<[Rc<[NodeId]>]>,
-    /// It sees that its disk was emptied.
     pub emptied: bool,
 }
 
-/// What travels between nodes.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// Client to coordinator: what does the key hold?
+    /// Client to coordinator.
     Get {
-        /// The client's number for it.
         op: u32,
-        /// The key.
         key: Key,
-        /// How many copies must answer; as the store is set up if `None`.
+        /// `None` uses the configured R.
         level: Option<Level>,
     },
-    /// Client to coordinator: let the key hold this. Boxed, as every message takes as much room as the largest.
+    /// Client to coordinator. Boxed to keep `Message` small.
     Put(Box<Put>),
-    /// Coordinator to client: so many copies say together that the key holds this.
+    /// Coordinator to client: the merged responses of `copies` replicas.
     Found {
-        /// The client's number for it.
         op: u32,
-        /// What they say.
         cells: Rc<Cells>,
-        /// How many copies have answered.
         copies: u32,
     },
-    /// Coordinator to client: the write is on the disks of so many homes, and so many others keep a hint.
+    /// Coordinator to client: the write is durable on `copies` replicas and `hints` hint holders.
     Written {
-        /// The client's number for it.
         op: u32,
-        /// Homes that have it.
         copies: u32,
-        /// Others that keep it for a home.
         hints: u32,
     },
-    /// Coordinator to client: too few copies have answered in time.
+    /// Coordinator to client: the quorum was not reached in time.
     Failed {
-        /// The client's number for it.
         op: u32,
-        /// How many have answered.
         got: u32,
-        /// How many were needed.
         needed: u32,
     },
-    /// Coordinator to home: what do you hold?
+    /// Coordinator to replica.
     Read {
-        /// The sender's number for it.
         token: u32,
-        /// The key.
         key: Key,
     },
-    /// Home to coordinator: this.
     Holds {
-        /// The number of the question.
         token: u32,
-        /// The values; none if nobody has written here.
+        /// Empty if the replica has no record.
         cells: Rc<Cells>,
     },
-    /// Node to node: take this in.
     Replicate {
-        /// The sender's number for it.
         token: u32,
-        /// The record.
         record: Box<Record>,
-        /// Why.
         why: Why,
-        /// The home that it is kept for, if the receiver is none.
+        /// The intended replica if `reason` is `Hint`, otherwise `NO_HINT_TARGET`.
         home: NodeId,
     },
-    /// It is on the disk.
+    /// The record or hint is durable.
     Replicated {
-        /// The number of what is.
         token: u32,
     },
-    /// There is no room for a hint.
     NoRoom {
-        /// The number of what found none.
         token: u32,
     },
-    /// Node to node: my hashes of the keys that both of us are homes of.
+    /// Starts anti-entropy with a Merkle tree over the keys that both nodes replicate.
     Compare {
-        /// The hashes.
         tree: Rc<Tree>,
     },
-    /// Node to node: our hashes differ in these stretches, where I hold this from one place to another.
     Differs(Box<Differs>),
-    /// Node to node: what you lack, or have older values of.
+    /// Records that the receiver lacks or holds in a different version.
     Missing {
-        /// The records.
         records: Rc<[Record]>,
     },
-    /// Home to coordinator: my disk was emptied, and I do not know yet what I held.
+    /// Replica to coordinator: the read is refused until the wiped disk is rebuilt.
     Unknown {
-        /// The number of the question.
         token: u32,
     },
-    /// Node to node: my disk was emptied; what do we share?
+    /// Wiped node to peer: requests a page of their shared records.
     Refill {
-        /// Of which start of the sender's: what an earlier one was told says nothing of what is held now.
+        /// Identifies the sender's incarnation, so that replies to an earlier one are ignored.
         token: u32,
-        /// Behind which place; from the first one on if 0.
+        /// Exclusive lower bound on ring position; 0 means unbounded.
         after: u64,
     },
-    /// Node to node: this.
     Refilled(Box<Refilled>),
-    /// Client to coordinator: the first keys from one on.
+    /// Client to coordinator: up to `count` keys, starting at `from`.
     Scan {
-        /// The client's number for it.
         op: u32,
-        /// From which.
         from: Key,
-        /// How many.
         count: u16,
     },
-    /// Coordinator to client: these.
     Rows {
-        /// The client's number for it.
         op: u32,
-        /// What was found.
         rows: Rc<Rows>,
     },
-    /// Coordinator to every node: your first records from a key on.
+    /// Coordinator to every node.
     ReadRange {
-        /// The sender's number for it.
         token: u32,
-        /// From which.
         from: Key,
-        /// How many, tombstones among them.
+        /// Record limit, including tombstones.
         count: u16,
     },
-    /// Node to coordinator: these.
     HoldsRange {
-        /// The number of the question.
         token: u32,
-        /// The records, in order.
+        /// In key order.
         records: Rc<[Record]>,
     },
 }
@@ -281,7 +222,6 @@ tagged!(Message {
     19 HoldsRange { token, records },
 });
 
-/// What a message takes beside what it carries.
 const HEADER: u64 = 40;
 
 fn records_bytes(records: &[Record]) -> u64 {
@@ -289,7 +229,7 @@ fn records_bytes(records: &[Record]) -> u64 {
 }
 
 impl Message {
-    /// How many bytes it takes on the wire.
+    /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let context = |context: &Context| 16 * context.dots().len() as u64;
@@ -320,7 +260,7 @@ impl Message {
             }
     }
 
-    /// How many records it carries that a node must look at one by one.
+    /// Number of records that the receiver must process individually.
     #[must_use]
     pub fn entries(&self) -> u64 {
         match self {
@@ -344,7 +284,6 @@ impl Message {
         }
     }
 
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -376,7 +315,7 @@ impl Message {
         }
     }
 
-    /// How it is drawn.
+    /// Determines how the UI draws the message.
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
@@ -400,26 +339,20 @@ impl Message {
     }
 }
 
-/// Alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// A coordinator has waited long enough for the copies of one operation.
+    /// A coordinator's wait for replicas has elapsed.
     Wait(u32),
-    /// The coordinator's own copy of a write is on its disk.
     Own(u32),
-    /// The coordinator's own hint for a write is on its disk.
     OwnHint(u32),
-    /// A node tries to hand its hints over.
     Handoff,
-    /// A node compares what it holds with another one.
     AntiEntropy,
-    /// A node looks for tombstones past their grace period.
     Collect,
-    /// A node whose disk was emptied asks again for what it held.
+    /// Retries a rebuild, or checks whether it is durable.
     Refill,
-    /// A client's next operation of its workload is due.
+    /// A client's next workload operation is due.
     Next,
-    /// A client has waited long enough for an answer.
+    /// A client's request has timed out.
     Timeout(u32),
 }
 
@@ -435,18 +368,17 @@ tagged!(Timer {
     8 Refill,
 });
 
-/// What comes from outside.
+/// External requests. All but `Repair` are addressed to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// To a client: read a key.
     Get(Key, Option<Level>),
-    /// To a client: write a key; gone to delete it.
+    /// A tombstone value deletes the key.
     Put(Key, Box<Value>, Option<Level>),
-    /// To a client: work like this from now on; nothing stops it.
+    /// `None` stops the workload.
     Work(Option<Rc<Workload>>),
-    /// To a node: compare what you hold with all others, now.
+    /// Runs anti-entropy with all peers immediately.
     Repair,
-    /// To a client: read so many keys from one on.
+    /// Start key and limit.
     Scan(Key, u16),
 }
 
@@ -458,126 +390,85 @@ tagged!(Request {
     4 Scan(a, b),
 });
 
-/// Trace annotations of machines, beside those of clients.
+/// Trace events that feed the checker, the metrics and the UI.
 #[derive(Clone, Debug)]
 pub enum Note {
-    /// A client begins to read.
     Reads {
-        /// Its number for it.
         op: u32,
-        /// The key.
         key: Key,
-        /// How many copies must answer.
+        /// Read quorum size.
         needs: u32,
     },
-    /// A client begins to write.
     Writes(Box<Writes>),
-    /// A client's delete has read its key first: it writes a greater version than the one that it began with.
+    /// A delete raised its version above the one that its preliminary read returned.
     Raised {
-        /// Its number for it.
         op: u32,
-        /// The version that it writes now.
         version: Version,
     },
-    /// A client's read has ended: it saw these versions, of so many copies.
     Saw {
-        /// Its number for it.
         op: u32,
-        /// The versions.
         versions: Rc<[Version]>,
-        /// Of these, how many have a value.
+        /// Number of `versions` that are not tombstones.
         alive: u32,
-        /// How many copies have answered.
+        /// Number of replicas that responded.
         copies: u32,
     },
-    /// A client's write is acknowledged.
+    /// A client received an acknowledgement, with the counts that the coordinator claimed.
     Acked {
-        /// Its number for it.
         op: u32,
-        /// Which write it is.
         dot: Dot,
-        /// How many homes have it, as its coordinator says.
         copies: u32,
-        /// How many others keep it for a home.
         hints: u32,
     },
-    /// A client is told of an operation that only copies of one region count for: those at these homes, in the region
-    /// of its coordinator.
+    /// Only these replicas, in the coordinator's region, counted toward the quorum.
     Near {
-        /// Its number for it.
         op: u32,
-        /// The homes.
         homes: Rc<[NodeId]>,
     },
-    /// A client gives an operation up.
     GaveUp {
-        /// Its number for it.
         op: u32,
     },
-    /// A coordinator has taken a write in: it will be on the disks of these homes.
     Coordinated(Box<Coordinated>),
-    /// A coordinator has too few answers.
     Unmet {
-        /// The key.
         key: Key,
-        /// How many have answered.
         got: u32,
-        /// How many were needed.
         needed: u32,
     },
-    /// A record is on the node's disk.
+    /// A record became durable.
     Stored(Record, Why),
-    /// A hint is on the node's disk.
+    /// A hint for `replica` became durable.
     Kept {
-        /// Its number with this node.
+        /// Hint ID, local to the node.
         number: u64,
-        /// For whom.
         home: NodeId,
-        /// What.
         record: Rc<Record>,
     },
-    /// The node for which a hint was kept has it.
     HandedOver {
-        /// Its number with this node.
         number: u64,
-        /// For whom it was.
         home: NodeId,
-        /// The key.
         key: Key,
     },
-    /// Hints were given up for their age.
     Expired {
-        /// Their numbers with this node.
         numbers: Rc<[u64]>,
     },
-    /// A read found more than one value: writers had not seen each other.
+    /// A read returned concurrent values.
     Siblings {
-        /// The key.
         key: Key,
-        /// How many.
         count: u32,
     },
-    /// A read found that copies differ and repairs them.
     Repairs {
-        /// The key.
         key: Key,
-        /// Who lacked something.
         behind: Rc<Vec<NodeId>>,
     },
-    /// Two nodes have compared hashes: so many stretches differ.
     Compared {
-        /// With whom.
         with: NodeId,
-        /// Stretches that differ.
         differ: u32,
-        /// Hashes that were compared.
+        /// Number of hashes compared.
         hashes: u32,
     },
-    /// A tombstone was forgotten: every home had it, and it was past its grace period.
     Collected(Record),
-    /// A record was removed by a delete that leaves no tombstone.
+    /// A record was deleted without a tombstone (`Bug::NoTombstones`).
     Removed(Key),
-    /// A process starts and finds this on its disk.
     Booted(Box<Booted>),
 }
 
@@ -603,25 +494,18 @@ tagged!(Note {
     18 Raised { op, version },
 });
 
-/// A write to the disk.
 #[derive(Clone, Debug)]
 pub enum Write {
-    /// What a key holds now.
     Record(Box<Record>),
-    /// What many keys hold now.
     Records(Rc<Vec<Record>>),
-    /// A hint to keep.
     Hint(Box<Hint<Record>>),
-    /// A hint that is not needed any more.
     HintDone(u64),
-    /// A key to forget.
     Forget(Box<Key>),
-    /// The disk was emptied and is filled again.
+    /// Restores the initialization marker of a wiped disk.
     Whole,
 }
 
 impl Write {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -633,5 +517,4 @@ impl Write {
     }
 }
 
-/// Nobody stands in: the receiver is a home itself.
 pub const NOBODY: NodeId = NodeId::WORLD;

@@ -1,13 +1,12 @@
-//! A node of a quorum store: it holds records, answers coordinators, and coordinates what clients ask of it.
+//! A storage node, which acts as both replica and coordinator.
 //!
-//! **Invariant:** what a node tells others that it holds is on its disk: an answer about a record that was
-//! written earlier and has not landed waits behind a fence.
+//! Invariant: a node reports only durable state. A reply about a record with a pending disk write
+//! waits behind a fence.
 //!
-//! **Invariant:** at most one write of records is ordered in a turn, before all writes of hints. What a turn says
-//! behind a write waits for it, a second write too, and a later turn's first write would overtake that one.
+//! Invariant: a step issues at most one record write, before any hint writes. Effects after a write
+//! wait for it, so a second record write could be overtaken by a later step's first.
 //!
-//! Writes bring their dots along from their clients: a node numbers nothing, so neither an emptied disk nor one
-//! that lost what it had synced can give the same dot to two writes.
+//! Clients assign dots, so a wiped or lying disk cannot cause a dot to be reused.
 
 mod collect;
 mod coordinate;
@@ -37,55 +36,50 @@ use shardlab_storage::{CowMap, Key};
 
 pub use entropy::DEPTH;
 
-/// What a node is told at first.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// Who is there, and who the homes of a key are.
     pub layout: Rc<Layout>,
-    /// How the store is set up.
     pub spec: Spec,
-    /// The mistakes that are switched on.
     pub bugs: Rc<[Bug]>,
 }
 
-/// The machine that holds records and coordinates.
 #[derive(Clone, Debug)]
 pub struct Node {
     config: Rc<NodeConfig>,
     records: CowMap<Record>,
     hints: Hints<Record>,
-    /// How many writes were ordered since the start, and which was the last one to each place.
+    /// Sequence number of the last disk write since startup.
     ordered: u32,
+    /// Sequence number of the latest write to each ring position.
     under_way: BTreeMap<u64, u32>,
     token: u32,
     gets: BTreeMap<u32, Getting>,
     puts: BTreeMap<u32, Putting>,
     scans: BTreeMap<u32, Scanning>,
-    /// Hints on their way to their homes, by token.
+    /// IDs of the hints being delivered, by token.
     handing: BTreeMap<u32, u64>,
     confirming: BTreeMap<u32, Confirming>,
-    /// Since when this start holds tombstones, by their places.
+    /// When this incarnation first saw each tombstone, by ring position.
     dead: BTreeMap<u64, Time>,
-    /// Nodes that did not answer in time, until something is heard of them.
+    /// Nodes that timed out and have not been heard from since.
     suspects: Vec<NodeId>,
-    /// With which node hashes are compared next.
+    /// Round-robin index of the next anti-entropy peer.
     partner: usize,
-    /// Behind which place the next records for a node stand, when trees differ in more than a message holds.
+    /// Per peer, the ring position at which a diff too large for one message resumes.
     cursors: BTreeMap<NodeId, u64>,
-    /// Its disk was emptied, and these have not sent all that they hold.
     refilling: Refilling,
-    /// Which of its starts asks for that.
+    /// Identifies this incarnation's rebuild requests.
     refill_token: u32,
-    /// Once that many writes have landed, all that was sent is on the disk.
+    /// The rebuild is durable once this many writes have completed.
     whole_after: Option<u32>,
-    /// When a value that a tombstone may hide was last sent to a home as a hint, by the key's place.
+    /// When a live value was last forwarded as a hint or by a non-replica coordinator, by ring
+    /// position.
     sent: BTreeMap<u64, Time>,
-    /// Behind which key the next tombstones to be confirmed stand.
+    /// Tombstone collection resumes after this key.
     confirm_after: Option<Key>,
 }
 
 impl Node {
-    /// Starts from what is on the disk.
     pub fn boot(config: &Rc<NodeConfig>, disk: &Durable, turn: &mut ProcessTurn<'_>) -> Self {
         let spec = &config.spec;
         let kept = disk.hints.values().cloned();
@@ -95,7 +89,7 @@ impl Node {
             hints: Hints::restored(spec.hint_room as usize, spec.lasts(), kept),
             ordered: 0,
             under_way: BTreeMap::new(),
-            // An answer to what an earlier start has asked must not be taken for one to this one.
+            // Random, so that replies to an earlier incarnation do not match.
             token: turn.rng.bits() as u32,
             gets: BTreeMap::new(),
             puts: BTreeMap::new(),
@@ -127,31 +121,27 @@ impl Node {
         node
     }
 
-    /// The records that it holds.
     #[must_use]
     pub fn records(&self) -> &CowMap<Record> {
         &self.records
     }
 
-    /// What it keeps for others.
     #[must_use]
     pub fn hints(&self) -> &Hints<Record> {
         &self.hints
     }
 
-    /// The nodes that it believes to be away.
+    /// Nodes suspected to be down.
     #[must_use]
     pub fn suspects(&self) -> &[NodeId] {
         &self.suspects
     }
 
-    /// True while its disk, which was emptied, is filled again.
     #[must_use]
     pub fn is_refilling(&self) -> bool {
         !self.refilling.is_empty()
     }
 
-    /// How it was set up.
     #[must_use]
     pub fn config(&self) -> &NodeConfig {
         &self.config
@@ -161,7 +151,6 @@ impl Node {
         self.config.bugs.contains(&bug)
     }
 
-    /// Takes one input.
     pub fn step(&mut self, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
         if self.ordered == turn.landed {
             self.under_way.clear();
@@ -211,7 +200,7 @@ impl Node {
             Message::Refilled(it) if it.token == self.refill_token => {
                 self.refilled(from, (it.after, it.until), &it.records, turn);
             }
-            // It was sent to an earlier start, whose disk was emptied since.
+            // Addressed to an earlier incarnation; the disk may have been wiped again since.
             Message::Refilled(_) => {}
             Message::Read { token, key } => {
                 let cells = self.cells(&key);
@@ -244,9 +233,9 @@ impl Node {
                 self.differs(from, &it.leaves, (it.after, it.until), &it.records, turn);
             }
             Message::Missing { records } => self.take_in_all(from, &records, Why::Repair, turn),
-            // A hint that found no room is no copy: the coordinator goes on waiting.
+            // A rejected hint does not count toward the quorum; keep waiting.
             Message::NoRoom { .. } => {}
-            // What only clients are told.
+            // Addressed to clients only.
             Message::Rows { .. }
             | Message::Found { .. }
             | Message::Written { .. }
@@ -254,13 +243,13 @@ impl Node {
         }
     }
 
-    /// What it holds of a key; no values if nobody has written here.
+    /// The local values of `key`; empty if absent.
     fn cells(&self, key: &Key) -> Rc<Cells> {
         let record = self.records.get(key);
         record.map_or_else(Rc::default, |record| record.cells.clone())
     }
 
-    /// What is said next waits until the last write to a key has landed.
+    /// Delays subsequent effects until the last write to `key` is durable.
     fn fence(&self, key: &Key, turn: &mut ProcessTurn<'_>) {
         if self.under_way.get(&key.position()).is_some_and(|number| *number > turn.landed) {
             turn.fence();
@@ -289,14 +278,14 @@ impl Node {
         self.token
     }
 
-    /// What the node would hold after it takes a record in; nothing if that changes nothing.
+    /// The result of merging `record` with the local one; `None` if nothing changes.
     fn merged(&self, record: &Record, why: Why, turn: &ProcessTurn<'_>) -> Option<Record> {
         let known = self.records.get(&record.key);
         let needs_copy = match why {
-            // Its sender counts on a copy, be it of a tombstone that is past its grace by this clock.
-            // An emptied disk may have been one of the few that have it.
+            // The sender counts on this copy, even of a tombstone that has expired by the local
+            // clock. A wiped disk may have held one of its few copies.
             Why::Write | Why::Handoff | Why::StandIn | Why::Refill => true,
-            // It was collected here, or never needed: nothing older is here that it could hide.
+            // An expired tombstone with no local value to shadow was either purged or never needed.
             Why::Repair | Why::Confirm => !record.is_past(self.config.spec.grace, turn.wall),
         };
         if known.is_none() && !needs_copy {
@@ -313,14 +302,14 @@ impl Node {
         is_new.then(|| Record { key: record.key.clone(), cells: Rc::new(cells) })
     }
 
-    /// Takes a record in; true if that changed something, which is then on its way to the disk.
+    /// Returns whether the merge changed the record, in which case a disk write was issued.
     fn take_in(&mut self, record: &Record, why: Why, turn: &mut ProcessTurn<'_>) -> bool {
         let Some(merged) = self.merged(record, why, turn) else { return false };
         self.hold(merged, why, turn);
         true
     }
 
-    /// Puts a record in place of what it holds of that key.
+    /// Overwrites the local record without merging.
     fn hold(&mut self, record: Record, why: Why, turn: &mut ProcessTurn<'_>) {
         if self.has(Bug::NoTombstones) && is_dead(&record.cells) {
             let key = record.key;
@@ -335,8 +324,8 @@ impl Node {
         turn.note(Note::Stored(record, why));
     }
 
-    /// Takes many records in, by one write. Tombstones past their grace are in no tree, so who has sent a value
-    /// that such a one hides is told of it here.
+    /// Merges `records` in one disk write. Merkle trees omit expired tombstones, so any that shadow
+    /// an incoming value are sent back here.
     fn take_in_all(
         &mut self,
         from: NodeId,

@@ -1,14 +1,12 @@
-//! How a client reaches a quorum store: it asks a home of the key to coordinate, and another one when it must.
+//! Client-side routing and causality tracking.
 //!
-//! Each write has a version from the client's wall clock, above all that this start has given out, and a dot:
-//! who this start is, by a number drawn from chance, and how many writes it has made. It keeps both when it is
-//! tried again, so that a write is one write at however many nodes it arrives. What it replaces is fixed before
-//! the first try too: who deletes a key without having read it reads it first, as Riak's delete does. A
-//! coordinator that filled that in would give each try another meaning, and one that comes late would take
-//! writes along that began when the delete had ended. An acknowledgement shows no values, so a writer learns
-//! nothing by it but its own write. Where siblings are kept, a client
-//! hands back what it has last seen of a key, and takes the value of the greatest version for the one that it
-//! works with.
+//! Each write gets a strictly increasing wall-clock version and a dot: a random per-incarnation
+//! actor ID plus a counter. Retries reuse both, so writes are idempotent across coordinators.
+//!
+//! The causal context is also fixed before the first attempt. A delete of an unread key reads it
+//! first, as in Riak. If coordinators supplied the context, a delayed attempt could delete writes
+//! that began after the delete completed. Acknowledgements carry no values, so they add only the
+//! write's own dot to the context. Of several siblings, a read returns the greatest version.
 
 use super::layout::Layout;
 use super::machine::{Process, ProcessTurn};
@@ -26,48 +24,43 @@ use shardlab_runtime::client::{
 };
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
-/// What a client is told at first.
 pub type ClientConfig = client::Config<Start>;
 
-/// What it knows at first.
 #[derive(Clone, Debug)]
 pub struct Start {
-    /// Who is there, and who the homes of a key are.
     pub layout: Rc<Layout>,
-    /// Last write wins: what was seen does not matter.
+    /// Last write wins; causal contexts are not tracked.
     pub lww: bool,
-    /// Nodes that are no home of a key may coordinate when no home answers.
+    /// Lets non-replicas coordinate after every replica has been tried.
     pub sloppy: bool,
-    /// The region that it stands in: homes there coordinate first.
+    /// The client's region, whose replicas are preferred as coordinators.
     pub region: u32,
-    /// How many copies answer a read that names no level: R.
+    /// Default R.
     pub reads: u32,
-    /// How many copies take a write that names no level, or hints for them in a sloppy store: W.
+    /// Default W, which includes hints in a sloppy store.
     pub writes: u32,
 }
 
-/// What is kept of an operation.
+/// Per-operation state that persists across retries.
 #[derive(Clone, Debug)]
 pub struct Call {
     level: Option<Level>,
-    /// What it writes, and which of the client's writes that is.
+    /// `None` for reads and scans.
     cell: Option<(Cell, Dot)>,
     seen: Context,
-    /// It deletes, and was not shown the key since it last wrote it: it reads first.
+    /// A delete that must first read the key to obtain its causal context.
     looks: bool,
     tries: u32,
-    /// At which of the key's homes it began.
+    /// Preference-list index at which coordinator selection starts.
     first: u32,
     scan: Option<Box<Scan>>,
 }
 
-/// What the client has seen of a key.
 #[derive(Clone, Debug)]
 struct Seen {
     key: Key,
     context: Context,
     newest: Version,
-    /// It has read the key since it last wrote it.
     shown: bool,
 }
 
@@ -77,23 +70,20 @@ impl Keyed for Seen {
     }
 }
 
-/// The way to a quorum store.
 #[derive(Clone, Debug)]
 pub struct ByHomes {
     config: Rc<ClientConfig>,
     seen: CowMap<Seen>,
-    /// The greatest version that this start has given to a write.
+    /// The greatest version that this incarnation has assigned.
     last: Version,
-    /// Who this start is among those who write, and how many writes it has numbered.
+    /// Identifies this incarnation in dots.
     actor: Actor,
     writes: u64,
 }
 
-/// What failed is tried again after so long.
 const AGAIN: Span = Span::millis(20);
 
 impl ByHomes {
-    /// How many copies must answer before an operation has succeeded.
     fn needs(&self, key: &Key, level: Option<Level>, writes: bool) -> u32 {
         let Start { layout, region, .. } = &self.config.store;
         let homes = layout.preference(key).homes;
@@ -105,7 +95,7 @@ impl ByHomes {
         }
     }
 
-    /// Learns what it was shown of a key, or has written there.
+    /// Adds a completed read or write to the key's causal context.
     fn see(&mut self, key: &Key, context: &Context, found: Version, shown: bool) {
         if self.config.store.lww {
             return;
@@ -122,7 +112,7 @@ impl ByHomes {
         seen.newest = seen.newest.max(found);
     }
 
-    /// Says whose copies counted if those of one region did: the region of who has coordinated.
+    /// For a local consistency level, traces the replicas in the coordinator's region.
     fn tell_near(
         &self,
         op: u32,
@@ -191,8 +181,7 @@ impl Reach for ByHomes {
     const OPEN_MAX: usize = 256;
     const LINE_MAX: usize = 0;
 
-    /// The number of the first operation is drawn from chance: what an earlier start has asked must not be
-    /// answered to this one.
+    /// Operation IDs start at random, so that replies to an earlier incarnation do not match.
     fn boot(config: &Rc<ClientConfig>, turn: &mut ProcessTurn<'_>) -> (Self, u32) {
         let chance = turn.rng.bits();
         let actor = Actor(Fold::of(&(turn.id, chance)));
@@ -224,7 +213,7 @@ impl Reach for ByHomes {
         }
     }
 
-    /// There is no other way to write here than to put.
+    /// Compare-and-set and append are unsupported and become plain puts.
     fn verb(verb: Verb) -> Verb {
         match verb {
             Verb::Get | Verb::Put | Verb::Delete | Verb::Scan(_) => verb,
@@ -241,11 +230,11 @@ impl Reach for ByHomes {
     ) -> Call {
         let key = op.key.clone();
         let (seen, known) = match self.seen.get(&key) {
-            // Where siblings are kept, what a client has seen is older than what it writes.
+            // With siblings, a new version must exceed every observed one.
             Some(seen) if !self.config.store.lww => (seen.context.clone(), seen.newest),
             _ => (Context::default(), Version(0)),
         };
-        // Two writes of one instant, or of a clock that was set back, are two writes in their order.
+        // Keep versions increasing within one instant and across backward clock jumps.
         let wall = turn.wall.0.max((self.last.0 >> 8) + 1);
         let version = Version::next(wall, turn.id.0, known);
         if op.value.is_some() {
@@ -272,8 +261,8 @@ impl Reach for ByHomes {
         Call { level, cell, seen, looks, tries: 0, first, scan }
     }
 
-    /// Sends to a coordinator: one of the homes at first, then one after the other; under a sloppy quorum also
-    /// to others, when every home was tried.
+    /// Tries coordinators in rotation: local replicas, remote replicas, then fallback nodes for
+    /// sloppy or `ANY` operations.
     fn send(&mut self, op: u32, operation: &mut Operation<Self>, turn: &mut ProcessTurn<'_>) {
         let ([Op { key, .. }], call) = (&operation.ops, &operation.call);
         let Start { layout, sloppy, region, .. } = &self.config.store;
@@ -286,7 +275,7 @@ impl Reach for ByHomes {
         row.rotate_left(call.first as usize % count);
         let is_far = |node: &NodeId| layout.region(*node) != *region;
         let (far, mut row): (Vec<NodeId>, Vec<NodeId>) = row.into_iter().partition(is_far);
-        // Far away other copies would be the local ones.
+        // A remote coordinator would form its local quorum in the wrong region.
         let is_local = call.level.is_some_and(Level::is_local);
         if !is_local || row.is_empty() {
             row.extend(far);
@@ -301,7 +290,7 @@ impl Reach for ByHomes {
         let (key, level) = (key.clone(), call.level);
         let message = match &call.cell {
             None => Message::Get { op, key, level },
-            // Somebody that only keeps a hint answers no read.
+            // Hints do not serve reads, so `ANY` becomes `ONE`.
             Some(_) if call.looks => {
                 let level = level.map(|level| if level == Level::Any { Level::One } else { level });
                 Message::Get { op, key, level }
@@ -326,7 +315,7 @@ impl Reach for ByHomes {
                 let call = &mut open.get_mut(&op)?.call;
                 call.looks = false;
                 call.seen.join(cells.context());
-                // What it replaces may have been written after it began.
+                // The value to delete may have been written after the delete began.
                 let known = found_last(&cells);
                 if let Some((cell, _)) = &mut call.cell
                     && cell.version <= known
@@ -368,7 +357,7 @@ impl Reach for ByHomes {
                 open.get(&op)?;
                 Some((op, Heard::Failed(AGAIN)))
             }
-            // What only nodes are told.
+            // Addressed to storage nodes only.
             Message::Get { .. }
             | Message::Scan { .. }
             | Message::ReadRange { .. }

@@ -1,4 +1,4 @@
-//! How a quorum store is set up: `quorum: 5 nodes, 3 replicas, read 2, write 2, sloppy`.
+//! Parses cluster options: `quorum 5 nodes, 3 replicas, read 2, write 2, sloppy`.
 
 use super::bugs::Bug;
 use super::layout::Layout;
@@ -10,40 +10,37 @@ use shardlab_base::Span;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_runtime::lab::NODES_MAX;
 
-/// A key has at most so many copies.
 const REPLICAS_MAX: u64 = 8;
-/// Anti-entropy, tombstones and hints are about spans of at least so long.
 const SHORTEST: Span = Span::millis(10);
 
-/// Tombstones stay for at least so many waits: longer than an operation repairs copies and leaves hints.
+/// Minimum grace period in quorum timeouts. Tombstones must outlive any operation that can still
+/// repair or leave hints.
 const GRACE_WAITS: u64 = 8;
 
-/// What the text says of a store, beside its nodes and copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Copies of each key: N.
+    /// Replication factor N.
     pub replicas: u32,
-    /// Copies that a read waits for; a majority if `None`: R.
+    /// Read quorum R; a majority if `None`.
     pub read: Option<u32>,
-    /// Copies that a write waits for; a majority if `None`: W.
+    /// Write quorum W; a majority if `None`.
     pub write: Option<u32>,
     /// Last write wins, by the wall clocks of clients; otherwise siblings are kept.
     pub lww: bool,
-    /// A node that stands in for a home counts for a write.
+    /// Hints on fallback nodes count toward W.
     pub sloppy: bool,
-    /// Hints are kept for homes that are away.
+    /// Enables hinted handoff.
     pub hints: bool,
-    /// Reads repair copies that are behind.
     pub read_repair: bool,
-    /// How often a node compares hashes with another one.
+    /// `None` disables anti-entropy.
     pub entropy: Option<Span>,
-    /// How long tombstones stay at least.
+    /// Minimum tombstone lifetime.
     pub grace: Span,
-    /// How long hints are kept, where none of them counts for a write.
+    /// Lifetime of hints that do not count toward a quorum.
     pub hints_last: Span,
-    /// A node has room for so many hints.
+    /// Per node.
     pub hint_room: u32,
-    /// How long a coordinator waits for copies before it gives a home up.
+    /// How long a coordinator waits before suspecting a replica.
     pub wait: Span,
 }
 
@@ -67,26 +64,23 @@ impl Default for Spec {
 }
 
 impl Spec {
-    /// How many copies a read waits for if it does not say.
     #[must_use]
     pub fn reads(&self) -> u32 {
         self.read.unwrap_or(self.replicas / 2 + 1)
     }
 
-    /// How many copies a write waits for if it does not say.
     #[must_use]
     pub fn writes(&self) -> u32 {
         self.write.unwrap_or(self.replicas / 2 + 1)
     }
 
-    /// How long a node keeps a hint. A hint of a sloppy store may be one of the copies that a write has counted,
-    /// so it has no end but its home.
+    /// Infinite in a sloppy store, where any hint may have counted toward a quorum.
     #[must_use]
     pub fn lasts(&self) -> Span {
         if self.sloppy { Span(u64::MAX) } else { self.hints_last }
     }
 
-    /// Reads one option, or how many nodes there are.
+    /// Parses one option or the node count.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>, nodes: &mut u32) -> Read<()> {
         if reader.peek_second().is_some_and(|token| token.raw == "=") {
             return self.letter(reader);
@@ -173,7 +167,7 @@ impl Spec {
         Ok(())
     }
 
-    /// Reads `N=3`, `R=2` or `W=2`, as papers write it.
+    /// Parses `N=3`, `R=2` or `W=2`.
     fn letter(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         let letter = reader.word("N, R or W")?;
         let target = match letter {
@@ -198,7 +192,7 @@ impl Spec {
         Ok(())
     }
 
-    /// Refuses what does not fit together, once everything was said.
+    /// Rejects inconsistent combinations after all options are parsed.
     pub fn check(&self, reader: &mut Reader<'_, '_>, nodes: u32) -> Read<()> {
         if self.replicas > nodes {
             return reader.refuse(format!(
@@ -225,7 +219,6 @@ impl Spec {
         Ok(())
     }
 
-    /// What a node is told at first, with the mistakes that the text switches on.
     #[must_use]
     pub fn build(&self, layout: Rc<Layout>, bugs: &[Bug]) -> NodeConfig {
         NodeConfig { layout, spec: *self, bugs: bugs.into() }

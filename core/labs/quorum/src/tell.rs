@@ -1,4 +1,4 @@
-//! What happens in a quorum store, in words.
+//! Formats messages, timers, requests and trace events for display.
 
 use super::message::{Message, Note, Request, Timer, Why};
 use super::record::{Cells, Record};
@@ -24,7 +24,6 @@ fn by(level: Option<Level>) -> String {
     level.map_or_else(String::new, |level| format!(" by {}", level.word()))
 }
 
-/// What a message says, in a line.
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
@@ -73,7 +72,6 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     }
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -89,7 +87,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -109,7 +106,6 @@ pub(super) fn names(these: &[NodeId], nodes: &NodeTable) -> String {
     names.join(", ")
 }
 
-/// Trace annotations of a machine.
 #[must_use]
 pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     let name = |node: &NodeId| nodes.name(*node);
@@ -196,7 +192,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     Told::new(lane, kind, text)
 }
 
-/// The event of the language that a note of a machine is, and the node that it is about.
+/// The `when` trigger that an event fires, and the node that it concerns.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some(match note {
@@ -222,7 +218,6 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     })
 }
 
-/// Whether it is a mark on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

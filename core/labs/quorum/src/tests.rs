@@ -1,4 +1,4 @@
-//! Whole stores in a world: what clients see while nodes fall and come back.
+//! Simulated cluster tests of client-visible behaviour under faults.
 
 mod deletes;
 mod hints;
@@ -23,7 +23,7 @@ use shardlab_runtime::client::{Noted, Outcome, Reply};
 use shardlab_sim::{Cut, DiskProfile, Event, Kind, LinkProfile, Side, World};
 use shardlab_storage::{Item, Key, Value, Version};
 
-/// A store of nodes numbered from 0, and its clients behind them.
+/// Storage nodes have IDs `0..nodes`; two clients follow.
 struct Store {
     world: World<Process>,
     layout: Rc<Layout>,
@@ -160,7 +160,7 @@ impl Store {
         self.notes.iter().filter(|note| is(note)).count()
     }
 
-    /// All laws hold, and these were put to the test.
+    /// Asserts that all invariants hold and that those in `tested` were exercised.
     fn assert_held(&self, tested: &[Law]) {
         for law in [Law::SeesLast, Law::Kept, Law::Converged, Law::DeletedStays] {
             assert!(self.laws.holds(law), "{law:?}: {}", self.laws.measured(law));
@@ -219,7 +219,7 @@ fn siblings_of_a_cut_are_seen_by_a_reader_and_gone_when_it_writes() {
     let mut store = Store::new(4, 3, spec, &[]);
     store.put(0, "x", "base");
     assert_eq!(store.get(1, "x").as_deref(), Some("base"));
-    // Each client has a home on its own side.
+    // Each client has a replica on its side of the partition.
     let lone = store.homes("x")[0];
     let second = NodeId(store.nodes + 1);
     let left = Side::These(Vec::from([lone, second]));

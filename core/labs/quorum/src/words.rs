@@ -1,18 +1,16 @@
-//! The words that quorum stores bring into the language.
+//! Scenario keywords of the quorum lab.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
+/// Statements that declare a cluster.
 pub const STATEMENTS: &[Entry] = &[(
     "quorum",
     "a store without a leader: each key has N homes, a write waits for W, a read for R",
 )];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] =
     &[("quorum", "quorum   5 nodes, 3 replicas, read 2, write 2, sloppy")];
 
-/// What a quorum store can be told at the start.
 pub const OPTIONS: &[Entry] = &[
     ("nodes", "how many nodes: 5 nodes"),
     ("replicas", "copies of each key, N: 3 replicas"),
@@ -33,7 +31,6 @@ pub const OPTIONS: &[Entry] = &[
     ("no", "without: no read-repair, no anti-entropy, no hints"),
 ];
 
-/// How many copies an operation can wait for.
 pub const LEVELS: &[Entry] = &[
     ("ANY", "for a write: anybody, even if it only keeps a hint"),
     ("ONE", "one copy"),
@@ -44,18 +41,17 @@ pub const LEVELS: &[Entry] = &[
     ("ALL", "every copy"),
 ];
 
-/// What a quorum store can do without.
+/// Options that `no` can disable.
 pub const WITHOUT: &[Entry] = &[
     ("read-repair", "reads repair no copies"),
     ("anti-entropy", "nodes never compare what they hold"),
     ("hints", "nobody keeps anything for a home that is away"),
 ];
 
-/// What only its nodes understand, each with a statement.
 pub const ORDERS: &[Entry] =
     &[("repair", "let nodes compare what they hold with all others, now: repair n2")];
 
-/// What `when` can wait for.
+/// Triggers for `when`.
 pub const EVENTS: &[Entry] = &[
     ("hinted", "a node keeps a hint for a home that is away"),
     ("handed-over", "a home is given what was kept for it"),
@@ -65,7 +61,6 @@ pub const EVENTS: &[Entry] = &[
     ("collected", "a tombstone is forgotten"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("siblings", "values that a read found side by side, at most"),
     ("read-repairs", "reads that repaired copies"),
@@ -81,10 +76,9 @@ pub const METRICS: &[Entry] = &[
     ("missed-reads", "of these, reads that missed it"),
 ];
 
-/// Of these, the ones that say nothing of a run in which no client asked anything.
+/// Metrics that are meaningless without client operations.
 pub const OF_OPERATIONS: &[&str] = &["judged-reads", "missed-reads"];
 
-/// Laws by name.
 pub const LAWS: &[Entry] = &[
     (
         "sees-last",
@@ -95,5 +89,4 @@ pub const LAWS: &[Entry] = &[
     ("deleted-stays", "no read that overlaps an acknowledged delete finds what it deleted"),
 ];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect sees-last";

@@ -1,24 +1,22 @@
-//! Known mistakes of replicated stores that a scenario can switch on, so that the checks can be seen to catch
-//! them.
+//! Planted bugs that a scenario can enable to show that the checkers catch them.
 
 use shardlab_raft as raft;
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// A mistake of the replicated log.
+    /// A bug in the Raft implementation.
     Raft(raft::Bug),
-    /// A command that stands in the log twice is applied twice.
+    /// Duplicate commands in the log are applied again.
     NoDedup,
-    /// A snapshot forgets what clients were told.
+    /// Snapshots omit the client session table.
     ForgetClients,
-    /// A read that should be confirmed is answered at once.
+    /// Reads are served from local state without confirming leadership.
     LocalRead,
-    /// A lease may last longer than the others are sure to wait.
+    /// The lease may outlast the minimum election timeout.
     LongLease,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::Raft(raft::Bug::CommitOldTerms),

@@ -1,4 +1,4 @@
-//! A replicated store, from the text into the world: its replicas, and those that come later.
+//! Builds a Raft cluster from a scenario: initial replicas, clients and nodes that join later.
 
 use super::bugs::Bug;
 use super::reach::{ClientConfig, Start};
@@ -24,17 +24,15 @@ use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Power;
 use shardlab_storage::Item;
 
-/// A replicated store is preloaded with at most so many keys.
 const FURNITURE_MAX: usize = 100_000;
-/// A replica whose disk was lost has been let in again after so long, if nothing else keeps it away.
+/// Time allowed for readmitting a replica that lost its disk, absent other faults.
 const READMITTED: Span = Span::seconds(8);
 
-/// What a store has beside its machines.
+/// Cluster-wide settings needed to configure replicas that join later.
 #[derive(Clone, Debug)]
 pub struct Built {
-    /// The voters that it begins with.
     pub founders: Rc<[NodeId]>,
-    /// What every replica holds before the first entry.
+    /// The state of every replica before the first log entry.
     pub preloaded: Rc<[Item]>,
 }
 
@@ -198,7 +196,7 @@ impl Setup for Spec {
     fn change(&self, built: &Built, change: &Change, builder: &mut Builder<'_, Process>) {
         match change {
             Change::Join(newcomer) => join(self, built, newcomer, builder),
-            // Replicas are asked by themselves; there is no map to be changed.
+            // There is no placement map to change. Leave requests go to the replica itself.
             Change::Leave(_)
             | Change::Weight(..)
             | Change::Split(_)
@@ -218,7 +216,7 @@ impl Setup for Spec {
         Some(match order {
             Order::Leave => Request::Leave,
             Order::Work(work) => Request::Work(work.clone()),
-            // Every replica holds everything: weights mean nothing.
+            // Weights have no effect under full replication.
             Order::Weight(_) => return None,
         })
     }
@@ -266,7 +264,7 @@ fn config(
     Rc::new(spec.build(Founding { founders, members, preloaded, joins }, &bugs))
 }
 
-/// Lets a node start that asks to belong; one that is there already is turned on.
+/// Starts a new node that requests membership, or restarts the existing node of that name.
 fn join(spec: &Spec, built: &Built, newcomer: &Newcomer, builder: &mut Builder<'_, Process>) {
     if let Some(node) = builder.find(&newcomer.short) {
         if builder.world().power(node) == Power::Down {

@@ -1,4 +1,4 @@
-//! Which messages of a replicated store are caused by reads.
+//! Attributes messages to reads, for the `messages-per-read` metric.
 
 use super::kv::Kv;
 use super::read_mode::ReadMode;
@@ -53,7 +53,7 @@ impl Reads<Note> for Process {
     }
 }
 
-/// The share of reads among entries.
+/// The fraction of `entries` that are read-only commands, in millionths.
 fn share_of(entries: &[Entry<Kv>]) -> u32 {
     let reads = |entry: &&Entry<Kv>| match &entry.what {
         What::Command(command) => command.acts.iter().all(|act| act.verb.reads()),

@@ -1,4 +1,4 @@
-//! What a screen may know of a replicated store.
+//! View models of Raft replicas and clients.
 
 use super::kv::Kv;
 use super::replica::Replica;
@@ -18,7 +18,7 @@ use shardlab_runtime::lab::{Site, Wish};
 
 pub use shardlab_raft::Role as RaftRole;
 
-/// Why a wish is still open, if it is.
+/// Why an admin command has not completed, or `None` if it has.
 #[must_use]
 pub fn waits(site: Site<'_, Process>, wish: &Wish) -> Option<String> {
     let replica = |node: NodeId| match site.machine(node) {
@@ -27,7 +27,7 @@ pub fn waits(site: Site<'_, Process>, wish: &Wish) -> Option<String> {
     };
     let running = || site.nodes().filter_map(replica);
     let leads = running().any(|one| one.raft().role() == raft::Role::Leader);
-    // Who knows most of what is committed knows best who belongs.
+    // The replica with the highest commit index has the most reliable membership.
     let belongs = |node: NodeId| {
         let best = running().max_by_key(|one| one.raft().commit());
         best.is_some_and(|one| one.raft().members().contains(node))
@@ -50,68 +50,54 @@ pub fn waits(site: Site<'_, Process>, wish: &Wish) -> Option<String> {
         Wish::Weight(..) | Wish::Split(_) | Wish::Merge(_) | Wish::Move(..) => return None,
         Wish::Own(own) => super::order::meant(own.get::<Process>()?, site)?,
     };
-    // Who does not belong any more hears of no leader that has carried it out.
+    // Ignore removed replicas: they never hear from the leader that ran the command.
     let mut members = site.nodes().filter(|node| belongs(*node)).filter_map(replica);
     members.any(|one| one.order() == Some(&order)).then(waiting)
 }
 
-/// One replica of a store.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ReplicaFact {
-    /// Its number in this run.
     pub id: NodeId,
-    /// Its name in the text.
     pub name: String,
-    /// The place of its cluster.
+    /// Index of the cluster in the scenario.
     pub cluster: u32,
-    /// Its role; none while it is down.
+    /// `None` while the node is down.
     pub role: Option<RaftRole>,
-    /// Its term.
     pub term: u32,
-    /// Whom it voted for in it.
+    /// The candidate voted for in the current term.
     pub vote: Option<NodeId>,
-    /// The leader that it knows of.
     pub leader: Option<NodeId>,
-    /// It belongs as a voter, as a learner, or not.
     pub standing: Belongs,
-    /// The wait for a leader: since when, and when it ends, in true time.
+    /// Start and deadline of the election timer, in global simulation time.
     pub wait: Option<(Time, Time)>,
-    /// Its lease: since when at the earliest, and its end, in true time.
+    /// Earliest start and expiry of the leader lease, in global simulation time.
     pub lease: Option<(Time, Time)>,
-    /// How a candidacy stands: who has answered, and how.
+    /// Responses received as a candidate, and whether each granted its vote.
     pub votes: Vec<(NodeId, bool)>,
-    /// What its snapshot stands for.
     pub snapshot: u64,
-    /// The place of its last entry.
     pub last: u64,
-    /// Up to here it knows everything to be committed.
     pub commit: u64,
-    /// Up to here its store has applied the log.
     pub applied: u64,
-    /// The last entries of its log, at most [`CELLS_MAX`].
+    /// The tail of the log, at most `MAX_VISIBLE_ENTRIES` long.
     pub cells: Vec<CellFact>,
-    /// What it knows of the others, if it leads.
+    /// Replication progress of each peer. Empty unless this replica is the leader.
     pub progress: Vec<ProgressFact>,
-    /// Its members, in words.
+    /// The membership, formatted for display.
     pub members: String,
-    /// Voters of before that must agree too while members change.
+    /// Voters of the old configuration during joint consensus.
     pub outgoing: Vec<NodeId>,
-    /// Its voters.
     pub voters: Vec<NodeId>,
-    /// Its learners.
     pub learners: Vec<NodeId>,
-    /// To whom it is handing over.
+    /// Target of the leadership transfer in progress.
     pub transfer: Option<NodeId>,
-    /// How much of a snapshot has arrived, in bytes.
     pub incoming: Option<u64>,
-    /// Keys that its store holds.
     pub keys: u64,
-    /// Its disk lost what it had acknowledged, and it is not let in again yet: it neither votes nor counts.
+    /// The disk lost acknowledged writes. Until readmitted, the replica neither votes nor counts
+    /// towards a quorum.
     pub shut_out: bool,
 }
 
 impl ReplicaFact {
-    /// Whether it takes itself for the leader.
     #[must_use]
     pub fn leads(&self) -> bool {
         self.role == Some(RaftRole::Leader)
@@ -148,75 +134,56 @@ impl ReplicaFact {
     }
 }
 
-/// How a replica belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Belongs {
-    /// It votes.
     Voter,
-    /// It only learns.
     Learner,
-    /// It is not a member.
     Outside,
 }
 
-/// More cells than this are not listed.
 pub const CELLS_MAX: usize = 64;
 
-/// The kinds of entries in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum EntryKind {
-    /// An operation of a client.
     Command,
-    /// A change of the members.
     Members,
     /// The first entry of a new leader.
     NoOp,
 }
 
-/// One entry of a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CellFact {
-    /// Its place.
     pub index: u64,
-    /// Its term.
     pub term: u32,
-    /// What it says: `put x 1`.
+    /// Description, such as `put x 1`.
     pub text: String,
-    /// What kind of entry it is.
     pub kind: EntryKind,
-    /// A number that tells two entries apart.
     pub digest: u64,
 }
 
-/// What a leader knows of another node.
+/// The leader's replication state for one peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ProgressFact {
-    /// Which.
     pub node: NodeId,
-    /// Up to here it surely holds the log.
     pub matched: u64,
-    /// What it is sent next.
     pub next: u64,
     /// `probe`, `replicate` or `snapshot`.
     pub stage: &'static str,
-    /// Appends under way.
+    /// Number of unacknowledged appends.
     pub flights: u32,
-    /// It was heard lately.
+    /// Whether the peer has responded recently.
     pub active: bool,
 }
 
-/// A client of a replicated store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClientFact {
-    /// Its number in this run.
     pub id: NodeId,
-    /// The replica that it asks next, if it has one in mind.
+    /// The replica that receives the next request, if already chosen.
     pub asks: Option<NodeId>,
-    /// Operations that wait for an answer, or in line.
+    /// Operations in flight or queued.
     pub open: u32,
 }
 
-/// The clients of a store.
 pub fn clients(site: Site<'_, Process>) -> impl Iterator<Item = ClientFact> {
     site.nodes().filter_map(move |id| match site.machine(id)? {
         Process::Client(client) => {
@@ -226,7 +193,7 @@ pub fn clients(site: Site<'_, Process>) -> impl Iterator<Item = ClientFact> {
     })
 }
 
-/// All replicas of a store, also those that are down.
+/// All replicas of a cluster, including crashed ones.
 pub fn replicas(site: Site<'_, Process>) -> impl Iterator<Item = ReplicaFact> {
     let nodes = site.nodes().filter_map(move |id| Some((id, site.table().get(id)?)));
     let replicas = nodes.filter(|(_, entry)| entry.role == Role::Replica);
@@ -242,7 +209,7 @@ pub fn replicas(site: Site<'_, Process>) -> impl Iterator<Item = ReplicaFact> {
 fn up(site: Site<'_, Process>, id: NodeId, replica: &Replica, empty: ReplicaFact) -> ReplicaFact {
     let raft = replica.raft();
     let members = raft.members();
-    // What the node reckons by its own clock, in the time of the run.
+    // The node's deadlines are relative to its local clock.
     let shown = site.clock(id);
     let truly = |own: Time| match own >= shown {
         true => site.now() + own.since(shown),
@@ -304,7 +271,7 @@ fn up(site: Site<'_, Process>, id: NodeId, replica: &Replica, empty: ReplicaFact
     }
 }
 
-/// Of a node that is down, what its disk holds.
+/// Builds the view of a crashed node from its durable state.
 fn down(site: Site<'_, Process>, id: NodeId, empty: ReplicaFact) -> ReplicaFact {
     let Some(durable) = site.durable(id) else { return empty };
     let log = &durable.log;
@@ -337,7 +304,7 @@ fn cell(index: u64, term: u32, what: &What<Kv>, digest: u64) -> CellFact {
     CellFact { index, term, text: isolated(text), kind, digest }
 }
 
-/// What a machine says about itself: labels with their values.
+/// Label-value pairs for the node inspector.
 #[must_use]
 pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
@@ -382,7 +349,6 @@ fn replica_rows(replica: &Replica, nodes: &NodeTable) -> Vec<(String, String)> {
     lines
 }
 
-/// What the disk of a machine that is off holds, in words.
 #[must_use]
 pub fn on_disk(_: &Config, durable: &raft::Durable<Kv>) -> Option<String> {
     let (base, last) = (durable.log.base().index.0, durable.log.last().index.0);

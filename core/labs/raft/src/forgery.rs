@@ -1,4 +1,4 @@
-//! What somebody can change in a message on its way, though no network would.
+//! Mutates in-flight messages. These faults are outside Raft's failure model.
 
 use super::kv::Command;
 use super::message::{ClientRequest, Message, Outcome};
@@ -8,7 +8,7 @@ use shardlab_runtime::client::Op;
 use shardlab_runtime::lab::Forgery;
 use shardlab_storage::{Item, Value};
 
-/// The changed message; nothing if there is nothing in it to change.
+/// Returns the mutated message, or `None` if the mutation does not apply to it.
 #[must_use]
 pub fn forge(message: &Message, forgery: &Forgery) -> Option<Message> {
     match (forgery, message) {

@@ -1,8 +1,10 @@
-//! The store that a Raft log is about: keys and values, and what each client was told first.
+//! The key-value state machine replicated by Raft.
 //!
-//! Every replica applies the same commands in the same order and so holds the same state. A command
-//! carries its client's session and its number in it; a number that was applied before is not applied
-//! again, and gets the first answer. That table is part of the state, and so of every snapshot.
+//! Replicas apply the same commands in the same order and so reach the same state. Client sessions
+//! provide exactly-once semantics (Ongaro, "Consensus: Bridging Theory and Practice", 2014, section
+//! 6.3): each command carries a session ID and a sequence number, and a duplicate returns the
+//! cached result. The session table is part of every snapshot. Unlike in the dissertation, sessions
+//! need no registration and never expire.
 
 use super::message::Outcome;
 use alloc::collections::BTreeMap;
@@ -15,24 +17,21 @@ use shardlab_raft::{App, Index, Payload};
 use shardlab_runtime::client::{Op, Rows, Verb, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
-/// Who asks: a client, in one of its lives.
+/// Identifies one incarnation of a client.
 pub type ClientId = u64;
 
-/// One command: some acts that happen together, or not at all.
+/// An atomic batch of operations.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct Command {
-    /// Whose.
     pub session: ClientId,
-    /// Its number among the client's.
+    /// Sequence number within the session.
     pub seq: u32,
-    /// What to do; empty for a log that is only asked where it stands.
     pub acts: Rc<[Op]>,
     bytes: u64,
     digest: u64,
 }
 
 impl Command {
-    /// A command.
     #[must_use]
     pub fn new(session: ClientId, seq: u32, acts: Rc<[Op]>) -> Self {
         let bytes = 12 + acts.iter().map(Op::bytes).sum::<u64>();
@@ -47,50 +46,46 @@ impl Hash for Command {
     }
 }
 
-/// What became of a command: an outcome for each act.
+/// One outcome per operation of a command.
 pub type Answer = Rc<[Outcome]>;
 
-/// The state of a replica.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Store {
     items: CowMap<Item>,
+    /// The latest sequence number and result of each client.
     sessions: BTreeMap<ClientId, (u32, Answer)>,
     bytes: u64,
     digest: u64,
-    /// The sum of what each item and each remembered answer adds to the digest of the state.
+    /// Wrapping sum of the hashes of all items and sessions, maintained incrementally.
     sum: u64,
 }
 
-/// What applying a command came to.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Applied {
-    /// It was applied now.
     Now(Answer),
-    /// It had been applied before: this was the answer.
+    /// A retry of the session's latest command, with the cached result.
     Before(Answer),
-    /// The client has gone on since then, and waits for nothing.
+    /// The session has already applied a later command, so no reply is needed.
     Stale,
 }
 
 impl Store {
-    /// What a key holds.
+    /// Returns the item unless it is absent or deleted.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&Item> {
         self.items.get(key).filter(|item| item.value != Value::Gone)
     }
 
-    /// All items.
+    /// All items, including tombstones.
     pub fn items(&self) -> impl Iterator<Item = &Item> {
         self.items.iter()
     }
 
-    /// How many clients are remembered.
     #[must_use]
     pub fn sessions(&self) -> usize {
         self.sessions.len()
     }
 
-    /// The same without a memory of clients.
     #[must_use]
     pub fn without_sessions(&self) -> Self {
         let sum = self
@@ -99,14 +94,13 @@ impl Store {
         Self { sessions: BTreeMap::new(), sum, ..self.clone() }
     }
 
-    /// A number that tells two states apart: what the items are, and which answers are remembered. It
-    /// does not depend on the way that led there.
+    /// Digest of the items and session sequence numbers, independent of the history that produced
+    /// them.
     #[must_use]
     pub fn state_digest(&self) -> u64 {
         self.sum
     }
 
-    /// Keeps the answer to a client's command.
     fn keep(&mut self, session: ClientId, seq: u32, answer: Answer) {
         if let Some((old, _)) = self.sessions.insert(session, (seq, answer)) {
             self.sum = self.sum.wrapping_sub(Fold::of(&(session, old)));
@@ -114,30 +108,27 @@ impl Store {
         self.sum = self.sum.wrapping_add(Fold::of(&(session, seq)));
     }
 
-    /// What each client was told last, under which number.
+    /// The latest sequence number and result of each session.
     pub fn told(&self) -> impl Iterator<Item = (ClientId, u32, &Answer)> {
         self.sessions.iter().map(|(session, (seq, answer))| (*session, *seq, answer))
     }
 
-    /// Puts an item there that was there from the start.
+    /// Inserts an item of the initial data set.
     pub fn preload(&mut self, item: Item) {
         self.put(item);
     }
 
-    /// What a read of a key finds.
     #[must_use]
     pub fn look(&self, key: &Key) -> Outcome {
         self.get(key).map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone())))
     }
 
-    /// What a scan finds.
     pub fn scan(&mut self, from: &Key, count: u16) -> Outcome {
         let items = scan::read(&mut self.items, (from, count), None, &|_| true);
         Outcome::Rows(Rows::new(from, items, None, Vec::new()))
     }
 
-    /// Applies a command that stands at a place of the log. Without `once`, a command is applied as
-    /// often as it stands there.
+    /// Applies the command at log position `index`. Without `deduplicate`, retries execute again.
     pub fn apply(&mut self, index: Index, command: &Command, once: bool) -> Applied {
         if once && let Some((seq, answer)) = self.sessions.get(&command.session) {
             if *seq == command.seq {
@@ -152,7 +143,7 @@ impl Store {
             command.acts.iter().filter_map(|act| act.hindered(now(act))).collect();
         let answer: Answer = match held.is_empty() {
             true => command.acts.iter().map(|act| self.act(index, act)).collect(),
-            // One act of several cannot be done, so none is.
+            // Batches are atomic: one failed precondition rejects every operation.
             false if command.acts.len() > 1 => {
                 command.acts.iter().map(|_| Outcome::Refused).collect()
             }
@@ -186,7 +177,7 @@ impl Store {
     }
 }
 
-/// The store as what a log is about.
+/// Binds `KvStore` to Raft's state machine traits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Kv;
 
@@ -207,12 +198,12 @@ impl Payload for Kv {
     }
 }
 
-/// How the store applies commands; what differs from the default is a mistake.
+/// State machine options. Every non-default value is a planted bug.
 #[derive(Clone, Debug)]
 pub struct Rules {
-    /// A command is applied once, however often it stands in the log.
+    /// Apply each command once, however often it appears in the log.
     pub once: bool,
-    /// Snapshots hold what clients were told.
+    /// Include the session table in snapshots.
     pub keeps_sessions: bool,
 }
 

@@ -1,8 +1,8 @@
-//! Raft's laws as claims of the text: which there are, whether they hold, and what shows it.
+//! Exposes Raft's safety invariants to scenario expectations.
 //!
-//! Besides the notes of nodes they read the disks themselves: a law that trusted a node, or a disk that
-//! lies, would prove nothing. What disks hold of what is committed also goes into the ledger, which tells
-//! lost keys.
+//! The monitor inspects disks as well as trace events, because a buggy node or a disk that fakes
+//! syncs can misreport its state. It also records each disk's committed prefix in the ledger, which
+//! detects lost keys.
 
 use super::kv::Kv;
 use super::{Config, Note, Process};
@@ -20,16 +20,14 @@ use shardlab_runtime::lab::{Known, Moment, Seen, Site, Watched};
 use shardlab_runtime::metric::Common;
 use shardlab_sim::Fault;
 
-/// One law, or all of them together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
-    /// Every law of Raft.
+    /// All of Raft's invariants together.
     Agreement,
-    /// One of them.
     One(check::Law),
 }
 
-/// The laws of one cluster's log, watched event by event.
+/// Checks one cluster's invariants after each event.
 #[derive(Clone, Debug, Default)]
 pub struct Laws(Box<check::Laws>);
 
@@ -50,7 +48,7 @@ impl Laws {
                 if let Some(members) = counted {
                     self.committed(moment, *upto, members, site);
                 }
-                // What is committed now may have been on disks for a while.
+                // Newly committed entries may have reached the disks earlier.
                 let grown = self.0.committed() > committed;
                 let all = site.nodes().take_while(|_| grown);
                 all.fold(false, |counted, node| self.measure(node, site, common) | counted)
@@ -88,9 +86,11 @@ impl Laws {
         }
     }
 
-    /// Counts up to where a node's disk holds what is committed, if it is a replica; true if that is news.
-    /// What a lying disk has called safe counts until a crash shows that it was not: nothing tells when such a
-    /// disk makes it good, and nothing is lost before.
+    /// Records how much of the committed log is on a replica's disk, and returns whether that
+    /// changed.
+    ///
+    /// Writes that a faulty disk acknowledged without syncing count until a crash drops them: no
+    /// event marks their eventual sync, and nothing is lost before the crash.
     fn measure(&self, node: NodeId, site: &Site<'_, Process>, common: &mut Common) -> bool {
         let replica = site.has(node) && matches!(site.config(node), Some(Config::Replica(_)));
         let Some(disk) = site.durable(node).filter(|_| replica) else { return false };
@@ -107,7 +107,7 @@ impl Laws {
         true
     }
 
-    /// What a leader commits must be on a majority's disks.
+    /// Checks that an entry committed by the leader is durable on a quorum.
     fn committed(
         &mut self,
         moment: Moment,
@@ -117,7 +117,8 @@ impl Laws {
     ) {
         let Moment { at, seq, node } = moment;
         let Some(Process::Replica(replica)) = site.machine(node) else { return };
-        // The leader may have made a snapshot of it in the same turn, but keeps its last entries.
+        // The leader may have compacted its log in this step, but compaction retains the latest
+        // entries.
         let Some(term) = replica.raft().log().term(upto) else { return };
         let mark = raft::EntryId::new(upto, term);
         let keeps = |voter: NodeId| {
@@ -154,7 +155,6 @@ impl Monitor<Process> for Laws {
 type Of<'p> = Known<'p, Laws, super::measure::Measures>;
 
 impl Law {
-    /// The first time that it was broken.
     fn broken(self, of: Of<'_>) -> Option<&check::Violation> {
         let mut violations = of.laws.0.violations().iter();
         match self {
@@ -219,7 +219,7 @@ impl Invariant<Process> for Law {
     }
 }
 
-/// The same words with the names that nodes have in the text, for their numbers.
+/// Replaces each `#id` in a message with the node's name.
 fn named(words: &str, nodes: &NodeTable) -> String {
     let mut text = String::with_capacity(words.len() + 8);
     let mut rest = words;

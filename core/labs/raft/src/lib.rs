@@ -1,7 +1,7 @@
-//! A replicated store: replicas that agree on a log by Raft, the key-value store that the log is about,
-//! and clients that retry and are redirected until they are answered.
+//! The Raft lab: a replicated key-value store, with clients that retry and follow leader redirects.
 //!
-//! **Invariant:** a machine here sees inputs only: no other machine's state, no world, no trace.
+//! **Invariant:** a machine sees only its own inputs, never another machine's state, the world or
+//! the trace.
 #![no_std]
 
 extern crate alloc;

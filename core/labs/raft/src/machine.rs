@@ -1,4 +1,4 @@
-//! The machines of a replicated store as one: a replica or a client.
+//! The lab's `Machine`, which dispatches to a replica or a client.
 
 use super::kv::Kv;
 use super::message::{Message, Note, Reply, Request, Timer};
@@ -11,24 +11,17 @@ use shardlab_base::machine::{Input, Machine, Turn};
 use shardlab_raft as raft;
 use shardlab_runtime::client::{Client, Noted};
 
-/// A turn of either.
 pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
 
-/// What runs on a node.
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// It holds a copy of the store.
     Replica(Box<Replica>),
-    /// It reads and writes.
     Client(Box<Client<ByLeader>>),
 }
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub enum Config {
-    /// For one that holds a copy.
     Replica(Rc<ReplicaConfig>),
-    /// For one that reads and writes.
     Client(Rc<ClientConfig>),
 }
 

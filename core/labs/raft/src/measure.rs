@@ -1,4 +1,4 @@
-//! What replicated logs did, counted from the notes of their nodes.
+//! Per-cluster Raft metrics, aggregated from trace events.
 
 use super::kv::Kv;
 use super::message::Note;
@@ -9,28 +9,21 @@ use shardlab_raft::{Note as Log, Role};
 use shardlab_runtime::lab::{Lead, Measure};
 use shardlab_runtime::metric::Common;
 
-/// The numbers of one cluster's logs.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// Times that a node began to lead.
+    /// Number of elections won.
     pub elections: u64,
-    /// The highest term.
     pub term: u64,
-    /// The highest place that some node knew to be committed.
+    /// Highest commit index on any node.
     pub committed: u64,
-    /// When something new was last committed.
     pub committed_at: Time,
-    /// Times that entries were cut off.
     pub truncated: u64,
-    /// Snapshots that nodes made of their own logs.
     pub snapshots: u64,
-    /// Snapshots that nodes took from a leader.
     pub installed: u64,
-    /// Entries in the longest log so far.
     pub longest: u64,
-    /// Commands that stood in a log again and were not applied again, counting every node.
+    /// Commands skipped by deduplication, summed over all nodes.
     pub repeated: u64,
-    /// Where each node's log begins and ends.
+    /// Snapshot index and last index of each node's log.
     ends: BTreeMap<NodeId, (u64, u64)>,
 }
 
@@ -132,7 +125,7 @@ impl Measures {
         }
     }
 
-    /// Entries in the longest log at this moment.
+    /// Current number of entries in the longest log.
     #[must_use]
     pub fn log(&self) -> u64 {
         let lengths = self.ends.values().map(|(base, end)| end.saturating_sub(*base));

@@ -1,4 +1,4 @@
-//! What replicas and their clients say to each other and to the outside, and their trace annotations.
+//! Messages, timers, external requests and trace events of the Raft lab.
 
 use super::kv::{Answer, ClientId, Kv};
 use super::read_mode::ReadMode;
@@ -14,35 +14,29 @@ use shardlab_runtime::client::workload::Workload;
 pub use shardlab_runtime::client::{Outcome, Reply, Verb};
 use shardlab_storage::{Item, Key, Value};
 
-/// What travels between nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Message {
-    /// Replica to replica: what their logs agree by.
     Raft(Rc<raft::Message<Kv>>),
-    /// Client to replica: do this.
     ClientRequest(Rc<ClientRequest>),
-    /// Replica to client: it is done.
     ClientReply {
-        /// The client's number for it.
+        /// The client's operation number.
         op: u32,
-        /// What came of it.
         answer: Answer,
-        /// Up to here the replica had applied the log.
+        /// The replica's applied index when it replied.
         index: Index,
     },
-    /// Replica to client: not here.
+    /// The replica cannot serve the request; the sender should try another node.
     NotLeader {
-        /// The client's number for it.
         op: u32,
-        /// Where, if the replica knows.
+        /// Leader hint, if known.
         leader: Option<NodeId>,
     },
-    /// Replica to leader: let me belong.
+    /// Asks the leader to add the sender to the group.
     Admit {
-        /// As a voter, not as a learner only.
+        /// Join as a voter rather than a learner.
         voter: bool,
     },
-    /// Replica to leader: let me go.
+    /// Asks the leader to remove the sender from the group.
     Release,
 }
 
@@ -55,26 +49,23 @@ tagged!(Message {
     21 Release,
 });
 
-/// What a client wants of the store.
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub struct ClientRequest {
-    /// The client's number for it.
+    /// Sequence number within the session. Retries reuse it.
     pub op: u32,
-    /// The client, in this life of its own.
     pub session: ClientId,
-    /// What to do; all of it or nothing.
+    /// Executed atomically.
     pub acts: Rc<[Op]>,
-    /// How to read; nothing if it writes.
+    /// `None` if any operation writes.
     pub reading: Option<ReadMode>,
-    /// What must be applied before it is answered.
+    /// The replica must apply this index before serving the read.
     pub floor: Index,
 }
 
-/// What a message takes beside what it carries.
 const HEADER: u64 = 40;
 
 impl Message {
-    /// How many bytes it takes on the wire.
+    /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         HEADER
@@ -86,8 +77,7 @@ impl Message {
             }
     }
 
-    /// How many entries of a log, or parts of an operation, it carries that a node must look at one by
-    /// one.
+    /// Number of log entries or keys that the receiver must process.
     #[must_use]
     pub fn entries(&self) -> u64 {
         match self {
@@ -100,7 +90,6 @@ impl Message {
         }
     }
 
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -114,7 +103,7 @@ impl Message {
         }
     }
 
-    /// How it is drawn.
+    /// Determines how the UI draws the message.
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
@@ -126,18 +115,16 @@ impl Message {
     }
 }
 
-/// Alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// A storage node says that it is there.
+    /// A replica repeats its join or leave request.
     Hello,
-    /// A storage node sends again what was not answered.
+    /// A client resends an unanswered request.
     Again,
-    /// A client's next operation of its workload is due.
+    /// The next operation of a client's workload is due.
     Next,
-    /// A client has waited long enough for an answer.
+    /// The client's request with this number timed out.
     Timeout(u32),
-    /// What a replica's log waits for.
     Raft(raft::Timer),
 }
 
@@ -149,24 +136,22 @@ tagged!(Timer {
     5 Raft(a),
 });
 
-/// What comes from outside.
+/// Requests from the scenario to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// To a client: read a key.
     Get(Key),
-    /// To a client: write a key.
     Put(Key, Value),
-    /// To a client: work like this from now on; nothing stops it.
+    /// Replaces a client's workload; `None` stops it.
     Work(Option<Rc<Workload>>),
-    /// To a storage node: hand over and go.
+    /// Tells a replica to leave the group.
     Leave,
-    /// To a client: do this, all of it or nothing, and read it so.
+    /// Tells a client to run an atomic batch, optionally overriding its read mode.
     Call(Rc<[Op]>, Option<ReadMode>),
-    /// To a replica: if you lead, do this.
+    /// Sent to every replica; only the leader executes it.
     Order(Order),
-    /// To a replica: stand for election.
+    /// Tells a replica to start an election.
     Campaign,
-    /// To a replica: compact the log into a snapshot.
+    /// Tells a replica to compact its log into a snapshot.
     Compact,
 }
 
@@ -181,37 +166,29 @@ tagged!(Request {
     10 Compact,
 });
 
-/// Trace annotations of replicas, beside those of clients.
 #[derive(Clone, Debug)]
 pub enum Note {
-    /// A replica's log lets something be seen.
     Raft(raft::Note<Kv>),
-    /// A replica applied an entry to its store.
     Applied {
-        /// The place of the entry.
         index: Index,
-        /// It had been applied before, so nothing was done but to answer.
+        /// The command was a retry, so the store is unchanged.
         again: bool,
-        /// What was written.
+        /// The items written by the command.
         items: Rc<[Rc<Item>]>,
-        /// A number that tells the state after it from others.
+        /// State digest after applying the entry.
         digest: u64,
     },
-    /// A replica began anew from a snapshot of its store.
+    /// The store was replaced by a snapshot.
     Restored {
-        /// The place that the snapshot stands for.
+        /// Last log index covered by the snapshot.
         index: Index,
-        /// What is in it.
         items: Rc<[Item]>,
-        /// A number that tells the state from others.
         digest: u64,
     },
-    /// A replica is too far behind to answer a read.
+    /// The replica lags too far to serve a bounded-staleness read.
     TooStale {
-        /// The client's number for it.
         op: u32,
     },
-    /// A leader does not carry out what it was told to.
     Refused(Refusal),
 }
 

@@ -1,5 +1,5 @@
-//! Orders that only a replicated store understands: `members n1 n2 n3, learners n4`, `transfer leader to n2`,
-//! `campaign n3`, `snapshot n1`.
+//! Raft-specific scenario commands: `members n1 n2 n3, learners n4`, `transfer leader to n2`,
+//! `campaign n3` and `snapshot n1`.
 
 use super::replica::Order;
 use super::{Config, Process, Request};
@@ -12,20 +12,21 @@ use shardlab_base::{NodeId, Role};
 use shardlab_runtime::lab::Site;
 use shardlab_runtime::lab::setup::Head;
 
-/// What a text tells the nodes of a store.
+/// A parsed command whose node names are not yet resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Own {
-    /// These are the voters and these the learners: the leader changes its group.
+    /// The new voters and learners.
     Members(Vec<String>, Vec<String>),
-    /// The leader hands over to this node.
+    /// Transfers leadership to the named node.
     Transfer(String),
-    /// Stand for election, whether or not there is a leader.
+    /// Starts an election even if there is a leader.
     Campaign,
-    /// Replace the log by a snapshot.
+    /// Compacts the log into a snapshot.
     Compact,
 }
 
-/// Reads what stands behind the word of an order: which nodes are told, all if nobody is named, and what.
+/// Parses the arguments after `keyword`. Returns the recipients (empty means all nodes) and the
+/// command.
 pub(super) fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Own)> {
     Ok(match word {
         "members" => {
@@ -50,7 +51,8 @@ pub(super) fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>
     })
 }
 
-/// What an order asks of a node. Nobody outside knows who leads, so every replica is told of a change.
+/// The request to deliver to `node`. The scenario does not know the leader, so leader commands go
+/// to every replica.
 pub(super) fn obey(own: &Own, site: Site<'_, Process>, node: NodeId) -> Option<Request> {
     let Config::Replica(_) = site.config(node)? else { return None };
     Some(match own {
@@ -60,9 +62,10 @@ pub(super) fn obey(own: &Own, site: Site<'_, Process>, node: NodeId) -> Option<R
     })
 }
 
-/// The order for the leader, with the replicas of the store that its names mean; nothing if they mean none of
-/// them, if one of them means no replica anywhere, as who is left out was meant too, or if it is no order for
-/// the leader.
+/// Resolves the node names of a leader command within this cluster.
+///
+/// Returns `None` for other commands, if no voter or transfer target is in this cluster, or if any
+/// name matches no replica at all: skipping that name would request a different membership.
 pub(super) fn meant(own: &Own, site: Site<'_, Process>) -> Option<Order> {
     let replicas = |names: &[String]| -> Option<Rc<[NodeId]>> {
         let is_replica =
@@ -92,7 +95,7 @@ pub(super) fn meant(own: &Own, site: Site<'_, Process>) -> Option<Order> {
     }
 }
 
-/// The nodes that an order names beside those that are told, and whether each name must be that of one node.
+/// Node names in the command's arguments, and whether each must denote a single node.
 pub(super) fn names(own: &Own) -> (Vec<&str>, bool) {
     match own {
         Own::Members(voters, learners) => {
@@ -103,7 +106,7 @@ pub(super) fn names(own: &Own) -> (Vec<&str>, bool) {
     }
 }
 
-/// Whether an order brings back the members that a store began with, or changes them.
+/// Whether a membership change restores the initial voters. `None` for other commands.
 pub(super) fn restores(
     own: &Own,
     head: &Head,

@@ -1,7 +1,7 @@
-//! How a client reaches a replicated store: one thing at a time, at the leader that it last heard of.
+//! Client-side routing: one request at a time, sent to the last known leader.
 //!
-//! What it asks keeps its number, so that it is done once however often it is sent. Reads that anybody may
-//! answer are spread over all replicas.
+//! Retries reuse the sequence number, so the store can deduplicate them. Reads that need no leader
+//! go to a random replica.
 
 use super::kv::{Answer, ClientId};
 use super::machine::{Process, ProcessTurn};
@@ -16,43 +16,36 @@ use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{self, Alarm, Belief, Heard, Op, Operation, Reach, Wish};
 use shardlab_storage::{Key, Value};
 
-/// What a client is told at first.
 pub type ClientConfig = client::Config<Start>;
 
-/// What it knows at first.
 #[derive(Clone, Debug)]
 pub struct Start {
-    /// The replicas.
     pub replicas: Rc<[NodeId]>,
-    /// How its reads go if nothing else is said.
+    /// Default for reads that specify no mode.
     pub reading: ReadMode,
 }
 
-/// The way to a replicated store.
 #[derive(Clone, Debug)]
 pub struct ByLeader {
     config: Rc<ClientConfig>,
     session: ClientId,
     target: Option<NodeId>,
-    /// The place of its own last write, and of what it saw last.
+    /// Lower bound for read-your-writes; `last_seen_index` is the bound for monotonic reads.
     wrote: Index,
     saw: Index,
     belief: Belief,
 }
 
-/// What is kept of an operation.
 #[derive(Clone, Debug)]
 pub struct Call {
     request: Rc<ClientRequest>,
     hops: u32,
 }
 
-/// Sent elsewhere so often without a pause, it takes one.
 const HOPS_MAX: u32 = 3;
-/// The pause.
 const PAUSE: Span = Span::millis(20);
 impl ByLeader {
-    /// Whom it takes for the leader.
+    /// The presumed leader.
     #[must_use]
     pub fn target(&self) -> Option<NodeId> {
         self.target
@@ -143,7 +136,7 @@ impl Reach for ByLeader {
             Some(ReadMode::Monotonic) => self.saw.max(self.wrote),
             _ => Index(0),
         };
-        // Reads that anybody may answer are spread over all.
+        // Clearing the target makes `send` pick a random replica.
         if reading.is_some_and(|reading| !reading.needs_leader()) {
             self.target = None;
         }
@@ -195,7 +188,6 @@ impl Reach for ByLeader {
         self.target = self.next_replica();
     }
 
-    /// Where the store was when it wrote, and what the key holds now as far as it knows.
     fn learn(&mut self, op: &Op, outcome: &Outcome) {
         if let Outcome::Written(item) = outcome {
             self.wrote = self.wrote.max(Index(item.version.0));

@@ -1,28 +1,27 @@
-//! The ways to read from a replicated store.
+//! Read consistency modes. See Ongaro's dissertation (2014), section 6.4.
 
 use serde::{Deserialize, Serialize};
 use shardlab_base::Span;
 use shardlab_base::hash::tagged;
 
-/// How a read goes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReadMode {
-    /// Through the log, as a write does.
+    /// The read is committed through the log like a write.
     Log,
-    /// The leader makes sure that it still leads.
+    /// ReadIndex: the leader confirms its leadership with a quorum.
     #[default]
     Index,
-    /// The leader answers alone while its lease holds.
+    /// The leader serves the read locally while its lease is valid.
     Lease,
-    /// Anybody, after asking the leader how far the log is.
+    /// Any replica serves the read after obtaining a read index from the leader.
     Follower,
-    /// Anybody for whom the leader vouches that it had everything within so long.
+    /// Bounded staleness: any replica that the leader confirmed as up to date within this duration.
     Within(Span),
-    /// Anybody who has the reader's own last write.
+    /// Read-your-writes: any replica that has applied the client's last write.
     Session,
-    /// Anybody who has what the reader saw last.
+    /// Monotonic reads: any replica that has applied everything the client has seen.
     Monotonic,
-    /// Anybody, at once.
+    /// Any replica, with unbounded staleness.
     Local,
 }
 
@@ -38,7 +37,6 @@ tagged!(ReadMode {
 });
 
 impl ReadMode {
-    /// Its word.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -53,7 +51,7 @@ impl ReadMode {
         }
     }
 
-    /// The way of that word; nothing for `within`, which needs a span beside it.
+    /// Returns `None` for `within`, which takes a duration argument.
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
         let ways = [
@@ -68,7 +66,6 @@ impl ReadMode {
         ways.into_iter().find(|way| way.word() == word)
     }
 
-    /// True if only the leader answers.
     #[must_use]
     pub fn needs_leader(self) -> bool {
         matches!(self, Self::Log | Self::Index | Self::Lease)

@@ -1,17 +1,12 @@
-//! A replica: a Raft node and the store that its log is about, talking to clients.
+//! A replica: a Raft node, its key-value store and the handling of client requests.
 //!
-//! Writes go through the log. How reads go is the cluster's choice, or the read's own:
+//! Writes go through the log. Reads follow the request's `ReadMode`:
 //!
-//! | reads | who answers | what it relies on |
-//! | --- | --- | --- |
-//! | `log` | the leader, by an entry | nothing more than writes do |
-//! | `index` | the leader, after a round of heartbeats | nothing more |
-//! | `lease` | the leader, alone while its lease holds | clocks that run alike |
-//! | `follower` | anybody, after asking the leader how far | nothing more |
-//! | `within` a span | anybody who had everything that lately | clocks that show alike; may be that stale |
-//! | `session` | anybody who has the client's own last write | may be stale otherwise |
-//! | `monotonic` | anybody who has what the client saw last | may be stale otherwise |
-//! | `local` | anybody, at once | nothing: may be as stale as can be |
+//! - `log`, `index` and `follower` are linearizable without clock assumptions.
+//! - `lease` is linearizable if clock drift is bounded.
+//! - `within` bounds staleness if clocks are synchronized.
+//! - `session` and `monotonic` give per-client guarantees only.
+//! - `local` can be arbitrarily stale.
 
 mod members;
 
@@ -30,26 +25,22 @@ use shardlab_runtime::client::Noted;
 use shardlab_runtime::client::{Op, Verb};
 use shardlab_storage::Item;
 
-/// What a replica is told at first.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
-    /// How its Raft node is set up.
     pub raft: Rc<raft::Config>,
-    /// Whom a node asks that wants to belong.
+    /// Contacts for join and leave requests while the leader is unknown.
     pub founders: Rc<[NodeId]>,
-    /// It does not belong from the start, and asks to be let in: as a learner only, or as a voter.
+    /// `None` for an initial member; otherwise whether to join as a voter or as a learner.
     pub joins: Option<bool>,
-    /// The log may take so many bytes before it becomes a snapshot.
+    /// Log size that triggers compaction.
     pub log_bytes: u64,
-    /// What is there at the start.
     pub preloaded: Rc<[Item]>,
-    /// How commands are applied.
     pub rules: Rules,
-    /// Reads that should be confirmed are answered at once.
+    /// Enables the planted bug `LocalRead`.
     pub reads_at_once: bool,
 }
 
-/// A command of a client that stands in the leader's log.
+/// A client command that is in the log but not yet applied.
 #[derive(Clone, Copy, Debug)]
 struct Open {
     mark: EntryId,
@@ -57,23 +48,22 @@ struct Open {
     op: u32,
 }
 
-/// A read that waits.
 #[derive(Clone, Debug)]
 struct Read {
     number: u64,
     client: NodeId,
     call: Rc<ClientRequest>,
-    /// What must be applied before it is answered, once that is known.
+    /// The index to apply before replying. `None` until the read index is confirmed.
     floor: Option<Index>,
     since: Time,
 }
 
-/// An order of the operator that the leader carries out as soon as it can.
+/// An admin command that the leader executes as soon as it can.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// Have these voters and learners.
+    /// The new voters and learners.
     Members(Rc<[NodeId]>, Rc<[NodeId]>),
-    /// Hand leadership to that node.
+    /// Transfers leadership to this node.
     Transfer(NodeId),
 }
 
@@ -82,7 +72,6 @@ tagged!(Order {
     1 Transfer(a),
 });
 
-/// The machine.
 #[derive(Clone, Debug)]
 pub struct Replica {
     config: Rc<ReplicaConfig>,
@@ -90,17 +79,18 @@ pub struct Replica {
     open: Vec<Open>,
     reads: Vec<Read>,
     count: u64,
+    /// The command and its arrival time. `Time::NEVER` marks one derived from a leave request.
     order: Option<(Order, Time)>,
-    /// Who wants to belong, and whether as a voter.
+    /// Nodes waiting to join, and whether as voters.
     guests: Vec<(NodeId, bool)>,
     leaves: bool,
-    /// Why the last order could not be. It is said once to who wants to go and asks again and again.
+    /// Suppresses repeated rejection events while a leaving node retries.
     refused: Option<Refusal>,
 }
 
-/// So many commands and reads wait at a replica; more are refused.
+/// Limit on pending proposals plus reads. Further requests are redirected.
 const WAITING_MAX: usize = 10_000;
-/// A read that cannot be answered for so long is sent elsewhere.
+/// A read still pending after this long is redirected.
 const READ_TIMEOUT: Span = Span::millis(200);
 
 impl From<raft::Message<Kv>> for Message {
@@ -127,7 +117,7 @@ impl Embeds<raft::Node<Kv>> for crate::Process {
 }
 
 impl Replica {
-    /// Starts from what survived.
+    /// Recovers from durable state.
     pub fn boot(
         config: &Rc<ReplicaConfig>,
         durable: &raft::Durable<Kv>,
@@ -156,30 +146,25 @@ impl Replica {
         replica
     }
 
-    /// Its Raft node.
     #[must_use]
     pub fn raft(&self) -> &raft::Node<Kv> {
         self.log.node()
     }
 
-    /// Its Raft node, to be given something to do.
     fn raft_mut(&mut self) -> &mut raft::Node<Kv> {
         self.log.node_mut()
     }
 
-    /// Its store.
     #[must_use]
     pub fn store(&self) -> &Store {
         self.log.state()
     }
 
-    /// Up to here its store has applied the log.
     #[must_use]
     pub fn applied(&self) -> Index {
         self.log.applied()
     }
 
-    /// Takes one input.
     pub fn step(&mut self, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
         self.raft_mut().hold();
         match input {
@@ -224,7 +209,7 @@ impl Replica {
                 turn.within(|inner| self.raft_mut().receive(from, &message, inner));
             }
             Message::ClientRequest(call) => self.call(from, &call, turn),
-            // Only who leads can do anything about it; others say who does.
+            // Only the leader can change the membership.
             Message::Admit { .. } | Message::Release if self.raft().role() != Role::Leader => {
                 let leader = self.raft().leader().filter(|leader| *leader != turn.id);
                 turn.send(from, Message::NotLeader { op: 0, leader });
@@ -240,8 +225,6 @@ impl Replica {
         }
     }
 
-    // --- Clients ---------------------------------------------------------------------------------
-
     fn call(&mut self, client: NodeId, call: &Rc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
         if self.open.len() + self.reads.len() >= WAITING_MAX {
             self.turn_away(client, call.op, turn);
@@ -252,11 +235,12 @@ impl Replica {
         }
     }
 
-    /// Says who leads. One that does not belong any more, or soon will not, hears no leader, but knows who belongs:
-    /// otherwise a client that knows only such nodes would never find the store again.
+    /// Replies with a leader hint. A removed or departing replica hears from no leader, so it
+    /// suggests a voter instead. Otherwise a client that knows only former members could never find
+    /// the group.
     fn turn_away(&self, client: NodeId, op: u32, turn: &mut ProcessTurn<'_>) {
         let members = self.raft().members();
-        // Who came last is likeliest to be there still.
+        // The newest voter is the most likely to still be a member.
         let others = || members.voters.iter().copied().filter(|node| *node != turn.id).max();
         let goes = !members.voters.contains(&turn.id) && !members.voters.is_empty();
         let leader = self.raft().leader().filter(|leader| *leader != turn.id);
@@ -320,9 +304,8 @@ impl Replica {
         turn.send(client, Message::ClientReply { op, answer, index: self.applied() });
     }
 
-    // --- The store -------------------------------------------------------------------------------
-
-    /// Takes what is committed, and answers who waits for it.
+    /// Runs after every input: applies committed entries, replies to clients, compacts the log and
+    /// advances admin commands.
     fn settle(&mut self, turn: &mut ProcessTurn<'_>) {
         if self.log.restore() {
             let items: Vec<Item> = self.store().items().cloned().collect();
@@ -343,7 +326,7 @@ impl Replica {
         if self.raft().role() == Role::Leader {
             self.carry_out(turn);
         } else {
-            // Who knocked at a leader of before will knock again.
+            // Joining nodes will retry with the new leader.
             self.guests.clear();
             self.forget_done();
         }
@@ -365,7 +348,8 @@ impl Replica {
         }
     }
 
-    /// Commands in whose place another entry was committed will never be applied.
+    /// Redirects clients whose log index was passed without a reply, as when another leader
+    /// overwrote the entry.
     fn close(&mut self, turn: &mut ProcessTurn<'_>) {
         let applied = self.applied();
         if self.open.iter().all(|open| open.mark.index > applied) {
@@ -414,11 +398,8 @@ impl Replica {
         }
         self.reads = kept;
     }
-
-    // --- Members ---------------------------------------------------------------------------------
 }
 
-/// A session of a client: its node, and which of its lives.
 #[must_use]
 pub fn session(node: NodeId, life: u64) -> ClientId {
     u64::from(node.0) << 32 | life & 0xffff_ffff

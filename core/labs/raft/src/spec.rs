@@ -1,4 +1,4 @@
-//! How a replicated store is set up: `5 nodes, election 150ms..300ms, reads lease 100ms`.
+//! Options of a `raft` statement: `5 nodes, election 150ms..300ms, reads lease 100ms`.
 
 use super::kv::Rules;
 use super::read_mode::ReadMode;
@@ -16,34 +16,28 @@ use shardlab_raft::config::Flaw;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_storage::Item;
 
-/// A group of replicas has at most so many nodes.
 pub const REPLICAS_MAX: u64 = 25;
 const WINDOW_MAX: u64 = 10_000;
 
-/// How a group of replicas is set up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// How long a follower waits for a leader.
+    /// Range of the randomized election timeout.
     pub election: (Span, Span),
-    /// How often a leader says that it is there.
     pub heartbeat: Span,
-    /// Nodes ask before they stand for election.
     pub pre_vote: bool,
-    /// A leader that hears no majority steps down.
+    /// The leader steps down when it loses contact with a quorum.
     pub check_quorum: bool,
-    /// How clients read if they do not say.
+    /// Default for reads that specify no mode.
     pub reading: ReadMode,
-    /// For how long a leader may answer reads alone.
+    /// Duration of the leader's read lease.
     pub lease: Option<Span>,
-    /// How large a log may grow before it becomes a snapshot.
+    /// Log size that triggers compaction. `None` disables snapshots.
     pub log_bytes: Option<u64>,
-    /// How large a piece of a snapshot is.
     pub piece_bytes: u64,
-    /// How much one append carries, unless a single entry is larger.
+    /// Size limit of one append, unless a single entry is larger.
     pub append_bytes: u64,
-    /// How many appends to a node may be under way.
+    /// Maximum number of in-flight appends per follower.
     pub window: u32,
-    /// How many nodes only learn.
     pub learners: u32,
 }
 
@@ -66,21 +60,19 @@ impl Default for Spec {
     }
 }
 
-/// Who is there when a replica is built, and what it holds before the first entry.
+/// The initial membership and data of a replica.
 #[derive(Clone, Debug)]
 pub struct Founding {
-    /// The voters that the group begins with.
     pub founders: Rc<[NodeId]>,
-    /// The members as this replica knows them.
+    /// Empty for a replica that joins later.
     pub members: Membership,
-    /// What every replica holds from the start.
     pub preloaded: Rc<[Item]>,
-    /// It comes later: as a voter, or only to learn.
+    /// `None` for an initial member; otherwise whether to join as a voter or as a learner.
     pub joins: Option<bool>,
 }
 
 impl Spec {
-    /// Reads one option, or how many nodes there are.
+    /// Parses one option or the node count.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>, nodes: &mut u32) -> Read<()> {
         match reader.ahead() {
             "election" => {
@@ -99,7 +91,8 @@ impl Spec {
                     let timed = reader.peek().is_some_and(|token| token.raw != ",");
                     self.lease = Some(match timed {
                         true => reader.time("for how long a leader may answer alone")?,
-                        // Two thirds of the shortest wait leave a third for clocks that differ.
+                        // Leave a third of the minimum election timeout as a margin for clock
+                        // drift.
                         false => Span(self.election.0.0 * 2 / 3),
                     });
                 }
@@ -172,23 +165,22 @@ impl Spec {
         Ok(())
     }
 
-    /// Refuses what does not fit together, once everything was said.
+    /// Rejects inconsistent combinations after all options are parsed.
     pub fn check(&self, reader: &mut Reader<'_, '_>) -> Read<()> {
         match self.config().check() {
-            // A lease that is too long is a mistake that the text may switch on, also further down.
+            // A later line may allow this with `bug long-lease`.
             Ok(()) | Err(Flaw::LeaseLong) => Ok(()),
             Err(flaw) => reader.refuse(format!("It cannot be set up so: {}.", flaw.words())),
         }
     }
 
-    /// True if a lease is longer than the others are sure to wait.
     #[must_use]
     pub fn leases_too_long(&self) -> bool {
         self.config().check() == Err(Flaw::LeaseLong)
     }
 
-    /// Why reads by lease can be stale where clocks run so fast, the slowest and the fastest, in millionths beside true
-    /// time: a leader may trust its lease for longer than the others wait for it.
+    /// Warns if a lease on the slowest clock can outlast the minimum election timeout on the
+    /// fastest, which allows stale reads. Drift rates are in parts per million.
     #[must_use]
     pub fn outlived(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
         let lease = self.lease?;
@@ -206,7 +198,7 @@ impl Spec {
         })
     }
 
-    /// How its nodes are set up, but for their members.
+    /// The Raft configuration, without membership or planted bugs.
     #[must_use]
     pub fn config(&self) -> raft::Config {
         raft::Config {
@@ -222,7 +214,6 @@ impl Spec {
         }
     }
 
-    /// What a replica is told at first, with the mistakes that the text switches on.
     #[must_use]
     pub fn build(&self, founding: Founding, bugs: &[Bug]) -> ReplicaConfig {
         let Founding { founders, members, preloaded, joins } = founding;
@@ -260,7 +251,7 @@ fn wait(reader: &mut Reader<'_, '_>) -> Read<(Span, Span)> {
     }
 }
 
-/// `index`, `lease`, `within 500ms` and so on.
+/// Parses `index`, `lease`, `within 500ms` and so on.
 pub fn reading(reader: &mut Reader<'_, '_>) -> Read<ReadMode> {
     let Some(token) = reader.take() else {
         return reader.refuse(String::from("How? Such as: reads index"));

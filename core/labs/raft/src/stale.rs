@@ -1,4 +1,4 @@
-//! Why a read was stale: the write that it missed, and the node that answered without it.
+//! Explains a stale read: the write it missed and the replica that served it.
 
 use super::Note;
 use alloc::format;
@@ -10,7 +10,7 @@ use shardlab_runtime::lab::{Note as AnyNote, Past, Process, Step};
 use shardlab_sim::{Event, Kind, NO_CAUSE, Trace};
 use shardlab_storage::{Item, Key, Version};
 
-/// The steps that led to a stale answer; nothing if the event is no answer, or not a stale one.
+/// The steps that led to a stale read. Empty unless event `seq` completes one.
 #[must_use]
 pub fn read(past: Past<'_>, seq: u32) -> Vec<Step> {
     story(past, seq).unwrap_or_default()
@@ -68,7 +68,7 @@ fn story(Past { trace, nodes }: Past<'_>, seq: u32) -> Option<Vec<Step>> {
     Some(steps)
 }
 
-/// The event with which a client began an operation, and the key that it reads.
+/// The event that started a client's read, and the key.
 fn asked(
     trace: &Trace<Process>,
     client: NodeId,
@@ -87,7 +87,6 @@ fn asked(
     asked.last()
 }
 
-/// The newest write to a key that was acknowledged before an event.
 fn newest<'t>(
     trace: &'t Trace<Process>,
     key: &Key,
@@ -105,7 +104,7 @@ fn newest<'t>(
     written.max_by_key(|(_, item)| item.version)
 }
 
-/// The event with which a replica sent the answer that a client noted.
+/// Follows the causal chain from a client's completion event back to the replica's send.
 fn answered_by<'t>(
     trace: &'t Trace<Process>,
     answer: &Event<Process>,

@@ -1,4 +1,4 @@
-//! Why an entry is committed: from its proposal to the last node that applied it, from the trace.
+//! Reconstructs the history of a log entry from the trace.
 
 use super::{Message, Note};
 use alloc::format;
@@ -9,7 +9,6 @@ use shardlab_raft::{self as raft, Body, Role};
 use shardlab_runtime::lab::{Past, Process, Step};
 use shardlab_sim::{Event, Kind, Trace};
 
-/// A story has at most so many steps.
 const STEPS_MAX: usize = 120;
 
 /// The payload of a trace event that a node of this lab emitted.
@@ -18,8 +17,8 @@ pub(crate) fn lab_event(event: &Event<Process>) -> Option<&Note> {
     note.get::<crate::Process>()
 }
 
-/// The steps of the entry at a place with a term, in a cluster: proposed, in which logs it stands,
-/// who confirmed it, who knew it to be committed, who cut it off, who applied it.
+/// The events that proposed, replicated, acknowledged, committed, truncated or applied the entry at
+/// `index` and `term`.
 #[must_use]
 pub fn entry(Past { trace, nodes }: Past<'_>, cluster: usize, index: u64, term: u32) -> Vec<Step> {
     let mut story = Story { nodes, index, term, ..Story::new(nodes) };
@@ -50,13 +49,12 @@ struct Story<'a> {
     nodes: &'a NodeTable,
     index: u64,
     term: u32,
-    /// Nodes in whose logs the entry stands.
+    /// Nodes whose logs contain the entry.
     holders: Vec<NodeId>,
-    /// Nodes that have told the leader so.
+    /// Nodes whose acknowledgement has reached the leader.
     confirmed: Vec<NodeId>,
-    /// Nodes that know that it is committed.
+    /// Nodes that know the entry is committed.
     knowing: Vec<NodeId>,
-    /// Nodes whose stores have it.
     applied: Vec<NodeId>,
 }
 
@@ -74,7 +72,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// The words of an event, if it is a step of the story.
+    /// Describes `event` if it concerns the tracked entry.
     fn step(
         &mut self,
         event: &Event<Process>,

@@ -1,4 +1,4 @@
-//! What happens in a replicated store, in words.
+//! Descriptions of messages, timers, requests and trace events.
 
 use super::message::{ClientRequest, Message, Note, Request, Timer, Verb};
 use super::replica::Order;
@@ -13,7 +13,7 @@ use shardlab_runtime::client::Op;
 use shardlab_runtime::client::tell::outcome_text;
 use shardlab_storage::Value;
 
-/// An act as a client would write it.
+/// Formats an operation in scenario syntax.
 #[must_use]
 pub fn act_text(act: &Op) -> String {
     let mut text = format!("{} {}", act.verb.word(), act.key.text());
@@ -29,7 +29,6 @@ pub fn act_text(act: &Op) -> String {
     text
 }
 
-/// A call as its client would write it.
 #[must_use]
 pub fn call_text(call: &ClientRequest) -> String {
     let acts: Vec<String> = call.acts.iter().map(act_text).collect();
@@ -41,7 +40,6 @@ pub fn call_text(call: &ClientRequest) -> String {
     text
 }
 
-/// What a message says, in a line.
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     match message {
@@ -58,7 +56,6 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     }
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -70,7 +67,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -90,7 +86,6 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// Trace annotations of a replica.
 #[must_use]
 pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     let (lane, kind, text) = match note {
@@ -124,7 +119,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     Told::new(lane, kind, text)
 }
 
-/// The event of the language that a note of a replica is, and the node that it is about.
+/// The `when` keyword that an event triggers, and the node concerned.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
@@ -135,11 +130,10 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     }
 }
 
-/// Whether it is a mark on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {
-        // That somebody follows is the usual, unless it led until now.
+        // Becoming a follower is only notable when a leader steps down.
         Note::Raft(raft::Note::Became { role: Role::Follower, .. }) => Mark::IfLed,
         Note::Raft(raft::Note::TransferEnded) | Note::Refused(_) => Mark::Refused,
         Note::Raft(raft::Note::Transferring { .. }) => Mark::Placed,

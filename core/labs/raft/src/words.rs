@@ -1,14 +1,12 @@
-//! The words that replicated stores bring into the language.
+//! Scenario keywords of the Raft lab, with their help texts.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
+/// Statements that declare a cluster.
 pub const STATEMENTS: &[Entry] = &[("raft", "a store that nodes keep by agreeing on a log")];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] = &[("raft", "raft     5 nodes, reads index")];
 
-/// What a replicated store can be told at the start.
 pub const OPTIONS: &[Entry] = &[
     ("nodes", "how many vote: 5 nodes"),
     ("learner", "how many are sent the log and decide nothing: 1 learner"),
@@ -24,7 +22,6 @@ pub const OPTIONS: &[Entry] = &[
     ("no", "without: no pre-vote, no check-quorum, no snapshots"),
 ];
 
-/// Words of orders that only its nodes understand.
 pub const ORDERS: &[Entry] = &[
     ("members", "which nodes a replicated store has: members n1 n2 n3"),
     ("transfer", "let the leader hand over to a node: transfer leader to n2"),
@@ -32,7 +29,6 @@ pub const ORDERS: &[Entry] = &[
     ("snapshot", "let a node compact its log into a snapshot: snapshot n1"),
 ];
 
-/// How a replicated store can be read.
 pub const READINGS: &[Entry] = &[
     ("log", "through the log, as a write"),
     ("index", "by the leader, once a majority has confirmed it"),
@@ -44,7 +40,7 @@ pub const READINGS: &[Entry] = &[
     ("local", "by anybody, at once"),
 ];
 
-/// What `when` can wait for.
+/// Events that can trigger a `when` statement.
 pub const EVENTS: &[Entry] = &[
     ("leader", "a node leads"),
     ("candidate", "a node stands for election"),
@@ -57,14 +53,13 @@ pub const EVENTS: &[Entry] = &[
     ("broken", "one of Raft's laws is broken"),
 ];
 
-/// What a replicated store can do without.
+/// Options that can follow `no`.
 pub const WITHOUT: &[Entry] = &[
     ("pre-vote", "nodes stand for election without asking first"),
     ("check-quorum", "a leader that hears no majority leads on"),
     ("snapshots", "logs grow for ever"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("elections", "times that a node began to lead"),
     ("terms", "the highest term"),
@@ -77,13 +72,11 @@ pub const METRICS: &[Entry] = &[
     ("repeated", "commands that stood in the log twice and were applied once"),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &["idle"];
 
-/// Of these, the ones that say nothing of a run in which no client asked anything.
+/// Metrics that are meaningless in a run without client operations.
 pub const OF_OPERATIONS: &[&str] = &["repeated", "committed"];
 
-/// Laws by name.
 pub const LAWS: &[Entry] = &[
     ("agreement", "Raft safety, with all of its invariants"),
     ("one-leader", "in each term at most one node leads"),
@@ -98,5 +91,4 @@ pub const LAWS: &[Entry] = &[
     ("same-digest", "replicas that have applied the same entries hold the same state"),
 ];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect linearizable";

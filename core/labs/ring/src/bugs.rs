@@ -1,17 +1,16 @@
-//! Known mistakes of rings that a scenario can switch on, so that the checks can be seen to catch them.
+//! Planted bugs that a scenario can enable to show that the checkers catch them.
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// A write is acknowledged before any disk has it.
+    /// A write is acknowledged before it is durable.
     EarlyAck,
-    /// While keys move, new writes do not go to the next owner, and afterwards nobody compares versions.
+    /// Writes during a migration are not forwarded to the next owner, and cleanup ignores versions.
     NoForward,
-    /// An owner lets go of a key as soon as it has sent it, not when the move has settled.
+    /// An owner drops a key on sending it, before the migration completes.
     DropEarly,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (Bug::EarlyAck, "early-ack", "a write is acknowledged before any disk has it"),
     (Bug::NoForward, "no-forward", "writes during a move do not reach the next owner"),

@@ -1,4 +1,4 @@
-//! A cluster that keeps a map, from the text into the world: a controller and storage nodes.
+//! Builds a controller and storage nodes from a scenario and applies topology changes.
 
 use super::bugs::Bug;
 use super::controller::Ledger;
@@ -23,14 +23,11 @@ use shardlab_runtime::lab::{Found, MapFact, Order, Site, Wish, strategy};
 use shardlab_sim::Power;
 use shardlab_storage::{Batch, Key};
 
-/// What a cluster has beside its machines.
 #[derive(Clone, Debug)]
 pub struct Built {
-    /// The node that keeps the map.
     pub controller: NodeId,
-    /// The plan that it begins with.
+    /// The initial cluster map.
     pub plan: Plan,
-    /// The mistakes that its nodes make.
     pub bugs: Rc<Vec<Bug>>,
 }
 
@@ -59,7 +56,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// Versions are compared only where several nodes give them for one key.
+    /// Clocks matter only if several nodes can assign versions to one key.
     fn reads_wall(&self, head: &Head, deeds: Deeds) -> bool {
         head.replicas > 1 || deeds.moves
     }
@@ -87,7 +84,7 @@ impl Setup for Spec {
     type Way = NoWay;
     type Own = NoOrder;
 
-    /// Also what is refused with a reason.
+    /// Also accepts unsupported strategies, so that parsing can reject them with a reason.
     fn begins(word: &str) -> bool {
         strategy::named(word).is_some()
     }
@@ -163,9 +160,10 @@ impl Setup for Spec {
     fn change(&self, built: &Built, change: &Change, builder: &mut Builder<'_, Process>) {
         let edit = match change {
             Change::Join(newcomer) if newcomer.votes => return join(built, newcomer, builder),
-            // Nobody only learns here.
+            // This lab has no learners.
             Change::Join(_) => return,
-            // Nodes are asked by themselves; one that is off hears nothing, so the order waits with the map.
+            // A running node requests these changes itself; for a node that is down, queue them at
+            // the controller.
             Change::Leave(short) => return away(built, short, Task::Leave, builder),
             Change::Weight(short, weight) => {
                 return away(built, short, |node| Task::Weight(node, *weight), builder);
@@ -224,8 +222,8 @@ impl Setup for Spec {
     }
 }
 
-/// Lets a new node start and ask to be let in; one that is there already is turned on, and one that has left, or is to,
-/// is let in again, which the controller does not do by itself.
+/// Starts a new or stopped node, which then asks to join. A retired or leaving node needs an
+/// explicit task, because the controller does not readmit it automatically.
 fn join(built: &Built, newcomer: &Newcomer, builder: &mut Builder<'_, Process>) {
     let Newcomer { short, name, weight, .. } = newcomer;
     if let Some(node) = builder.find(short) {
@@ -248,7 +246,6 @@ fn join(built: &Built, newcomer: &Newcomer, builder: &mut Builder<'_, Process>) 
     builder.start(node);
 }
 
-/// Leaves a change of a node to the controller if the node is off.
 fn away(
     built: &Built,
     short: &str,
@@ -261,7 +258,7 @@ fn away(
     }
 }
 
-/// Gives the controller a change to see to; where it is off, its disk.
+/// Queues a task at the controller, directly on its disk if it is down.
 fn tell_controller(built: &Built, task: Task, builder: &mut Builder<'_, Process>) {
     let controller = built.controller;
     if builder.world().power(controller) == Power::Down {

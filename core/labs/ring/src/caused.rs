@@ -1,4 +1,4 @@
-//! Which messages of a ring are caused by reads.
+//! Attributes messages to the client reads that caused them.
 
 use super::{Message, Note, Process};
 use shardlab_runtime::lab::{Errand, Reads};

@@ -1,4 +1,7 @@
-//! The controller: it keeps the map, watches who answers, and changes one thing at a time.
+//! The controller: owns the cluster map, detects failures by heartbeat and runs one topology change
+//! at a time.
+//!
+//! Invariant: a map is durable before any node learns of it.
 
 use super::machine::{Process, ProcessTurn};
 use super::map::{ClusterMap, Map, Member, Plan, Standing, Step, Task};
@@ -12,35 +15,30 @@ use shardlab_base::machine::Input;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_placement::site::Site;
 
-/// What a controller is told at first.
 #[derive(Clone, Debug)]
 pub struct ControllerConfig {
-    /// The plan at the start of the run.
+    /// The initial cluster map.
     pub plan: Plan,
-    /// How often it asks who is there.
     pub beat: Span,
-    /// How long a node may be silent.
     pub suspect: Span,
-    /// How long a node may stay away before its copies are rebuilt; never if `None`.
+    /// Downtime after which a node's data is re-replicated; `None` means never.
     pub rebuild: Option<Span>,
 }
 
-/// What a controller writes down.
+/// The controller's durable state.
 #[derive(Clone, Debug)]
 pub struct Ledger {
-    /// The plan in force.
     pub plan: Plan,
     tasks: VecDeque<Task>,
     retired: BTreeSet<NodeId>,
 }
 
 impl Ledger {
-    /// That of a controller that has written nothing yet.
     fn first(plan: &Plan) -> Self {
         Self { plan: plan.clone(), tasks: VecDeque::new(), retired: BTreeSet::new() }
     }
 
-    /// What the disk of a controller that is off holds once a change was left there for it.
+    /// Adds a task to the on-disk state of a controller that is down.
     #[must_use]
     pub fn with_task(found: Option<&Self>, first: &Plan, task: Task) -> Self {
         let mut ledger = found.cloned().unwrap_or_else(|| Self::first(first));
@@ -51,7 +49,7 @@ impl Ledger {
         ledger
     }
 
-    /// True if a node has left, or is to leave, and nobody has asked for it since.
+    /// Whether the node has left or is due to leave, with no later join queued.
     #[must_use]
     pub fn goes(&self, node: NodeId) -> bool {
         let changes = self.plan.task.iter().chain(&self.tasks);
@@ -63,7 +61,7 @@ impl Ledger {
         last.unwrap_or_else(|| self.retired.contains(&node))
     }
 
-    /// Who has left may come again if somebody asks for it.
+    /// An explicit join lets a retired node return.
     fn welcome(&mut self, task: &Task) {
         if let Task::Join(node, _) = task {
             self.retired.remove(node);
@@ -71,7 +69,6 @@ impl Ledger {
     }
 }
 
-/// What a controller knows of a node from its answers.
 #[derive(Clone, Debug)]
 struct Sighting {
     last: Time,
@@ -81,24 +78,22 @@ struct Sighting {
     site: Site,
 }
 
-/// The machine that keeps the map.
 #[derive(Clone, Debug)]
 pub struct Controller {
     config: Rc<ControllerConfig>,
     ledger: Ledger,
     seen: BTreeMap<NodeId, Sighting>,
     waiting: BTreeSet<NodeId>,
-    /// The changes that wait, each with the nodes that it waits for, as far as that was said.
+    /// Blocked tasks and their blockers as last traced, to avoid duplicate events.
     said_to_wait: Vec<(Task, Vec<NodeId>)>,
-    /// Nobody is behind on the map in force. Else every answer to a heartbeat would have all members looked at.
+    /// Caches that no member needs catch-up, to avoid a scan on every heartbeat reply.
     none_behind: bool,
 }
 
-/// More changes than this in the queue are refused.
+/// Further tasks are dropped while the queue is full.
 const TASKS_MAX: usize = 256;
 
 impl Controller {
-    /// Starts from the ledger on the disk, or from the first plan.
     pub fn boot(
         config: &Rc<ControllerConfig>,
         ledger: Option<&Ledger>,
@@ -119,7 +114,7 @@ impl Controller {
         turn.arm(Timer::Heartbeat, config.beat);
         let under_way = controller.ledger.plan.task.clone();
         if under_way.is_some() && controller.ledger.plan.step == Step::Streaming {
-            // The change that was under way at the crash starts again under a new number.
+            // Restart the interrupted task under a new epoch.
             controller.put_back(under_way);
             controller.idle(turn);
         } else if controller.ledger.plan.step == Step::Draining {
@@ -138,38 +133,36 @@ impl Controller {
         })
     }
 
-    /// The plan in force.
     #[must_use]
     pub fn plan(&self) -> &Plan {
         &self.ledger.plan
     }
 
-    /// Changes that wait for their turn.
+    /// Queued tasks, excluding the running one.
     pub fn tasks(&self) -> impl Iterator<Item = &Task> {
         self.ledger.tasks.iter()
     }
 
-    /// For whom a change that is put off waits, as far as that was said.
+    /// The nodes last reported as blocking `task`.
     #[must_use]
     pub fn waits_for(&self, task: &Task) -> Option<&[NodeId]> {
         let said = self.said_to_wait.iter().find(|(other, _)| other == task)?;
         Some(&said.1)
     }
 
-    /// Nodes whose word the change under way is waiting for.
+    /// Nodes that have not completed the current phase.
     #[must_use]
     pub fn waiting(&self) -> &BTreeSet<NodeId> {
         &self.waiting
     }
 
-    /// Takes one input.
     pub fn step(&mut self, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
         if let Input::Timer(_) = input {
             turn.arm(Timer::Heartbeat, self.config.beat);
             self.ask(turn);
         }
         if !matches!(input, Input::WriteFailed(_)) {
-            // No node may hear of a plan that a crash of this one could take back.
+            // No node may learn of a map that a controller crash could roll back.
             turn.fence();
         }
         match input {
@@ -204,13 +197,13 @@ impl Controller {
                 let sighting = self.sight(from, turn.now);
                 sighting.name = Some(name);
                 sighting.site = site;
-                // Who has started again is judged before it hears a plan that says it serves.
+                // Detect a restart before sending a map that lists the node as serving.
                 self.alive(from, life, first, disk, turn);
                 let known = self.ledger.plan.map.member(from).is_some();
                 if !known && !self.ledger.retired.contains(&from) {
                     self.take_on(Task::Join(from, weight));
                 }
-                // Also one that is to join may hold keys from before, which it offers to their owners.
+                // A joining node needs the map too: it may hold old keys to offer to their owners.
                 turn.send(from, Message::ClusterMap(self.ledger.plan.clone()));
             }
             Message::Order(task) => self.take_on(task),
@@ -245,20 +238,21 @@ impl Controller {
         }
     }
 
-    /// Lets a change that was broken off be the next one. Repairs need no place in the queue: they come
-    /// first whenever a node is behind.
+    /// Puts an aborted task at the front of the queue. Repairs are not queued: they take priority
+    /// whenever a member is behind.
     fn put_back(&mut self, task: Option<Task>) {
         if let Some(task) = task.filter(|task| *task != Task::Repair) {
             self.ledger.tasks.push_front(task);
         }
     }
 
-    /// Asks everybody who is there. That does not wait for the disk: an answer says nothing of a plan.
+    /// Heartbeats need no fence, because they carry no map.
     fn ask(&self, turn: &mut ProcessTurn<'_>) {
         let plan = &self.ledger.plan;
         let mut nodes = plan.everyone();
         for task in &self.ledger.tasks {
-            // One whose name was forgotten in a crash of this node says hello if it hears nothing.
+            // Skip joiners whose names a controller crash erased; without heartbeats they resend
+            // `Hello`.
             if let Task::Join(node, _) = task
                 && self.seen.get(node).is_some_and(|sighting| sighting.name.is_some())
             {
@@ -272,7 +266,6 @@ impl Controller {
         }
     }
 
-    /// Judges who did not answer.
     fn beat(&mut self, turn: &mut ProcessTurn<'_>) {
         let plan = self.ledger.plan.clone();
         for member in plan.map.members() {
@@ -290,7 +283,7 @@ impl Controller {
             }
         }
         if plan.step == Step::Draining {
-            // A node that has left the map is judged by nobody, and may not hold up the rest.
+            // A node removed from the map is never suspected, so it must not block draining.
             let silent = |node: &NodeId| self.is_silent(*node, turn.now);
             let gone: Vec<NodeId> = self.waiting.iter().copied().filter(silent).collect();
             for node in gone {
@@ -325,14 +318,14 @@ impl Controller {
         turn: &mut ProcessTurn<'_>,
     ) {
         let sighting = self.sight(node, turn.now);
-        // Of its first life only this sighting has the number.
+        // The map records 0 for a founding incarnation; only this entry has the real ID.
         let again = sighting.life != 0 && sighting.life != life;
         (sighting.last, sighting.life, sighting.disk) = (turn.now, life, disk);
         let plan = self.ledger.plan.clone();
         let Some(member) = plan.map.member(node).cloned() else {
             let next = plan.next.as_ref().and_then(|next| next.member(node));
             if next.is_some_and(|member| member.life != life || member.disk != disk) {
-                // It has started again while it was joining, perhaps on an empty disk.
+                // The node restarted while joining, possibly with an empty disk.
                 self.put_back(plan.task.clone());
                 self.idle(turn);
             }
@@ -347,16 +340,16 @@ impl Controller {
         self.judge(Member { standing: Standing::Behind, life, disk, ..member }, turn);
     }
 
-    /// Judges a member anew. A change under way starts again on the new ground.
+    /// Publishes a member's new status. A task that is still streaming is aborted and requeued.
     fn judge(&mut self, mut member: Member, turn: &mut ProcessTurn<'_>) {
         let plan = self.ledger.plan.clone();
         let (node, before) = (member.node, plan.map.member(member.node));
         let mut floor = plan.floor;
         if before.is_some_and(|before| before.disk != member.disk) {
-            // Another disk, or an empty one: it has missed everything.
+            // A replaced or wiped disk lacks everything.
             member.since = 0;
         } else if plan.map.serves(node) {
-            // From here on it misses what is written, and all of that is newer than this.
+            // Raise the floor so that every write the member misses has a version at or above it.
             floor = turn.wall.0.max(floor + 1);
             member.since = floor;
         }
@@ -375,7 +368,7 @@ impl Controller {
                 self.waiting.clear();
             }
             Step::Draining => {
-                // The new map is in force; who does not answer is not waited for.
+                // The new map is already active, so stop waiting for this node.
                 self.waiting.remove(&node);
             }
             Step::Idle | Step::Settled => {
@@ -413,7 +406,7 @@ impl Controller {
         }
     }
 
-    /// Goes on to the next step of the change under way, or to the next change.
+    /// Moves to the next phase or task if possible.
     fn proceed(&mut self, turn: &mut ProcessTurn<'_>) {
         let plan = self.ledger.plan.clone();
         match plan.step {
@@ -448,12 +441,11 @@ impl Controller {
         }
     }
 
-    /// The nodes that hear of a change and are there to answer.
     fn answering(&self, plan: &ClusterMap, now: Time) -> BTreeSet<NodeId> {
         plan.everyone().into_iter().filter(|node| !self.is_silent(*node, now)).collect()
     }
 
-    /// Members that have been away too long: they are declared lost.
+    /// Members queued for replacement.
     fn lost(&self) -> Vec<NodeId> {
         let lost = |task: &Task| match task {
             Task::Replace(node) => Some(*node),
@@ -488,8 +480,7 @@ impl Controller {
             let serve = |map: Map, node: &NodeId| map.with_standing(*node, Standing::Serving);
             (Task::Repair, returns.ready.iter().fold(plan.map.clone(), serve))
         };
-        // Every node that serves has keys to hand over, or to say that it has none; one that falls
-        // silent breaks the change off.
+        // Every serving node must report, even with nothing to stream. A timeout aborts the task.
         let serve = |map: &Map| -> Vec<NodeId> {
             map.members()
                 .iter()
@@ -511,7 +502,7 @@ impl Controller {
         self.announce(begun, turn);
     }
 
-    /// The first change in the queue that can begin now, and the map that it leads to.
+    /// Dequeues the first unblocked task and returns it with its target map.
     fn next_task(&mut self, plan: &ClusterMap, turn: &mut ProcessTurn<'_>) -> Option<(Task, Map)> {
         let mut at = 0;
         while let Some(task) = self.ledger.tasks.get(at).cloned() {
@@ -520,7 +511,7 @@ impl Controller {
                 task.node().into_iter().collect()
             } else {
                 let Some((next, lost)) = self.leads_to(&task, &plan.map) else {
-                    // Somebody else was first, or it names what is not there.
+                    // The task is already done or no longer applies.
                     self.ledger.tasks.remove(at);
                     continue;
                 };
@@ -542,7 +533,7 @@ impl Controller {
         known && !self.is_silent(node, now)
     }
 
-    /// The map that a change leads to, and whom it declares lost; nothing if there is nothing to do.
+    /// The map after `task` and the nodes that it declares lost; `None` if it does not apply.
     fn leads_to(&self, task: &Task, map: &Map) -> Option<(Map, Vec<NodeId>)> {
         let next = match task {
             Task::Join(node, weight) => {
@@ -560,7 +551,7 @@ impl Controller {
                 if ready::holds_up(map, &next, &one).is_empty() {
                     return Some((next, one));
                 }
-                // Some keys may have no owners but the lost ones, who go together.
+                // Some keys may be owned only by lost nodes, so remove these together.
                 let lost = self.lost();
                 return Some((lost.iter().fold(map.clone(), |map, node| map.without(*node)), lost));
             }

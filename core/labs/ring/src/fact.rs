@@ -1,4 +1,4 @@
-//! What a screen may know of the machines of a cluster with a map.
+//! Builds view models from the state of a ring cluster.
 
 use super::build::Built;
 use super::machine::{Config, Durable};
@@ -14,7 +14,7 @@ use shardlab_base::{NodeId, NodeTable};
 use shardlab_placement::Placed;
 use shardlab_runtime::lab::{MapFact, MemberFact, Site, Standing as Seen, StreamFact, Wish};
 
-/// What a node that goes by a plan takes its cluster to be doing.
+/// Describes the topology change in progress according to `plan`.
 #[must_use]
 pub fn thinks(plan: &ClusterMap, nodes: &NodeTable) -> String {
     match (plan.step, &plan.task) {
@@ -23,7 +23,7 @@ pub fn thinks(plan: &ClusterMap, nodes: &NodeTable) -> String {
     }
 }
 
-/// What a machine says about itself: labels with their values.
+/// Label-value pairs for the node inspector.
 #[must_use]
 pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
@@ -74,13 +74,13 @@ pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
     lines
 }
 
-/// What the disk of a machine that is off holds, in words.
+/// Summarizes the disk of a node that is down.
 #[must_use]
 pub fn on_disk(_: &Config, durable: &Durable) -> Option<String> {
     Some(many(durable.disk.shelf.len(), "key"))
 }
 
-/// The plan that the controller has in force, or had before it went down.
+/// The controller's map, read from its disk if it is down.
 #[must_use]
 pub fn plan<'w>(site: Site<'w, Process>, built: &'w Built) -> Option<&'w ClusterMap> {
     if let Some(Process::Controller(controller)) = site.machine(built.controller) {
@@ -90,7 +90,6 @@ pub fn plan<'w>(site: Site<'w, Process>, built: &'w Built) -> Option<&'w Cluster
     Some(ledger.map_or(&*built.plan, |ledger| &*ledger.plan))
 }
 
-/// The map in force, as one sees it who sees all nodes.
 #[must_use]
 pub fn map(site: Site<'_, Process>, built: &Built) -> Option<MapFact> {
     let plan = plan(site, built)?;
@@ -98,7 +97,7 @@ pub fn map(site: Site<'_, Process>, built: &Built) -> Option<MapFact> {
     Some(MapFact {
         epoch: plan.epoch,
         doing: busy.then(|| thinks(plan, site.table())),
-        // While a node joins, its points are already there to be seen.
+        // Show a joining node's tokens while it is still streaming.
         points: plan.next.as_ref().unwrap_or(&plan.map).points().to_vec(),
         pieces: pieces(plan.map.placed()),
         members: members(plan),
@@ -106,7 +105,7 @@ pub fn map(site: Site<'_, Process>, built: &Built) -> Option<MapFact> {
     })
 }
 
-/// Why a wish is still open, if it is.
+/// Why a command has not taken effect; `None` if it has.
 #[must_use]
 pub fn waits(site: Site<'_, Process>, built: &Built, wish: &Wish) -> Option<String> {
     let plan = plan(site, built)?;
@@ -141,7 +140,7 @@ pub fn waits(site: Site<'_, Process>, built: &Built, wish: &Wish) -> Option<Stri
         return Some(String::from("it is under way"));
     }
     let Some(task) = controller.tasks().find(|task| is_it(task)) else {
-        // A table may have been changed otherwise since; nodes stay as they were told to be.
+        // A later edit may have undone this one, whereas membership changes persist.
         return edit(wish).is_none().then(|| String::from("the controller does not know of it"));
     };
     if matches!(task, Task::Leave(_)) && plan.map.members().len() == 1 {
@@ -155,7 +154,6 @@ pub fn waits(site: Site<'_, Process>, built: &Built, wish: &Wish) -> Option<Stri
     })
 }
 
-/// The change of the table that is wished for.
 fn edit(wish: &Wish) -> Option<Edit> {
     Some(match wish {
         Wish::Split(key) => Edit::Split(key.clone()),
@@ -165,10 +163,10 @@ fn edit(wish: &Wish) -> Option<Edit> {
     })
 }
 
-/// The nodes on the map, and the one that is about to come.
+/// Current members, plus the joining node if any.
 fn members(plan: &ClusterMap) -> BTreeMap<NodeId, MemberFact> {
     let nodes: Vec<NodeId> = plan.map.members().iter().map(|member| member.node).collect();
-    // Worked out in one walk around the ring.
+    // Computes all shares in one pass over the ring.
     let shares = plan.map.placed().shares(&nodes);
     let mut members = BTreeMap::new();
     for (member, share) in plan.map.members().iter().zip(shares) {
@@ -201,10 +199,11 @@ fn standing(plan: &ClusterMap, node: NodeId) -> Seen {
     }
 }
 
-/// So many pieces can be told apart on a ring.
+/// More segments than this cannot be drawn legibly.
 const PIECES_MAX: usize = 512;
 
-/// The pieces of a table. Neighbouring slots of one node are one, ranges are cut on purpose.
+/// Owner and length of each table segment. Adjacent slots with one owner are merged; range
+/// boundaries are preserved.
 fn pieces(placed: &Placed) -> Vec<(NodeId, u32)> {
     let mut pieces: Vec<(NodeId, u32)> = Vec::new();
     if let Placed::Range(range) = placed {
@@ -237,7 +236,7 @@ fn streams(site: Site<'_, Process>) -> Vec<StreamFact> {
             });
         }
     }
-    // A stream that is through and only waits for its plan to end moves nothing any more.
+    // Hide finished streams that only await the end of the phase.
     streams.retain(|stream| {
         stream.left > 0
             || site.flights(stream.from, stream.to).any(|message| message.kind() == "batch")

@@ -1,5 +1,4 @@
-//! The laws of clusters with a map: none but those of all stores. Their numbers are read from the disks
-//! where the trace cannot tell what was lost.
+//! The ring lab has only the shared invariants.
 
 use super::{Note, Process};
 use shardlab_runtime::lab::Monitor;
@@ -8,7 +7,7 @@ use shardlab_runtime::lab::{Moment, Seen, Site, Watched};
 use shardlab_runtime::metric::Common;
 use shardlab_sim::Fault;
 
-/// What is watched: nothing that must be remembered.
+/// Resynchronizes the key ledger from disk after faults whose losses the trace does not show.
 #[derive(Clone, Debug, Default)]
 pub struct Laws;
 

@@ -1,29 +1,20 @@
-//! A cluster with a map: a controller, storage nodes and clients, under any strategy of `placement`.
+//! A partitioned key-value store with online rebalancing, for any placement strategy.
 //!
-//! A *cluster* is a controller, storage nodes and clients. The controller keeps the map (which node
-//! owns what) and changes it one step at a time; storage nodes hold keys, copy writes to each other
-//! and stream keys when the map changes; clients read and write by the map they last heard of.
+//! A controller owns the epoch-numbered cluster map. Storage nodes replicate writes and migrate
+//! keys; clients route by their cached map. A topology change takes three epochs:
 //!
-//! ```text
-//! a change of the map, say "n5 joins":
+//! 1. Streaming: owners copy keys, and forward new writes, to the next owners.
+//! 2. Draining: the new map is active, and the controller waits for nodes to adopt it.
+//! 3. Settled: former owners verify and drop the keys that moved.
 //!
-//! controller ── plan 8: n5 next ──▶ everyone      each owner streams what n5 will own,
-//!     ▲                               │           and goes on forwarding new writes to it
-//!     ├──────── streamed ─────────────┘
-//! controller ── plan 9: n5 serves ─▶ everyone     requests go to n5; old owners send the tail
-//!     ▲                               │
-//!     ├──────── drained ──────────────┘
-//! controller ── plan 10: settled ──▶ everyone     only now old owners let go of the keys
-//! ```
+//! A write is acknowledged once it is durable on every serving owner. Nodes adopt newer maps
+//! immediately and reject replication from older epochs, so no write is acknowledged under a map
+//! that its owners have replaced.
 //!
-//! A write is acknowledged when every serving owner has it on its disk. A node that meets a plan
-//! newer than its own takes it before it does anything else, so no write is acknowledged under a map
-//! that its owners have left behind.
+//! Limitations: the controller is a single machine rather than a consensus group, and reads query
+//! one owner, so they may be stale during a partition.
 //!
-//! What is left out: the controller is one machine, not a consensus group, and reads ask one owner,
-//! so a read beside a cut may be stale.
-//!
-//! **Invariant:** a machine here sees inputs only: no other machine's state, no world, no trace.
+//! Invariant: machines see only their inputs, never another machine, the simulator or the trace.
 #![no_std]
 
 extern crate alloc;

@@ -1,7 +1,7 @@
-//! The machines of a ring as one: a storage node, the controller of the map, or a client.
+//! The `Machine` implementation, which dispatches to a storage node, the controller or a client.
 //!
-//! A machine whose write has failed stops its process at once: nobody knows what the disk holds, and
-//! the next start reads what there is.
+//! A failed disk write halts the process: the disk's state is unknown until the next start reads
+//! it.
 
 use super::controller::{Controller, ControllerConfig, Ledger};
 use super::message::{Batch, Message, Note, Reply, Request, Timer, Write};
@@ -14,54 +14,40 @@ use shardlab_base::machine::{Input, Machine, Turn};
 use shardlab_runtime::client::{Client, Noted};
 use shardlab_storage::{CowMap, Item};
 
-/// A turn of any of them.
 pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
 
-/// What runs on a node.
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// It holds keys.
     Storage(Storage),
-    /// It keeps the map.
     Controller(Controller),
-    /// It reads and writes.
     Client(Client<ByPlan>),
 }
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub enum Config {
-    /// For one that holds keys.
     Storage(Rc<StorageConfig>),
-    /// For the one that keeps the map.
     Controller(Rc<ControllerConfig>),
-    /// For one that reads and writes.
     Client(Rc<ClientConfig>),
 }
 
 /// A storage node's disk.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    /// The items on it.
     pub shelf: CowMap<Item>,
-    /// Its number, drawn when it was first written; 0 on an empty disk, [`GIVEN`] on one that a node had
-    /// when the cluster was founded.
+    /// Chosen at random on formatting; 0 if unformatted, `INITIAL_DISK_ID` for a founding member.
     pub number: u64,
-    /// A node has started with it before.
+    /// Whether a node has booted from this disk.
     pub used: bool,
-    /// What was on it is no longer whole: a checksum fails.
+    /// Whether a record fails its checksum.
     pub damaged: bool,
 }
 
-/// The number of every disk that was there when the cluster was founded.
 pub const GIVEN: u64 = 1;
 
-/// What survives a crash.
+/// State that survives a crash.
 #[derive(Clone, Debug, Default)]
 pub struct Durable {
-    /// What a storage node keeps.
     pub disk: Disk,
-    /// What a controller keeps.
     pub ledger: Option<Rc<Ledger>>,
 }
 
@@ -73,7 +59,7 @@ impl Disk {
         }
     }
 
-    /// Gives the disk to a node that belongs to the cluster from the start.
+    /// Marks the disk as belonging to a founding member.
     pub fn give(&mut self) {
         self.number = GIVEN;
     }
@@ -136,8 +122,7 @@ impl Machine for Process {
 
     fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
-            // The first items of a batch are whole, the rest never was; a single item is all or
-            // nothing, for it carries its checksum.
+            // A torn batch keeps a prefix. Single items are checksummed and therefore atomic.
             Write::Batch(batch) => {
                 let kept = rng.below(batch.items.len() as u64) as usize;
                 let items = batch.items[..kept].to_vec();
@@ -156,8 +141,7 @@ impl Machine for Process {
         if items.is_empty() {
             return false;
         }
-        // A damaged record fails its checksum when it is read, at the next start: to the node it is not
-        // there, and the disk is not whole.
+        // A corrupt record fails its checksum at the next start and is treated as absent.
         let key = items[rng.below(items.len() as u64) as usize].key.clone();
         durable.disk.shelf.take(&key);
         durable.disk.damaged = true;

@@ -1,4 +1,4 @@
-//! The map of a cluster: who owns what, under which number, and what comes next.
+//! The cluster map: membership, key ownership and the topology change in progress.
 
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -10,50 +10,43 @@ use shardlab_placement::site::{Site, spread};
 use shardlab_placement::{Owners, Place, Placed, Placement, Spot, Strategy};
 use shardlab_storage::Key;
 
-/// What a member is to the map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Standing {
-    /// It serves its keys.
     Serving = 0,
-    /// It is back, and catching up.
+    /// Reachable again, but missing writes.
     Behind = 1,
-    /// It does not answer.
+    /// Not responding to heartbeats.
     Suspected = 2,
 }
 
-/// A node on the map.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Member {
-    /// The node.
     pub node: NodeId,
-    /// Its name, which decides its points.
+    /// Determines the node's ring tokens.
     pub name: Rc<str>,
-    /// Its weight in hundredths.
+    /// In hundredths.
     pub weight: u32,
-    /// Where it stands.
     pub site: Site,
-    /// What it is to the map.
     pub standing: Standing,
-    /// The life in which it has this standing, so that a node that has started again knows that it is not
-    /// meant; 0 for the first life of one that belongs to the cluster from the start.
+    /// The incarnation to which `status` applies, so that a restarted node ignores it; 0 for a
+    /// founding member's first boot.
     pub life: u64,
-    /// The disk that it had: another number is another disk, or an emptied one.
+    /// Changes when the disk is replaced or wiped.
     pub disk: u64,
-    /// While it does not serve: it has everything of its own keys that was acknowledged before this time.
-    /// Nought if its disk was lost, or if it may have got other keys since.
+    /// While not serving, the member has all writes to its keys acknowledged before this time. Zero
+    /// if it lost its disk or may have gained keys since.
     pub since: u64,
 }
 
 impl Member {
-    /// A node that belongs to the cluster from the start, with the disk that it was given.
+    /// A serving member with its initial disk.
     #[must_use]
     pub fn founding(node: NodeId, name: Rc<str>, weight: u32, site: Site) -> Self {
         let standing = Standing::Serving;
         Self { node, name, weight, site, standing, life: 0, disk: super::machine::GIVEN, since: 0 }
     }
 
-    /// True if the standing is that of a node in this life, which may be its first.
     #[must_use]
     pub fn is_in_life(&self, life: u64, first: bool) -> bool {
         self.life == life || first && self.life == 0
@@ -64,20 +57,19 @@ impl Member {
     }
 }
 
-/// A map with its owners worked out.
+/// The members and the key placement derived from them.
 #[derive(Clone, Debug)]
 pub struct Map {
     strategy: Rc<Strategy>,
     replicas: usize,
     members: Vec<Member>,
     placed: Rc<Placed>,
-    /// All that was ever done to it: the same members may have come in another order.
+    /// Hash of the change history, since placement can depend on join order.
     lineage: u64,
-    /// Some members stand in racks or regions of their own.
+    /// Whether any member has an explicit rack or region.
     sited: bool,
 }
 
-/// A key as a strategy sees it.
 #[must_use]
 pub fn spot(key: &Key) -> Spot<'_> {
     Spot { position: key.position(), key: key.text().as_bytes() }
@@ -88,7 +80,6 @@ fn place(member: &Member) -> Place<'_> {
 }
 
 impl Map {
-    /// The map of these members.
     #[must_use]
     pub fn new(strategy: &Rc<Strategy>, replicas: usize, mut members: Vec<Member>) -> Self {
         members.sort_by_key(|it| it.node);
@@ -98,7 +89,7 @@ impl Map {
         Self { strategy: strategy.clone(), replicas, members, placed, lineage: 0, sited }
     }
 
-    /// The map after its strategy has seen the keys that there are.
+    /// Fits a data-dependent strategy to the initial keys.
     #[must_use]
     pub fn taught<'k>(mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) -> Self {
         if self.placed.learns() {
@@ -107,14 +98,14 @@ impl Map {
         self
     }
 
-    /// The same map with another standing for one node; what is placed where stays.
+    /// Changes a member's status without affecting placement.
     #[must_use]
     pub fn with_standing(&self, node: NodeId, standing: Standing) -> Self {
         let member = self.member(node).map(|member| Member { standing, ..member.clone() });
         member.map_or_else(|| self.clone(), |member| self.judged(&member))
     }
 
-    /// The same map with one member judged anew; what is placed where stays.
+    /// Replaces a member's entry without affecting placement.
     #[must_use]
     pub fn judged(&self, judged: &Member) -> Self {
         let mut map = self.clone();
@@ -126,9 +117,8 @@ impl Map {
         map
     }
 
-    /// This map as the next one, in which keys have other owners. They are streamed to those that serve; a
-    /// member that does not may come to own keys that it has never had, so that from here on its disk is
-    /// taken to lack anything, old or new.
+    /// Forces a full catch-up of non-serving members. An ownership change streams only to serving
+    /// members, so the others may gain keys that they never held.
     #[must_use]
     pub fn with_other_keys(mut self) -> Self {
         for member in self.members.iter_mut().filter(|member| !member.serves()) {
@@ -137,7 +127,7 @@ impl Map {
         self
     }
 
-    /// The map with one more member, or with a member changed.
+    /// Adds or replaces a member and updates placement.
     #[must_use]
     pub fn with(&self, member: Member) -> Self {
         let mut map = self.clone();
@@ -150,7 +140,6 @@ impl Map {
         map
     }
 
-    /// The map without a member.
     #[must_use]
     pub fn without(&self, node: NodeId) -> Self {
         let mut map = self.clone();
@@ -160,7 +149,7 @@ impl Map {
         map
     }
 
-    /// The map after an edit by hand; nothing if it cannot be done, or changes nothing.
+    /// Applies `edit`; `None` if it is invalid or changes nothing.
     #[must_use]
     pub fn edited(&self, edit: &Edit) -> Option<Self> {
         let mut map = self.clone();
@@ -169,7 +158,7 @@ impl Map {
         let done = match (edit, &mut *placed) {
             (Edit::Split(at), Placed::Range(range)) => {
                 let done = range.split(at.as_bytes());
-                // The new range goes to the node with the fewest, so that load spreads.
+                // Assign the new range to the node with the fewest ranges.
                 if let Some(node) = range.lightest().filter(|_| done) {
                     range.give(at.as_bytes(), node);
                 }
@@ -185,58 +174,53 @@ impl Map {
         done.then_some(map)
     }
 
-    /// How keys are placed.
     #[must_use]
     pub fn strategy(&self) -> &Rc<Strategy> {
         &self.strategy
     }
 
-    /// Where keys go.
     #[must_use]
     pub fn placed(&self) -> &Placed {
         &self.placed
     }
 
-    /// How many copies a key should have.
+    /// The configured replication factor.
     #[must_use]
     pub fn replicas(&self) -> usize {
         self.replicas
     }
 
-    /// The members by number.
+    /// Ordered by node ID.
     #[must_use]
     pub fn members(&self) -> &[Member] {
         &self.members
     }
 
-    /// One member.
     #[must_use]
     pub fn member(&self, node: NodeId) -> Option<&Member> {
-        // Members mostly lie in the order of their numbers, without a gap.
+        // Fast path: node IDs are usually contiguous.
         let first = self.members.first()?.node.index();
         let likely = self.members.get(node.index().wrapping_sub(first));
         likely.into_iter().chain(self.members.iter()).find(|member| member.node == node)
     }
 
-    /// True if the node is on the map and serves.
     #[must_use]
     pub fn serves(&self, node: NodeId) -> bool {
         self.member(node).is_some_and(Member::serves)
     }
 
-    /// How many owners every key has: fewer than asked for where there are fewer nodes, or where nodes
-    /// have no place.
+    /// Owners per key, estimated from sample keys. Below `replicas` if too few nodes can own keys.
     #[must_use]
     pub fn copies(&self) -> usize {
         let owners = |text| self.owners(&Key::new(text)).len();
         ["a", "b", "c", "d"].map(owners).into_iter().min().unwrap_or(0).max(1)
     }
 
-    /// All owners of a key, in order, whatever their standing.
+    /// All owners in preference order, regardless of status.
     #[must_use]
     pub fn owners(&self, key: &Key) -> Owners {
         if self.sited && self.replicas > 1 {
-            // A node without weight is given nothing, not even a copy.
+            // Zero-weight nodes hold no replicas.
             let weighed = self.members.iter().filter(|member| member.weight > 0);
             let nodes = weighed.map(|member| member.node);
             return spread(&self.placed, spot(key), self.replicas, nodes, |node| {
@@ -246,7 +230,6 @@ impl Map {
         self.placed.owners(spot(key), self.replicas)
     }
 
-    /// The owners of a key that serve, in order.
     #[must_use]
     pub fn serving(&self, key: &Key) -> Owners {
         let mut serving = Owners::NONE;
@@ -258,8 +241,7 @@ impl Map {
         serving
     }
 
-    /// The owner that streams a key when the map changes: the first that serves. If none does, the one
-    /// that served last: of those that are there, who has everything up to the latest time.
+    /// The first serving owner or, if none serves, the most up-to-date owners that are catching up.
     #[must_use]
     pub fn sources(&self, key: &Key) -> Owners {
         let owners = self.owners(key);
@@ -276,20 +258,19 @@ impl Map {
         sources
     }
 
-    /// What share of all places a node owns first, in millionths.
+    /// The node's share of the key space as primary, in millionths.
     #[must_use]
     pub fn share(&self, node: NodeId) -> u32 {
         self.placed.share(node)
     }
 
-    /// The points of the ring, by position; none if the map has no ring.
+    /// Ring tokens by position; empty for strategies without a ring.
     #[must_use]
     pub fn points(&self) -> &[(u64, NodeId)] {
         self.placed.points()
     }
 
-    /// How many bytes the map takes on the wire: the members, from which the rest follows, and the
-    /// table where one is kept by hand.
+    /// Simulated wire size: the members, plus the table if it cannot be derived from them.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let table = match &*self.strategy {
@@ -310,14 +291,14 @@ impl Hash for Map {
     }
 }
 
-/// A change to the table by hand, or by a node that found a range too large.
+/// A manual change to the partition table, or an automatic range split.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Edit {
-    /// Cut a range so that a new one begins at this key.
+    /// Starts a new range at this key.
     Split(Rc<str>),
-    /// Join the range that begins at this key to the one before it.
+    /// Merges the range starting at this key into its predecessor.
     Merge(Rc<str>),
-    /// Lay what a key belongs to on a node.
+    /// Moves the partition containing this key to a node.
     Give(Rc<str>, NodeId),
 }
 
@@ -327,20 +308,16 @@ tagged!(Edit {
     2 Give(a, b),
 });
 
-/// A change that the controller can make to the map.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Task {
-    /// A node takes over its share.
+    /// Adds a node with a weight in hundredths.
     Join(NodeId, u32),
-    /// A node hands its share over.
     Leave(NodeId),
-    /// A node has another weight.
     Weight(NodeId, u32),
-    /// A node has been away too long: its copies are rebuilt elsewhere.
+    /// Removes a failed node and re-replicates its data.
     Replace(NodeId),
-    /// Nodes that are back catch up.
+    /// Brings returning members up to date.
     Repair,
-    /// The table is edited.
     Edit(Edit),
 }
 
@@ -354,7 +331,6 @@ tagged!(Task {
 });
 
 impl Task {
-    /// The node that it is about, if it is one.
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
         match self {
@@ -367,50 +343,45 @@ impl Task {
     }
 }
 
-/// How far a change has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Step {
-    /// Nothing changes.
     Idle = 0,
-    /// Owners stream to those that come next.
+    /// Current owners copy keys to the next owners.
     Streaming = 1,
-    /// The new map is in force; old owners send what came last.
+    /// The new map is active; nodes are confirming that they adopted it.
     Draining = 2,
-    /// All has arrived; old owners let go.
+    /// The change is complete; former owners may clean up.
     Settled = 3,
 }
 
-/// A plan as it is sent.
+/// A cluster map that is cheap to clone and hash.
 pub type Plan = Published<ClusterMap>;
 
-/// What the controller tells everybody.
+/// The state that the controller publishes.
 #[derive(Clone, Debug, Hash)]
 pub struct ClusterMap {
-    /// Plans are numbered; a greater number wins.
+    /// A greater epoch supersedes a lesser one.
     pub epoch: u32,
-    /// The map in force.
     pub map: Map,
-    /// The map that comes next, while keys stream.
+    /// The target map during `Streaming`.
     pub next: Option<Map>,
-    /// The change under way.
     pub task: Option<Task>,
-    /// How far it has come.
     pub step: Step,
-    /// Versions that are written under this plan are not older than this time, whatever the clock of the
-    /// writer says: what a member has missed since it was given up can be told by its version.
+    /// Lower bound on the timestamps of versions written under this map, regardless of the writer's
+    /// clock. Identifies the writes that a suspected member missed.
     pub floor: u64,
 }
 
 impl ClusterMap {
-    /// The plan before any other.
+    /// The map at epoch 0.
     #[must_use]
     pub fn empty(strategy: &Rc<Strategy>, replicas: usize) -> Self {
         let map = Map::new(strategy, replicas, Vec::new());
         Self { epoch: 0, map, next: None, task: None, step: Step::Idle, floor: 0 }
     }
 
-    /// The nodes that must have a key once the change is through and that do not serve it yet.
+    /// Nodes that serve `key` in the next map but not in the current one.
     #[must_use]
     pub fn targets(&self, key: &Key) -> Owners {
         let mut targets = Owners::NONE;
@@ -425,7 +396,7 @@ impl ClusterMap {
         targets
     }
 
-    /// Every node that the plan concerns.
+    /// Members of both maps, plus the node that is joining or being removed.
     #[must_use]
     pub fn everyone(&self) -> Vec<NodeId> {
         let next = self.next.iter().flat_map(Map::members);
@@ -439,7 +410,7 @@ impl ClusterMap {
         nodes
     }
 
-    /// How many bytes it takes on the wire.
+    /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         16 + self.map.bytes() + self.next.as_ref().map_or(0, Map::bytes)

@@ -1,4 +1,4 @@
-//! What became of a map and of its keys, counted from the notes of controllers and storage nodes.
+//! Per-cluster metrics derived from trace events.
 
 use super::map::Task;
 use super::message::Note;
@@ -9,16 +9,13 @@ use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::Measure;
 use shardlab_runtime::metric::Common;
 
-/// The numbers of one map.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// Nodes that have joined.
     pub joins: u64,
-    /// Nodes that have left.
     pub leaves: u64,
     /// Splits, merges and moves of the table.
     pub edits: u64,
-    /// How many keys each node has streamed to each other one.
+    /// Keys streamed, by source and destination.
     pub streamed: Rc<BTreeMap<(NodeId, NodeId), u32>>,
     task: Option<Task>,
 }

@@ -1,4 +1,7 @@
-//! What the machines of a ring say to each other and to the outside, and their trace annotations.
+//! Messages, timers, requests, trace events and disk writes of the ring lab.
+//!
+//! `op` is a client's operation ID; `token` and `number` correlate requests between nodes with
+//! their replies. `epoch` identifies a cluster map.
 
 use super::map::{Edit, Plan, Task};
 use alloc::boxed::Box;
@@ -13,152 +16,112 @@ pub use shardlab_runtime::client::{Outcome, Reply, Verb};
 pub use shardlab_storage::Batch;
 use shardlab_storage::{Item, Key, Value, Version};
 
-/// How a storage node makes itself known to its controller.
+/// Registers a storage node with the controller.
 #[derive(Clone, Debug, Hash)]
 pub struct Hello {
-    /// Its name, which decides its points.
+    /// Determines the node's ring tokens.
     pub name: Rc<str>,
-    /// The weight it wants, in hundredths.
+    /// In hundredths.
     pub weight: u32,
-    /// Where it stands.
     pub site: Site,
-    /// The number that it has drawn for this life.
+    /// Random ID chosen at startup.
     pub life: u64,
-    /// It is its first life, in the cluster that it was founded with.
+    /// True only on a founding member's first boot.
     pub first: bool,
-    /// The number of its disk.
     pub disk: u64,
 }
 
-/// What travels between nodes.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// Client to owner: what does the key hold?
+    /// Client to owner.
     Get {
-        /// The client's number for it.
         op: u32,
-        /// The key.
         key: Key,
     },
-    /// Client to owner: let the key hold this (the version is not yet known).
+    /// Client to owner, which assigns the version.
     Put {
-        /// The client's number for it.
         op: u32,
-        /// Key and value.
         item: Rc<Item>,
     },
-    /// Owner to client: the key holds this, or it is written.
     Answer {
-        /// The client's number for it.
         op: u32,
-        /// What was found or written; nothing if the key is absent.
+        /// The item read or written; `None` if the key is absent.
         found: Option<Rc<Item>>,
     },
-    /// Owner to client, or owner to owner: not by this plan.
+    /// The request was misrouted or stale; carries the rejecting node's map.
     Refused {
-        /// The number of what was refused.
         op: u32,
-        /// The plan that refuses it.
         plan: Plan,
     },
-    /// Owner to owner: hold this copy.
+    /// Coordinating owner to the other owners.
     Replicate {
-        /// The sender's number for it.
         token: u32,
-        /// The sender's plan.
         epoch: u32,
-        /// The item.
         item: Rc<Item>,
     },
-    /// The copy is on the disk.
+    /// The item is durable.
     ReplicateAck {
-        /// The number of the copy.
         token: u32,
     },
-    /// Owner to next owner: take these.
+    /// Bulk transfer to a new or lagging owner.
     Batch {
-        /// Its number in the stream.
         number: u32,
-        /// The sender's plan.
         epoch: u32,
-        /// The items.
         batch: Rc<Batch>,
     },
-    /// The batch is on the disk.
+    /// The batch is durable.
     BatchAck {
-        /// Its number in the stream.
         number: u32,
-        /// The plan it belongs to.
         epoch: u32,
     },
-    /// Storage node to controller: here I am. Boxed, as every message takes as much room as the largest.
+    /// Storage node to controller. Boxed to keep `Message` small.
     Hello(Box<Hello>),
-    /// Storage node to controller: let me do this.
+    /// Storage node to controller.
     Order(Task),
-    /// Controller to storage node: are you there?
+    /// Controller to storage node.
     Heartbeat {
-        /// The controller's plan.
         epoch: u32,
     },
-    /// Storage node to controller: I am.
+    /// Repeats the identity from `Hello`, so that the controller detects restarts and wipes.
     HeartbeatAck {
-        /// The node's plan.
         epoch: u32,
-        /// The number that it has drawn for this life: tells starts apart.
         life: u64,
-        /// It is its first life, in the cluster that it was founded with.
         first: bool,
-        /// The number of its disk: tells disks apart.
         disk: u64,
     },
-    /// The plan in force.
     ClusterMap(Plan),
-    /// Client to controller: which plan is in force?
+    /// Client to controller.
     AskPlan,
-    /// Storage node to controller: all that the next owners need has arrived.
+    /// Storage node to controller: all outgoing streams are acknowledged.
     Streamed {
-        /// The plan.
         epoch: u32,
     },
-    /// Storage node to controller: the last writes have arrived too.
+    /// Storage node to controller: the new map is adopted.
     Drained {
-        /// The plan.
         epoch: u32,
     },
-    /// Old owner to owner: do you hold these, in at least these versions? I would let go of them.
+    /// Asks an owner whether it has at least these versions, before the sender drops them.
     Offer {
-        /// The sender's number for it.
         number: u32,
-        /// The sender's plan.
         epoch: u32,
-        /// The keys with the versions that the sender holds.
         keys: Rc<Vec<(Key, Version)>>,
     },
-    /// Owner to old owner: all that you offered is on my disk but these.
+    /// All offered versions are durable, except `missing`.
     Lacks {
-        /// The number of the offer.
         number: u32,
-        /// The places in it of the keys that are missing.
+        /// Indices into the offer's keys.
         missing: Rc<[u32]>,
     },
-    /// Client to node: the first keys that you answer for.
+    /// Client to node: up to `count` of the node's keys, starting at `from`.
     Scan {
-        /// The client's number for it.
         op: u32,
-        /// The client's plan.
         epoch: u32,
-        /// From which key on.
         from: Box<Key>,
-        /// How many.
         count: u16,
     },
-    /// Node to client: these.
     Rows {
-        /// The client's number for it.
         op: u32,
-        /// The plan of both.
         epoch: u32,
-        /// What was found.
         rows: Rc<Rows>,
     },
 }
@@ -186,11 +149,10 @@ tagged!(Message {
     25 Rows { op, epoch, rows },
 });
 
-/// What a message takes beside what it carries.
 const HEADER: u64 = 40;
 
 impl Message {
-    /// How many bytes it takes on the wire.
+    /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         HEADER
@@ -218,7 +180,7 @@ impl Message {
             }
     }
 
-    /// How many items it carries that a node must look at one by one.
+    /// Number of items that the receiver must process individually.
     #[must_use]
     pub fn entries(&self) -> u64 {
         match self {
@@ -244,7 +206,6 @@ impl Message {
         }
     }
 
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -271,7 +232,7 @@ impl Message {
         }
     }
 
-    /// How it is drawn.
+    /// Determines how the UI draws the message.
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
@@ -296,18 +257,14 @@ impl Message {
     }
 }
 
-/// Alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// The controller asks who is there.
     Heartbeat,
-    /// A storage node says that it is there.
     Hello,
-    /// A storage node sends again what was not answered.
     Again,
-    /// A client's next operation of its workload is due.
+    /// A client's next workload operation is due.
     Next,
-    /// A client has waited long enough for an answer.
+    /// A client's request has timed out.
     Timeout(u32),
 }
 
@@ -319,24 +276,24 @@ tagged!(Timer {
     4 Timeout(a),
 });
 
-/// What comes from outside.
+/// External requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// To a client: read a key.
     Get(Key),
     /// To a client: write a key.
     Put(Key, Value),
-    /// To a client: work like this from now on; nothing stops it.
+    /// To a client; `None` stops the workload.
     Work(Option<Rc<Workload>>),
-    /// To a storage node: hand over and go.
+    /// To a storage node: decommission.
     Leave,
-    /// To a storage node: have this weight, in hundredths.
+    /// To a storage node: set its weight, in hundredths.
     Weight(u32),
-    /// To a controller: change the table so.
+    /// To the controller.
     Edit(Edit),
-    /// To a controller: see to a change of a node that is off, and cannot ask for it itself.
+    /// To the controller, on behalf of a node that cannot request the change itself.
     Change(Task),
-    /// To a client: read so many keys from one on.
+    /// To a client: start key and limit.
     Scan(Key, u16),
 }
 
@@ -351,39 +308,31 @@ tagged!(Request {
     7 Scan(a, b),
 });
 
-/// Trace annotations of machines, beside those of clients.
+/// Trace events that feed the metrics and the UI.
 #[derive(Clone, Debug)]
 pub enum Note {
-    /// An item is on the node's disk.
+    /// An item became durable.
     Stored(Rc<Item>),
-    /// A batch of a stream is on the node's disk.
+    /// A streamed batch became durable.
     BatchStored(Rc<Batch>),
-    /// The node began to stream to another.
+    /// An outgoing stream started.
     Streaming {
-        /// To whom.
         to: NodeId,
-        /// How many keys.
         keys: u32,
-        /// How many bytes.
         bytes: u64,
     },
-    /// The node let go of keys that are not its own.
+    /// The node deleted keys that it no longer owns.
     Dropped(Rc<Vec<Key>>),
-    /// The controller began a change.
     Began(Task),
-    /// The controller put a change off until nodes are back: the one that joins, or those that may be the
-    /// only ones to have keys that would change hands.
+    /// A task waits for an unreachable joiner, or for nodes that may hold the only copies of moving
+    /// keys.
     Waits {
-        /// The change.
         task: Box<Task>,
-        /// The nodes.
         whom: Rc<[NodeId]>,
     },
-    /// A change is through.
     Done(Task),
-    /// The controller gave a node up for now.
     Suspected(NodeId),
-    /// A node that was given up is back.
+    /// A suspected node is responding again.
     Back(NodeId),
 }
 
@@ -399,23 +348,18 @@ tagged!(Note {
     13 Back(a),
 });
 
-/// A write to the disk.
 #[derive(Clone, Debug)]
 pub enum Write {
-    /// The first one of a disk: its number.
+    /// Sets the disk ID.
     Format(u64),
-    /// One item.
     Item(Rc<Item>),
-    /// Many items.
     Batch(Rc<Batch>),
-    /// Keys to let go.
     Drop(Rc<Vec<Key>>),
     /// The controller's state.
     ClusterMap(Rc<super::controller::Ledger>),
 }
 
 impl Write {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -428,5 +372,4 @@ impl Write {
     }
 }
 
-/// The version of an item that nobody has written yet.
 pub const UNWRITTEN: Version = Version(0);

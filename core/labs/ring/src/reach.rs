@@ -1,4 +1,4 @@
-//! How a client reaches a ring: by the plan it last heard of, owner after owner.
+//! Client-side routing by a cached cluster map.
 
 use super::machine::{Process, ProcessTurn};
 use super::map::{ClusterMap, Plan};
@@ -11,41 +11,37 @@ use shardlab_base::{NodeId, Span};
 use shardlab_runtime::client::{self, Alarm, Heard, Op, Operation, Reach, Scan, Wish};
 use shardlab_storage::{Item, Value};
 
-/// What a client is told at first.
 pub type ClientConfig = client::Config<Start>;
 
-/// What it knows at first.
 #[derive(Clone, Debug)]
 pub struct Start {
-    /// Who keeps the map.
     pub controller: NodeId,
-    /// The plan it starts with.
+    /// The initial cluster map.
     pub plan: Plan,
 }
 
-/// The way to a ring.
 #[derive(Clone, Debug)]
 pub struct ByPlan {
     config: Rc<ClientConfig>,
     plan: Plan,
 }
 
-/// What is kept of an operation.
+/// Per-operation state that persists across retries.
 #[derive(Clone, Debug)]
 pub struct Call {
     item: Option<Rc<Item>>,
     tries: u32,
-    /// Whom it was sent to last, by which plan, and how many have refused it under that plan.
+    /// Target and epoch of the last attempt.
     sent: (NodeId, u32),
+    /// Rejections under that epoch.
     refusals: usize,
     scan: Option<Box<Scan>>,
 }
 
-/// What every owner has refused is asked again after so long.
+/// Retry delay once every owner has rejected a request.
 const REFUSED_AGAIN: Span = Span::millis(20);
 
 impl ByPlan {
-    /// The plan that it goes by.
     #[must_use]
     pub fn plan(&self) -> &ClusterMap {
         &self.plan
@@ -57,9 +53,9 @@ impl ByPlan {
         }
     }
 
-    /// Somebody who was asked does not serve the key. Where the plan is news, the owner that it names is
-    /// asked at once, and under the same plan each owner once; after that only time can help. A refusal
-    /// that comes twice, or from who was asked earlier, sends nothing: it would be answered again.
+    /// Returns `Some(None)` to retry immediately (newer map or untried owner), `Some(Some(delay))`
+    /// to back off, or `None` for a duplicate or outdated rejection, where a retry would multiply
+    /// requests.
     fn refused(&self, from: NodeId, operation: &mut Operation<Self>) -> Option<Option<Span>> {
         let others = self.plan.map.serving(&operation.op()?.key).as_slice().len();
         let call = &mut operation.call;
@@ -133,7 +129,7 @@ impl Reach for ByPlan {
         Call { item, tries: 0, sent: (NodeId::WORLD, 0), refusals: 0, scan: Scan::of(op) }
     }
 
-    /// Sends to an owner: the first one at first, then one after the other.
+    /// Tries the serving owners in rotation, starting with the primary.
     fn send(&mut self, op: u32, operation: &mut Operation<Self>, turn: &mut ProcessTurn<'_>) {
         let ([Op { key, .. }], call) = (&operation.ops, &mut operation.call);
         if let Some(scan) = &mut call.scan {

@@ -1,35 +1,32 @@
-//! When a map may change: a key never changes hands while the only nodes that have it are away.
+//! Decides when the map may change: a key never moves while its only up-to-date copies are
+//! unreachable.
 //!
-//! Owners acknowledge a write together, so any owner that serves has everything. Where no owner of a
-//! key serves, the one that served last has everything; the others lack what was written after they
-//! were given up. The controller knows no keys, only how many owners each has, so it reckons with
-//! every set of so many members: if all of them are away, or came back before the last one, some key
-//! may have just them.
+//! All serving owners acknowledge each write, so any of them is up to date. If none serves, only
+//! the last one to serve is. The controller does not know the keys, so it assumes that any set of
+//! members as large as the replication factor may own one.
 //!
-//! **Invariant:** what is waited for is named. A member that is replaced is declared lost, and nobody
-//! waits for it any more.
+//! Invariant: a blocked change names its blockers. A replaced member is declared lost and blocks
+//! nothing.
 
 use super::map::{Map, Member, Standing};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Which members that are back may catch up now, and whom the others wait for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Returns {
-    /// They can be sent all that they miss.
+    /// Returning members that can catch up now.
     pub(super) ready: Vec<NodeId>,
-    /// They wait.
+    /// Returning members that must wait for `blockers`.
     pub(super) waiting: Vec<NodeId>,
-    /// For these, which may have keys that nobody else has.
+    /// Suspected members that may hold the only copy of a write.
     pub(super) whom: Vec<NodeId>,
 }
 
-/// Sorts out the members that are back.
 #[must_use]
 pub(super) fn returns(map: &Map, lost: &[NodeId]) -> Returns {
     let copies = map.copies();
     let out = || map.members().iter().filter(|member| member.standing != Standing::Serving);
-    // One that is away, and that some key may have as the last of its owners to have served.
+    // A suspected member that may be the last owner of some key to have served.
     let last = |away: &&Member| {
         let up_to = out().filter(|other| other.since <= away.since).count();
         away.standing == Standing::Suspected
@@ -53,8 +50,8 @@ pub(super) fn returns(map: &Map, lost: &[NodeId]) -> Returns {
     found
 }
 
-/// Whom a change from a map to the next has to wait for; nobody if each key has an owner that serves,
-/// before and after. Those that are declared lost are not waited for.
+/// The nodes that block a change from `map` to `next`, excluding `lost` ones. Empty if every key
+/// has a serving owner in both maps.
 #[must_use]
 pub(super) fn holds_up(map: &Map, next: &Map, lost: &[NodeId]) -> Vec<NodeId> {
     let out = |map: &Map| -> Vec<NodeId> {
@@ -65,7 +62,7 @@ pub(super) fn holds_up(map: &Map, next: &Map, lost: &[NodeId]) -> Vec<NodeId> {
     let before = out(map);
     let away: Vec<NodeId> = before.iter().copied().filter(|node| !lost.contains(node)).collect();
     let after = out(next).iter().filter(|node| !lost.contains(node)).count();
-    // A lost one takes with it what only it had; but what it shared with one that is away is there.
+    // Lost nodes count in `before`: their keys may survive only on a node that is down.
     let enough = before.len() < map.copies() && after < next.copies();
     if away.is_empty() || enough { Vec::new() } else { away }
 }
@@ -80,7 +77,7 @@ mod tests {
     use shardlab_placement::Strategy;
     use shardlab_placement::site::Site;
 
-    /// Nodes n1, n2 and so on, each with its standing and up to when it has everything.
+    /// Builds n1, n2, ... from pairs of status and `synced_until`.
     fn map(copies: usize, members: &[(Standing, u64)]) -> Map {
         let member = |(number, (standing, since)): (u32, &(Standing, u64))| {
             let name = format!("n{number}").as_str().into();
@@ -101,7 +98,7 @@ mod tests {
         assert_eq!(holds_up(&all, &all.without(NodeId(3)), &[]), []);
         let away = map(1, &[(Suspected, 5), (Serving, 0), (Serving, 0)]);
         assert_eq!(holds_up(&away, &away.without(NodeId(3)), &[]), nodes(&[1]));
-        // It may not even leave itself, but it can be declared lost.
+        // A suspected node cannot leave, but it can be declared lost.
         assert_eq!(holds_up(&away, &away.without(NodeId(1)), &[]), nodes(&[1]));
         assert_eq!(holds_up(&away, &away.without(NodeId(1)), &nodes(&[1])), []);
     }
@@ -112,7 +109,7 @@ mod tests {
         assert_eq!(holds_up(&one, &one.without(NodeId(4)), &[]), []);
         let two = map(2, &[(Suspected, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
         assert_eq!(holds_up(&two, &two.without(NodeId(4)), &[]), nodes(&[1, 2]));
-        // n1 is lost, but its keys that n2 has are not: n2 is waited for, unless it is lost, too.
+        // Keys of the lost n1 may survive on n2, which blocks unless it is also lost.
         assert_eq!(holds_up(&two, &two.without(NodeId(1)), &nodes(&[1])), nodes(&[2]));
         let none = two.without(NodeId(1)).without(NodeId(2));
         assert_eq!(holds_up(&two, &none, &nodes(&[1, 2])), []);
@@ -126,7 +123,7 @@ mod tests {
 
     #[test]
     fn who_served_last_comes_back_first() {
-        // n1 was given up before n2: what n2 wrote alone n1 does not have.
+        // n1 was suspected first, so it lacks the writes that n2 accepted alone.
         let first = map(2, &[(Behind, 5), (Suspected, 7), (Serving, 0)]);
         let waits = Returns { ready: vec![], waiting: nodes(&[1]), whom: nodes(&[2]) };
         assert_eq!(returns(&first, &[]), waits);
@@ -134,7 +131,7 @@ mod tests {
         assert_eq!(returns(&last, &[]).ready, nodes(&[2]));
         let both = map(2, &[(Behind, 5), (Behind, 7), (Serving, 0)]);
         assert_eq!(returns(&both, &[]).ready, nodes(&[1, 2]));
-        // Who is declared lost, or lost its disk, is waited for by nobody.
+        // A node declared lost blocks nothing.
         assert_eq!(returns(&first, &nodes(&[2])).ready, nodes(&[1]));
         let alone = map(1, &[(Behind, 5), (Suspected, 7), (Serving, 0)]);
         assert_eq!(returns(&alone, &[]).ready, nodes(&[1]));

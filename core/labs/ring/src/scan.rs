@@ -1,4 +1,4 @@
-//! Who answers a scan under a map, and for which keys. Client and node must go by the same plan.
+//! Scan routing and execution. Client and node must use the same epoch.
 
 use super::map::Map;
 use alloc::rc::Rc;
@@ -10,8 +10,8 @@ use shardlab_placement::range::Range;
 use shardlab_runtime::client::{Rows, scan};
 use shardlab_storage::{CowMap, Item, Key};
 
-/// Who is asked from a key on: the owner of its range, or all that serve. Nobody if so many are away that a key may have no
-/// owner that does: an answer without it would be wrong.
+/// The owner of the range containing `from`, or else all serving members. Empty if some key may
+/// have no serving owner, since the result would be incomplete.
 pub(super) fn asked(map: &Map, from: &Key) -> Vec<NodeId> {
     if ranges(map, from).is_some() {
         return map.serving(from).as_slice().iter().take(1).copied().collect();
@@ -21,7 +21,8 @@ pub(super) fn asked(map: &Map, from: &Key) -> Vec<NodeId> {
     if map.members().len() - serving.len() < map.copies() { serving } else { Vec::new() }
 }
 
-/// What a node answers: its range, or the keys of which it is the first owner that serves.
+/// Scans the keys for which `me` is the first serving owner, up to the end of the range if there is
+/// one.
 pub(super) fn answer(
     map: &Map,
     me: NodeId,
@@ -40,7 +41,8 @@ pub(super) fn answer(
     Rows::new(from, items, next, [me.0].into())
 }
 
-/// The ranges, if the first owner of a key's range serves. Its other copies may lie apart, key by key.
+/// The range table, if the primary of `from` is serving. Secondary replicas may differ from key to
+/// key.
 fn ranges<'m>(map: &'m Map, from: &Key) -> Option<&'m Range> {
     let Placed::Range(range) = map.placed() else { return None };
     map.serves(*map.owners(from).as_slice().first()?).then_some(range)

@@ -1,4 +1,4 @@
-//! How a cluster that keeps a map is set up, beside its strategy: `suspect after 400ms, rebuild never`.
+//! Parses failure detector options: `suspect after 400ms, rebuild never`.
 
 use super::controller::ControllerConfig;
 use super::map::Plan;
@@ -6,14 +6,11 @@ use alloc::string::String;
 use shardlab_base::Span;
 use shardlab_base::text::reader::{Read, Reader};
 
-/// How its controller watches over the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// How often the controller asks who is there.
     pub beat: Span,
-    /// How long a node may be silent.
     pub suspect: Span,
-    /// How long a node may stay away before its copies are rebuilt; never if `None`.
+    /// Downtime after which a node's data is re-replicated; `None` means never.
     pub rebuild: Option<Span>,
 }
 
@@ -28,7 +25,7 @@ impl Default for Spec {
 }
 
 impl Spec {
-    /// Reads one option; false if what comes is none.
+    /// Returns false, consuming nothing, if the next token is not one of these options.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
         match reader.ahead() {
             "suspect" => {
@@ -57,7 +54,6 @@ impl Spec {
         Ok(true)
     }
 
-    /// What the controller is told at first.
     #[must_use]
     pub fn build(&self, plan: Plan) -> ControllerConfig {
         let Self { beat, suspect, rebuild } = *self;

@@ -1,4 +1,4 @@
-//! A storage node: it holds keys, copies writes to the other owners, and streams what must move.
+//! A storage node: serves keys, replicates writes to the other owners and migrates data.
 
 mod handover;
 mod release;
@@ -22,24 +22,20 @@ use shardlab_storage::{CowMap, Item, Key, Version};
 use stream::{Flying, Stream};
 use under_way::UnderWay;
 
-/// What a storage node is told at first.
 #[derive(Clone, Debug)]
 pub struct StorageConfig {
-    /// Who keeps the map.
     pub controller: NodeId,
-    /// Its name, which decides its points.
+    /// Determines the node's ring tokens.
     pub name: Rc<str>,
-    /// The weight it asks for, in hundredths.
+    /// In hundredths.
     pub weight: u32,
-    /// Where it stands.
     pub site: Site,
-    /// The plan it starts with.
+    /// The initial cluster map.
     pub plan: Plan,
-    /// Mistakes that it makes.
     pub bugs: Rc<Vec<Bug>>,
 }
 
-/// A write that this node sees through.
+/// A write that this node coordinates.
 #[derive(Clone, Debug)]
 struct PendingWrite {
     client: NodeId,
@@ -50,62 +46,56 @@ struct PendingWrite {
     sent: Time,
 }
 
-/// How a stream stands, as seen from outside.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// To whom.
     pub to: NodeId,
-    /// Keys that have arrived.
+    /// Keys acknowledged.
     pub keys: u64,
-    /// Bytes that have arrived.
+    /// Bytes acknowledged.
     pub bytes: u64,
-    /// Keys still to go.
+    /// Keys not yet sent.
     pub left: u64,
-    /// When it began, by this node's clock.
+    /// By the sender's clock.
     pub began: Time,
 }
 
-/// The machine that holds keys.
 #[derive(Clone, Debug)]
 pub struct Storage {
     config: Rc<StorageConfig>,
     shelf: CowMap<Item>,
     bytes: u64,
     plan: Plan,
-    /// Drawn for this life.
+    /// Random ID chosen at startup.
     life: u64,
-    /// It is the first life of a node that belongs to the cluster from the start, as far as its disk tells.
+    /// Whether the disk shows this to be a founding member's first boot.
     first: bool,
-    /// The number of its disk.
     disk: u64,
-    /// It has heard a plan in this life, so that it does not act by one from before.
+    /// False after a restart until a map arrives, since the configured one may be stale.
     told: bool,
     heard: Time,
     orders: Vec<Task>,
     pending: BTreeMap<u32, PendingWrite>,
-    /// The last number given to a copy or a batch. It starts anywhere, so that an answer from before a
-    /// restart fits nothing.
+    /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
+    /// match.
     token: u32,
     streams: BTreeMap<NodeId, Stream>,
     reported: u32,
-    /// How many keys each range had that grew, by its first key; counted anew under a new plan.
+    /// Cached key counts by range start; cleared on each new epoch.
     grown: BTreeMap<Rc<[u8]>, u32>,
     under_way: UnderWay,
     releases: Releases,
-    /// It was away, and has not yet compared with the other owners what it has of its own keys from this
-    /// time on; from the beginning after a start, for it does not remember.
+    /// After an outage, versions from this time on must be compared with the other owners. Zero
+    /// after a restart, which forgets the time.
     returned: Option<u64>,
 }
 
-/// What was not answered is sent again after so long; batches wait longer, and longer each time, for
-/// they queue.
 const AGAIN: Span = Span::millis(200);
+/// Initial batch timeout; longer because batches queue, and doubled on each retry.
 const BATCH_AGAIN: Span = Span::seconds(1);
-/// A node that hears no beat says hello this often.
+/// How often `Hello` is resent in the absence of heartbeats.
 const HELLO: Span = Span::millis(500);
 
 impl Storage {
-    /// Starts from what is on the disk.
     pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, turn: &mut ProcessTurn<'_>) -> Self {
         let first = disk.number == GIVEN && !disk.used;
         let whole = disk.number != 0 && !disk.damaged;
@@ -140,25 +130,21 @@ impl Storage {
         storage
     }
 
-    /// How many keys it holds.
     #[must_use]
     pub fn keys(&self) -> u64 {
         self.shelf.len()
     }
 
-    /// How many bytes it holds.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// The plan that it goes by.
     #[must_use]
     pub fn plan(&self) -> &ClusterMap {
         &self.plan
     }
 
-    /// Its streams to other nodes.
     pub fn progress(&self) -> impl Iterator<Item = Progress> {
         self.streams.iter().map(|(to, stream)| Progress {
             to: *to,
@@ -169,13 +155,11 @@ impl Storage {
         })
     }
 
-    /// Writes that it sees through and that are not acknowledged yet.
     #[must_use]
     pub fn open_writes(&self) -> usize {
         self.pending.len()
     }
 
-    /// Takes one input.
     pub fn step(&mut self, me: NodeId, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
         self.under_way.settle(turn.landed);
         match input {
@@ -295,38 +279,36 @@ impl Storage {
         }
     }
 
-    /// True if a member of the map is this node in this life.
     fn is_me(&self, member: Option<&Member>) -> bool {
         member.is_some_and(|member| member.is_in_life(self.life, self.first))
     }
 
-    /// True if this node serves its keys: the plan says so, and means it in this life.
+    /// Whether the map lists this incarnation as serving.
     fn serves(&self, me: NodeId) -> bool {
         let member = self.plan.map.member(me);
         self.is_me(member) && member.is_some_and(|member| member.standing == Standing::Serving)
     }
 
-    /// True if the plan, or the map that it leads to, means this node in this life.
+    /// Whether the current or next map lists this incarnation.
     fn is_meant(&self, me: NodeId) -> bool {
         let next = self.plan.next.as_ref().and_then(|next| next.member(me));
         self.is_me(self.plan.map.member(me)) || self.is_me(next)
     }
 
-    /// True if this node cannot say whether it serves: it has started again, and the controller does not
-    /// know that yet. It answers nobody until it has heard.
+    /// Whether the node has restarted and has no map that reflects this. It ignores clients until
+    /// one arrives.
     fn is_in_doubt(&self, me: NodeId) -> bool {
         !self.told || self.plan.map.serves(me) && !self.serves(me)
     }
 
-    /// Somebody goes by this plan. If it is newer than the one that is known here, the owners may be
-    /// others already, and nothing is let go of.
+    /// Cancels cleanup if a peer has a newer epoch, because ownership may have changed.
     fn mind(&mut self, epoch: u32) {
         if epoch > self.plan.epoch {
             self.releases.clear();
         }
     }
 
-    /// The item as this node writes it now: newer than what it holds, and than the plan's floor.
+    /// Assigns a version above the stored one and no lower than the map's version floor.
     fn versioned(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
         let known = self.shelf.get(&item.key);
         let known = known.map_or(Version(0), |known| known.version);
@@ -334,7 +316,7 @@ impl Storage {
         Rc::new(Item { version, ..item.clone() })
     }
 
-    /// Keeps an item if it is newer than what is there.
+    /// Updates memory only; returns whether the item was newer.
     fn keep(&mut self, item: &Item) -> bool {
         let known = self.shelf.get(&item.key);
         if known.is_some_and(|known| known.version >= item.version) {
@@ -387,7 +369,7 @@ impl Storage {
         self.save(Write::Item(item.clone()), turn);
         turn.note(Note::Stored(item.clone()));
         if others {
-            // The landing on this node's own disk counts like a copy on another's.
+            // Acknowledge to self, so that the local disk write counts like any other replica's.
             turn.send(me, Message::ReplicateAck { token });
         } else {
             if !early {
@@ -397,7 +379,7 @@ impl Storage {
         }
     }
 
-    /// Counts a new key in its range, and asks for a cut if there are too many.
+    /// Counts a new key and requests a median split if its range exceeds the limit.
     fn mind_range(&mut self, me: NodeId, key: &Key, turn: &mut ProcessTurn<'_>) {
         let map = &self.plan.map;
         let (Strategy::Range { most: Some(most), .. }, Placed::Range(range)) =
@@ -440,7 +422,7 @@ impl Storage {
         }
     }
 
-    /// Takes a newer plan.
+    /// Switches to `plan` if its epoch is newer.
     fn adopt(&mut self, me: NodeId, plan: Plan, turn: &mut ProcessTurn<'_>) {
         self.told |= plan.epoch >= self.plan.epoch;
         if plan.epoch <= self.plan.epoch {
@@ -481,7 +463,7 @@ impl Storage {
         self.send_orders(turn);
     }
 
-    /// An order that was carried out is not given again: who has left may be back.
+    /// Drops completed requests, so that a node that rejoins does not ask to leave again.
     fn forget_orders(&mut self, me: NodeId) {
         let map = &self.plan.map;
         self.orders.retain(|order| match order {
@@ -505,7 +487,6 @@ impl Storage {
         }
     }
 
-    /// Sends again what was not answered.
     fn again(&mut self, me: NodeId, turn: &mut ProcessTurn<'_>) {
         let epoch = self.plan.epoch;
         for (token, write) in self.pending.iter_mut() {

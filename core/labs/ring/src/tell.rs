@@ -1,4 +1,4 @@
-//! What happens in a ring, in words.
+//! Formats messages, timers, requests and trace events for display.
 
 use super::map::{Edit, Step, Task};
 use super::message::{Message, Note, Request, Timer};
@@ -10,7 +10,6 @@ use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_runtime::client::tell::rows_text;
 
-/// What a message says, in a line.
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
@@ -62,7 +61,6 @@ fn step_text(step: Step) -> &'static str {
     }
 }
 
-/// A change of the map, in words.
 #[must_use]
 pub fn task_text(task: &Task, nodes: &NodeTable) -> String {
     match task {
@@ -85,7 +83,6 @@ fn edit_text(edit: &Edit, nodes: &NodeTable) -> String {
     }
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -97,7 +94,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -116,7 +112,6 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// Trace annotations of a machine.
 #[must_use]
 pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     let name = |node: NodeId| nodes.name(node);
@@ -162,7 +157,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     Told::new(lane, kind, text)
 }
 
-/// The event of the language that a note of a machine is, and the node that it is about.
+/// The `when` trigger that an event fires, and the node that it concerns.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some(match note {
@@ -191,7 +186,6 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     })
 }
 
-/// Whether it is a mark on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

@@ -1,8 +1,8 @@
-//! The words that clusters with a map bring into the language.
+//! Scenario keywords of the ring lab.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
+/// Statements that declare a cluster.
 pub const STATEMENTS: &[Entry] = &[
     ("ring", "a cluster on a consistent-hash ring"),
     ("modulo", "a cluster by hash modulo the number of nodes"),
@@ -23,7 +23,6 @@ pub const STATEMENTS: &[Entry] = &[
     ("md5ring", "a ring of md5(key) % 2^32"),
 ];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] = &[
     ("ring", "ring     4 nodes, 150 vnodes, 3 replicas"),
     ("modulo", "modulo   4 nodes"),
@@ -44,7 +43,7 @@ pub const EXAMPLES: &[Entry] = &[
     ("md5ring", "md5ring  4 nodes"),
 ];
 
-/// What `when` can wait for.
+/// Triggers for `when`.
 pub const EVENTS: &[Entry] = &[
     ("joined", "a node has taken over its keys"),
     ("left", "a node has handed its keys over"),
@@ -60,7 +59,6 @@ pub const EVENTS: &[Entry] = &[
     ("waits", "a change is put off, as a node does not answer"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     (
         "moved",
@@ -82,11 +80,9 @@ pub const METRICS: &[Entry] = &[
     ("leaves", "nodes that have left"),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &["unavailable-time"];
 
-/// Laws by name: none but those of all stores.
+/// Empty: only the shared invariants apply.
 pub const LAWS: &[Entry] = &[];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect durable";

@@ -1,5 +1,5 @@
-//! What the logs of a sharded store are about. The controller is a group like others and has commands of
-//! its own, so that one kind of host runs them all.
+//! The replicated state machine. The controller and the data groups share one command type so that
+//! one Raft host can run both.
 
 use super::configuration::{Configuration, ShardId};
 use super::controller::{Controller, Order, Refusal};
@@ -12,28 +12,23 @@ use shardlab_base::hash::{Fold, tagged};
 use shardlab_raft::{App, Index, Payload};
 use shardlab_runtime::client::Outcome;
 
-/// An entry of a log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// To the controller: this is the first configuration.
     Begin(Rc<Configuration>),
-    /// To the controller: an order, with a number that no other has.
+    /// A controller command and its unique ID.
     Order(u64, Rc<Order>),
-    /// To a group: begin so.
     Found(Rc<Founding>),
-    /// To a group: a client wants this.
     Call(Rc<Call>),
-    /// To a group: go by this configuration.
+    /// Advances a group to the next configuration.
     Adopt(Rc<Configuration>),
-    /// To a group: take this piece of a shard.
     Install(Rc<Piece>),
-    /// To a group: the new owner of that shard has it, so delete it.
+    /// Deletes the source's copy of a migrated shard, identified by shard and epoch.
     Release(ShardId, u32),
-    /// To a new owner: the move was cancelled, so never take that shard.
+    /// Commits the target to never accepting a cancelled migration.
     Forgo(ShardId, u32),
-    /// To an old owner: the new one will never take that shard, so keep it.
+    /// Lets the source retain the shard once the target has aborted.
     Keep(ShardId, u32),
-    /// To a group: let go of the versions that no read from this moment on finds.
+    /// Drops versions that are invisible to reads at or after the timestamp.
     Collect(Stamp),
 }
 
@@ -50,50 +45,36 @@ tagged!(Command {
     9 Collect(a),
 });
 
-/// What a command came to.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Happened {
-    /// Nothing: it came a second time, or too late.
+    /// The command was a duplicate or stale.
     Nothing,
-    /// There is a new configuration.
     Configured(Rc<Configuration>),
-    /// An order changes nothing.
     Refused(Rc<Order>, Refusal),
-    /// A group has begun.
     Founded(Rc<Founding>),
-    /// A client's call was done.
     Done {
-        /// In which shard.
         shard: ShardId,
-        /// It had been done before, and nothing was done now.
+        /// The outcome came from the deduplication table.
         again: bool,
-        /// What came of it.
         outcome: Outcome,
     },
-    /// A client's call is about a shard that this group does not serve.
     NotServed(ShardId),
-    /// A group goes by a new configuration.
     Adopted(Rc<Adoption>),
-    /// A group has taken a shard, and serves it from now on unless it did before.
+    /// The target now serves the shard.
     Installed(Rc<Installation>),
-    /// A group has taken a piece of a shard, whether it serves that already or not.
     Copied(Rc<Piece>),
-    /// A group has deleted a shard that it had given away, and served it until now if it should not.
+    /// The flag is set if the source was still serving the shard (planted bug).
     Released(Rc<Parcel>, bool),
-    /// A new owner will never take a shard with that configuration.
     Forgone(ShardId, u32),
-    /// An old owner keeps a shard that it was to give away with that configuration, and begins to serve it again if it
-    /// had stopped.
+    /// The flag is set if the source had stopped serving and now resumes.
     Kept(ShardId, u32, bool),
-    /// With this last piece a copy is not what the old owner has: it begins again.
+    /// Verification failed on this final chunk; the copy restarts.
     Differs(Rc<Piece>),
-    /// A client has read a moment.
     Read(Rc<Snapshot>),
-    /// So many versions were let go, which no read from that moment on finds.
+    /// GC horizon and number of versions dropped.
     Collected(Stamp, u64),
-    /// A step of a write of two keys was done.
     Stepped(Rc<Stepped>),
-    /// A call has met this lock, and was not done.
+    /// The request was blocked by this lock.
     Locked(Rc<Lock>),
 }
 
@@ -117,16 +98,14 @@ tagged!(Happened {
     16 Locked(a),
 });
 
-/// The state of a replica: that of the controller, or of a group that holds shards.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct State {
-    /// Empty unless it is the controller's.
+    /// Empty in data groups.
     pub controller: Controller,
-    /// Empty if it is the controller's.
+    /// Empty in the controller group.
     pub store: Store,
 }
 
-/// The app.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Shards;
 
@@ -138,7 +117,7 @@ impl Payload for Shards {
         match command {
             Command::Begin(it) | Command::Adopt(it) => it.bytes(),
             Command::Order(..) => 64,
-            // What was there before the start costs nothing.
+            // Preloaded data is not charged to the log.
             Command::Found(it) => it.first.bytes(),
             Command::Call(call) => 12 + call.bytes(),
             Command::Install(piece) => 16 + piece.bytes(),
@@ -170,7 +149,7 @@ impl App for Shards {
         let State { controller, store } = Rc::make_mut(state);
         let configured = |order: &Rc<Order>, result| match result {
             Ok(next) => Happened::Configured(next),
-            // It is proposed again, was carried out, or is the controller's own and out of date: nobody made a slip.
+            // Deferred, duplicate and stale automatic commands are not user errors.
             Err(Refusal::Early | Refusal::Again | Refusal::Changed) => Happened::Nothing,
             Err(why) => Happened::Refused(order.clone(), why),
         };

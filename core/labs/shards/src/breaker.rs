@@ -1,22 +1,20 @@
-//! A client's circuit breaker: it does not wait for a group that has been silent several times in a row.
+//! Per-group client circuit breaker.
 //!
-//! What is meant for that group then fails at once, so what stands in line behind it is not held up. After a rest one
-//! operation may try again; a single timeout opens the breaker anew, and an answer closes it.
+//! After consecutive timeouts, requests to a group fail fast so that they do not block the queue.
+//! After the cooldown one request may probe: a timeout reopens the breaker and a reply closes it.
 
 use super::configuration::Group;
 use alloc::collections::BTreeMap;
 use shardlab_base::{Span, Time};
 use shardlab_raft::host::GroupId;
 
-/// It stays open for so long.
 const REST: Span = Span::seconds(2);
 
-/// The breakers of one client.
 #[derive(Clone, Debug)]
 pub(super) struct Breaker {
-    /// So many timeouts open one; without a number there are none.
+    /// Consecutive timeouts that open a breaker; `None` disables it.
     patience: Option<u32>,
-    /// Timeouts in a row, and the last of them.
+    /// Count of consecutive timeouts and time of the latest.
     silent: BTreeMap<GroupId, (u32, Time)>,
 }
 
@@ -25,24 +23,21 @@ impl Breaker {
         Self { patience, silent: BTreeMap::new() }
     }
 
-    /// A group has not answered in time.
     pub(super) fn silence(&mut self, group: GroupId, now: Time) {
         let it = self.silent.entry(group).or_default();
         *it = (it.0.saturating_add(1), now);
     }
 
-    /// True if a group has been silent once for each of its machines, or for as long as there is patience.
+    /// True after one timeout per replica or `threshold` timeouts, whichever is fewer.
     pub(super) fn is_down(&self, group: &Group) -> bool {
         let enough = self.patience.unwrap_or(u32::MAX).min(group.machines.len() as u32);
         self.silent.get(&group.id).is_some_and(|(count, _)| *count >= enough)
     }
 
-    /// A group has answered.
     pub(super) fn answer(&mut self, group: GroupId) {
         self.silent.remove(&group);
     }
 
-    /// The groups that are not to be asked now.
     pub(super) fn open(&self, now: Time) -> impl Iterator<Item = GroupId> + '_ {
         let is_open = move |(count, last): &(u32, Time)| {
             self.patience.is_some_and(|patience| *count >= patience) && now.since(*last) < REST

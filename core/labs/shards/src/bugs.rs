@@ -1,40 +1,39 @@
-//! Known mistakes of stores whose shards move, so that the laws can be seen to catch them.
+//! Planted bugs that the invariant checkers must catch.
 
 use serde::{Deserialize, Serialize};
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Bug {
-    /// A new owner serves a shard before its data is there.
+    /// The target serves a shard before its data arrives.
     ServeEarly = 0,
-    /// An old owner goes on serving a shard that it gives away.
+    /// The source keeps serving after the handoff.
     KeepServing = 1,
-    /// A shard moves without the memory of what clients were told.
+    /// Migration drops the deduplication table.
     LoseDedup = 2,
-    /// A group goes to the last configuration at once, and passes over those between.
+    /// A group skips intermediate configurations.
     SkipConfiguration = 3,
-    /// An old owner deletes a shard as soon as it has sent it.
+    /// The source deletes a shard without waiting for the acknowledgement.
     DeleteEarly = 4,
-    /// A write that is to be done by both owners counts as done once it was sent to the new one.
+    /// A dual write is acknowledged before the target commits it.
     EarlyDouble = 5,
-    /// A slot changes hands while writes for it are still in the stream.
+    /// Cutover happens before the write stream is drained.
     CutStream = 6,
-    /// A region is cut, and the new one has no memory of what clients were told.
+    /// A split drops the right half's deduplication table.
     SplitForgets = 7,
-    /// A group does what is asked of a region that it owns, though the key lies there no more.
+    /// A group trusts the client's region ID without checking the key range.
     StaleRoute = 8,
-    /// A region moves with the newest version of each key only.
+    /// Migration drops old MVCC versions.
     LoseVersions = 9,
-    /// A region moves without the memory of which moments were read.
+    /// Migration drops the maximum read timestamp.
     ForgetReads = 10,
-    /// A region is cut, and the new one has no memory of which moments were read.
+    /// A split drops the right half's maximum read timestamp.
     SplitUnseals = 11,
-    /// A region is cut, and the new one does not get the locks of its keys.
+    /// A split drops the right half's locks.
     SplitUnlocks = 12,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (Bug::ServeEarly, "serve-early", "a new owner serves a shard before its data is there"),
     (Bug::KeepServing, "keep-serving", "an old owner goes on serving a shard that it gives away"),
@@ -83,18 +82,15 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     ),
 ];
 
-/// Some of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Bugs(u16);
 
 impl Bugs {
-    /// These.
     #[must_use]
     pub fn of(bugs: &[Bug]) -> Self {
         Self(bugs.iter().fold(0, |all, bug| all | 1 << *bug as u16))
     }
 
-    /// True if it is one of them.
     #[must_use]
     pub fn has(self, bug: Bug) -> bool {
         self.0 & 1 << bug as u16 != 0

@@ -1,7 +1,7 @@
-//! A sharded store, from the text into the world: machines, controllers, and groups that come and go.
+//! Builds a simulated cluster from a scenario.
 //!
-//! Its nodes are n1, n2 and so on: first the machines, behind them the controllers. Groups are no nodes, and
-//! have names of their own: g1, g2 and so on. A machine that joins brings a group, which begins there.
+//! Nodes are named n1, n2, ...: storage nodes first, then controllers. Groups are named g1, g2, ...
+//! A joining node brings a new group with a replica on that node.
 
 use super::app::State;
 use super::bugs::{Bug, Bugs};
@@ -36,33 +36,26 @@ use shardlab_runtime::lab::{Found, Order, Site};
 use shardlab_sim::{Fault, Power};
 use shardlab_storage::{Item, Key};
 
-/// A sharded store is preloaded with at most so many keys.
 const LOADED_MAX: usize = 100_000;
 
-/// A machine whose disk was lost has replicas that count again after so long at most.
+/// Upper bound for the replicas of a wiped node to vote again.
 const READMITTED: Span = Span::seconds(8);
 
-/// What a store has beside its machines.
 #[derive(Clone, Debug)]
 pub struct Built {
-    /// The first configuration.
     pub first: Rc<Configuration>,
-    /// The nodes that keep configurations.
     pub controllers: Rc<[NodeId]>,
-    /// The machines that it begins with.
     pub machines: Rc<[NodeId]>,
 }
 
-/// The highest number of a group. What has a higher one in its name is a machine.
+/// A `gN` name above this bound denotes a node.
 const GROUP_MAX: u32 = 1_000_000;
 
-/// The group of that name.
 fn group_named(name: &str) -> Option<GroupId> {
     let number = name.strip_prefix('g')?.parse().ok()?;
     (1..=GROUP_MAX).contains(&number).then_some(GroupId(number))
 }
 
-/// The same, or the group that keeps the configurations.
 fn replicas_named(name: &str) -> Option<GroupId> {
     if name == "controller" { Some(CONTROLLER) } else { group_named(name) }
 }
@@ -107,7 +100,7 @@ impl Capabilities for Spec {
         "shards"
     }
 
-    /// Every group goes on without a minority of its replicas.
+    /// Every group tolerates the loss of a minority.
     fn bears(&self, _: &Head) -> Option<u32> {
         Some((self.replicas.min(self.controllers) - 1) / 2)
     }
@@ -131,7 +124,7 @@ impl Setup for Spec {
         let (mut spec, mut head) = (Self::default(), Head::of(Strategy::Directory));
         head.options(reader, |reader, _| spec.option(reader))?;
         spec.check(reader)?;
-        // The ledger counts groups: each shard lies in one.
+        // The ledger treats each group as one holder, so every shard has one copy.
         (head.nodes, head.replicas) = (spec.machines + spec.controllers, 1);
         Ok((spec, head))
     }
@@ -199,7 +192,7 @@ impl Setup for Spec {
                 Some(group) => Some(Wanted::Leave(Which::Group(group))),
                 None => builder.find(short).map(|node| Wanted::Leave(Which::Home(node))),
             },
-            // Regions are cut as time goes on, so only the controller knows which one a key lies in.
+            // Regions split over time, so only the controller can resolve a key.
             Change::Move(what, to) if self.by_range && shard_named(what).is_none() => {
                 group_named(to).map(|group| Wanted::Lay(what.clone(), group))
             }
@@ -212,10 +205,11 @@ impl Setup for Spec {
             Change::Weight(..) => None,
         };
         let Some(order) = order else { return };
-        // Of two orders about the same, the one that was given later counts. Each makes events of its own.
+        // IDs increase with time so that the later of two conflicting commands wins. The event
+        // sequence number breaks ties.
         let number = builder.world().now().0 << 16 | u64::from(builder.world().seq()) & 0xffff;
         let order = Rc::new(order);
-        // Nobody outside knows who leads.
+        // The leader is unknown here, so send to every controller.
         for controller in built.controllers.iter() {
             builder.request(*controller, Request::Order(number, order.clone()));
         }
@@ -275,7 +269,7 @@ impl Setup for Spec {
         Ok((Vec::new(), orders::read(word, reader)?))
     }
 
-    /// Every controller hears of it, as nobody outside knows who leads.
+    /// Goes to every controller, because the leader is unknown here.
     fn obey(
         deed: &Deed,
         _: &mut Self::Built,
@@ -320,7 +314,7 @@ impl Setup for Spec {
     fn order(order: &Order) -> Option<Request> {
         match order {
             Order::Work(work) => Some(Request::Work(work.clone())),
-            // Groups leave, and the controller is told so.
+            // Departures go through the controller in `change`.
             Order::Leave | Order::Weight(_) => None,
         }
     }
@@ -329,7 +323,7 @@ impl Setup for Spec {
         let op = match operation {
             Operation::Get(key) => Op::get(key.clone()),
             Operation::Put(key, value) => Op::put(key.clone(), value.clone()),
-            // A shard is one log: what is about several keys needs locks, and only a pair has them.
+            // The only supported multi-key operation is a blind two-key write.
             Operation::Call(ops, None) => match &**ops {
                 [op] => op.clone(),
                 [one, other] if is_pair(one, other) => {
@@ -348,12 +342,10 @@ impl Setup for Spec {
     }
 }
 
-/// The mistakes of a text that are about sharded stores.
 fn bugs(builder: &Builder<'_, Process>) -> Bugs {
     Bugs::of(&builder.bugs().collect::<Vec<Bug>>())
 }
 
-/// Where the text lets its machines stand.
 fn zones(builder: &Builder<'_, Process>) -> Zones {
     let zone = |node: NodeId| {
         let short = builder.short_name(node);
@@ -364,7 +356,6 @@ fn zones(builder: &Builder<'_, Process>) -> Zones {
 }
 
 impl Spec {
-    /// The store on these nodes, with these keys.
     #[must_use]
     pub fn built(
         &self,
@@ -377,7 +368,7 @@ impl Spec {
         Built { first, controllers: controllers.into(), machines: machines.into() }
     }
 
-    /// The first configuration: groups lie on machines in turn, or as far apart as zones allow.
+    /// Places replicas round-robin, or across failure domains if any are declared.
     fn first(&self, machines: &[NodeId], items: &[Item], zones: Zones) -> Configuration {
         let mut groups: Vec<Group> = Vec::new();
         for number in 1..=self.groups {
@@ -398,7 +389,6 @@ impl Spec {
         Configuration { number: 1, reason: Reason::Founded, owners, groups, regions, estate }
     }
 
-    /// What a node is told at first.
     #[must_use]
     pub fn server(&self, built: &Built, node: NodeId, items: &[Item], bugs: Bugs) -> ServerConfig {
         let first = &built.first;
@@ -412,7 +402,7 @@ impl Spec {
             let members = Membership::of(group.machines.iter().copied());
             groups.push((group.id, Rc::new(members)));
         }
-        // One of them tells what is there at the start.
+        // One node reports the preloaded data to the ledger.
         let (teller, manner) = (Self::desk(built), self.manner());
         let mut of_shard = alloc::vec![Vec::new(); first.owners.len()];
         for item in items {
@@ -457,7 +447,7 @@ impl Spec {
         }
     }
 
-    /// What the controller is told of who comes. A machine is there by then.
+    /// Builds the join command, first starting the node if one is joining.
     fn join(
         &self,
         built: &Built,
@@ -468,7 +458,7 @@ impl Spec {
             Some(group) => Which::Group(group),
             None => {
                 let node = self.machine(built, &newcomer.short, builder);
-                // Who was there from the start has no group of its own.
+                // Initial nodes have no group of their own.
                 if built.machines.contains(&node) || built.controllers.contains(&node) {
                     return None;
                 }
@@ -480,7 +470,7 @@ impl Spec {
         Some(Wanted::Join { which, capacity, replicas, machines, zones: zones(builder) })
     }
 
-    /// The machine of that name, which is turned on; a new one if there is none.
+    /// Starts the named node, creating it if necessary.
     fn machine(&self, built: &Built, short: &str, builder: &mut Builder<'_, Process>) -> NodeId {
         if let Some(node) = builder.find(short) {
             if builder.world().power(node) == Power::Down {

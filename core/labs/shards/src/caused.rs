@@ -1,4 +1,4 @@
-//! Which messages of a sharded store are caused by reads.
+//! Attributes messages to client reads.
 
 use super::{Message, Note, Process};
 use shardlab_runtime::lab::{Errand, Reads};
@@ -6,7 +6,8 @@ use shardlab_runtime::lab::{Errand, Reads};
 impl Reads<Note> for Process {
     fn errand(message: &Message) -> Errand {
         match message {
-            // A read goes through the log. What groups say is not counted, as many share an envelope.
+            // Reads go through the log, but Raft traffic is not attributed because groups share
+            // envelopes.
             Message::Call(_, call) => {
                 let reads = call.what.verb.reads();
                 Errand::Ask { op: call.op, reads, leads_on: false }

@@ -1,10 +1,12 @@
-//! The controller's state: every configuration that there was, and how the next one is made.
+//! The shard controller's state machine: the configuration history and the commands that extend it.
 //!
-//! A group joins in two steps. The first configuration that has it gives it nothing, so that its machines can
-//! make replicas and elect a leader; once it says that it is ready, the next one gives it its share. Otherwise
-//! shards would wait in the dark for a group that does not exist yet. The shares of others that still join are left where
-//! they lie, so no shard moves twice when many groups join at once. A group that leaves does not wait for those that join, as they may
-//! never be ready: its shards go to those that are, and some move again. One that is never ready leaves the others uneven until it leaves.
+//! A group joins in two steps. `Join` assigns it nothing, so it can create replicas and elect a
+//! leader; `Ready` assigns its share. Otherwise shards would be unavailable while the group starts.
+//! Shares of other joining groups stay in place, so concurrent joins move no shard twice.
+//!
+//! A leaving group gives its shards to ready groups, since joining ones may never become ready;
+//! some shards then move again. A group that never becomes ready leaves the assignment uneven until
+//! it is removed.
 
 mod regions;
 #[cfg(test)]
@@ -24,73 +26,53 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
 
-/// There are at most so many groups, those that have left among them.
+/// Includes groups that have left.
 pub const GROUPS_MAX: usize = 200;
-/// There are at most so many configurations.
 const CONFIGURATIONS_MAX: usize = 10_000;
 
-/// Which group an order means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Which {
-    /// The one of that number.
     Group(GroupId),
-    /// The one that came with that machine.
+    /// The group created when this node joined.
     Home(NodeId),
 }
 
 tagged!(Which { 0 Group(a), 1 Home(a) });
 
-/// What the controller is told.
+/// See `ConfigChange` for the meaning of the payloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
-    /// A group joins: it gets replicas in as many zones as can be, on the machines that have the fewest.
+    /// Adds a group, spread across failure domains on the nodes with the fewest replicas.
     Join {
-        /// Which.
         which: Which,
-        /// How much it can bear, in hundredths.
+        /// Relative weight in percent.
         capacity: u32,
-        /// How many replicas it has.
         replicas: u32,
-        /// The machines that there are.
+        /// Candidate nodes.
         machines: Rc<[NodeId]>,
-        /// Where they stand.
         zones: Zones,
     },
-    /// A group that joined has a leader.
     Ready(GroupId),
-    /// A group gives its shards away.
     Leave(Which),
-    /// A shard is laid on a group.
     Move(ShardId, GroupId),
-    /// A machine has another disk, of that name: it may have had replicas that it does not know of.
     NewDisk(NodeId, u64),
-    /// The last move of a shard is cancelled.
     Cancel(ShardId),
-    /// The copy of a shard stands still.
     Pause(ShardId),
-    /// It goes on.
     Resume(ShardId),
-    /// Copies take at most so many bytes a second.
     Throttle(Option<u64>),
-    /// A region is cut at a key.
     Split(Rc<str>, Cause),
-    /// The region of a key joins the one before it.
+    /// Merges the key's region into its left neighbour.
     Merge(Rc<str>),
-    /// A shard goes to a group that bears less than its own.
     Relieve(ShardId, GroupId, Spread),
-    /// A region goes from a group that has so many bytes to one that has so many.
     Level(ShardId, GroupId, [u64; 2]),
-    /// A region goes to the group of its neighbour.
     Gather(ShardId, GroupId),
-    /// A replica of a group goes from one machine to another.
     Replace(GroupId, [NodeId; 2], Ground),
-    /// A machine is to have no replicas, or may have some again.
     Drain(NodeId, bool),
-    /// The region that a key lies in by then is laid on a group.
+    /// Moves the region that contains the key at apply time.
     Lay(Rc<str>, GroupId),
-    /// This is done only if that is still the last configuration: whoever decided it has seen no other.
+    /// Runs the inner command only if the epoch is still current.
     If(u32, Rc<Self>),
-    /// This is done to the region that a key lies in by then.
+    /// Runs the inner command on the region that contains the key at apply time.
     Of(Rc<str>, Rc<Self>),
 }
 
@@ -116,7 +98,7 @@ tagged!(Order {
     18 Drain(a, b),
 });
 
-/// What orders can be about, so that a later one counts.
+/// Of two commands with the same subject, the one issued later wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum About {
     Group(GroupId),
@@ -126,42 +108,29 @@ enum About {
     Machine(NodeId),
 }
 
-/// Why an order changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Refusal {
-    /// It was carried out before.
     Again = 0,
-    /// The group takes part already.
     Member = 1,
-    /// No such group takes part.
     NoMember = 2,
-    /// It is the last group.
     Last = 3,
-    /// The shard is there, or there is no such shard.
+    /// The shard does not exist or is already on the target.
     Nothing = 4,
-    /// There are too many.
     Full = 5,
-    /// An order that was given later was carried out before.
     Late = 6,
-    /// A group that joins has no leader yet: the order waits for it.
+    /// The command stays pending until the joining group has a leader.
     Early = 7,
-    /// No region can be cut or joined there.
     Edge = 8,
-    /// Two regions that are to be joined lie in two groups.
     Apart = 9,
-    /// The hashes of keys say where they lie.
     Hashed = 10,
-    /// There is another configuration by now.
     Changed = 11,
-    /// A shard has not moved since it was founded, cut, joined or kept.
+    /// The shard has not moved since its creation or last split, merge or cancellation.
     Unmoved = 12,
-    /// A machine is drained already, or was not.
     Same = 13,
 }
 
 impl Refusal {
-    /// Why, in words.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -183,20 +152,18 @@ impl Refusal {
     }
 }
 
-/// The state.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Controller {
     configurations: Vec<Rc<Configuration>>,
-    /// The orders that were carried out, by their numbers.
+    /// IDs of executed or rejected commands.
     done: Vec<u64>,
-    /// The last order about each group and shard that somebody gave: the highest number.
+    /// Highest operator command ID per subject.
     latest: BTreeMap<About, u64>,
-    /// Every group that has ever joined, with the capacity that it has once it is ready.
+    /// Every group that ever joined, with its capacity once ready.
     groups: BTreeMap<GroupId, Group>,
 }
 
 impl Controller {
-    /// Begins with a first configuration, if there is none.
     pub fn found(&mut self, first: &Rc<Configuration>) -> Result<Rc<Configuration>, Refusal> {
         if !self.configurations.is_empty() {
             return Err(Refusal::Again);
@@ -208,25 +175,22 @@ impl Controller {
         Ok(first.clone())
     }
 
-    /// The last configuration.
     #[must_use]
     pub fn last(&self) -> Option<&Rc<Configuration>> {
         self.configurations.last()
     }
 
-    /// Those behind a number.
     #[must_use]
     pub fn after(&self, number: u32) -> &[Rc<Configuration>] {
         self.configurations.get(number as usize..).unwrap_or_default()
     }
 
-    /// True if an order of that number was carried out, or refused.
     #[must_use]
     pub fn has_done(&self, number: u64) -> bool {
         self.done.contains(&number)
     }
 
-    /// What an order is about that somebody gave. Such orders have numbers that grow with time.
+    /// The subject of an operator command. IDs of such commands increase with time.
     fn about(&self, order: &Order) -> Option<About> {
         match order {
             Order::Join { which, .. } | Order::Leave(which) => self.find(*which).map(About::Group),
@@ -247,14 +211,14 @@ impl Controller {
         }
     }
 
-    /// Carries out an order.
+    /// Executes a command at most once; `number` is its unique ID.
     #[cold]
     pub fn order(&mut self, number: u64, order: &Order) -> Result<Rc<Configuration>, Refusal> {
         let last = self.last().cloned().ok_or(Refusal::NoMember)?;
         if self.has_done(number) {
             return Err(Refusal::Again);
         }
-        // The controller's own orders have numbers that say nothing of time.
+        // IDs of automatic commands are hashes and carry no order.
         let is_own = matches!(order, Order::If(..));
         let order = match order {
             Order::If(seen, order) if *seen == last.number => order,
@@ -273,7 +237,7 @@ impl Controller {
             return Err(Refusal::Full);
         }
         if let Some(about) = self.about(order).filter(|_| !is_own) {
-            // Whoever kept it was cut off meanwhile.
+            // The command was delayed, for example by a partition.
             if *self.latest.entry(about.clone()).or_default() > number {
                 return Err(Refusal::Late);
             }
@@ -371,7 +335,7 @@ impl Controller {
         Ok(next)
     }
 
-    /// The owners once all these groups are ready, but for what is to go to those that are not.
+    /// Rebalances as if all groups were ready, but defers moves to those that are not.
     fn shared_out(&self, last: &Configuration, groups: &[Group]) -> Rc<[Option<GroupId>]> {
         let ready = |group: &Group| self.groups.get(&group.id).unwrap_or(group).clone();
         let planned = last.rebalanced(&groups.iter().map(ready).collect::<Vec<_>>());
@@ -383,7 +347,6 @@ impl Controller {
             .collect()
     }
 
-    /// The groups, once one of them has a replica on another machine.
     fn replaced(
         &mut self,
         last: &Configuration,
@@ -403,20 +366,20 @@ impl Controller {
         Ok(groups.into())
     }
 
-    /// A group that has ever joined.
+    /// Includes groups that have left.
     #[must_use]
     pub fn group(&self, id: GroupId) -> Option<&Group> {
         self.groups.get(&id)
     }
 
-    /// The machines with which groups came, and those of all groups that have ever joined.
+    /// Replica and home nodes of every group that ever joined.
     pub fn machines(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.groups.values().flat_map(|it| it.machines.iter().copied().chain(it.home))
     }
 
-    /// The group that a shard left last, or is to leave. A move that was cancelled is not cancelled again.
+    /// Source of the shard's latest migration. A cancellation cannot itself be cancelled.
     fn source(&self, shard: ShardId) -> Option<GroupId> {
-        // A region that was joined to another one is no more.
+        // Merged-away regions have no owner.
         self.last()?.owner(shard)?;
         let ordered = last_move(&self.configurations, shard)?;
         if self.was_changed(shard, ordered.number) {
@@ -427,7 +390,6 @@ impl Controller {
         before.owner(shard).filter(|_| !is_back)
     }
 
-    /// True if an order needs a group that joins and has no leader yet.
     fn is_early(&self, last: &Configuration, order: &Order) -> bool {
         let joins = |group: &Group| group.capacity == 0;
         match order {
@@ -465,7 +427,7 @@ impl Controller {
         }
     }
 
-    /// The group that joins. One that was there before has its replicas where they were.
+    /// A returning group keeps its previous replica placement.
     fn joins(
         &mut self,
         last: &Configuration,

@@ -1,11 +1,12 @@
-//! How far the copy of a shard has come, and the pieces that bring it on.
+//! Migration chunks and the resumable copy cursor.
 //!
-//! A copy is made in rounds. The first one brings every key, in order; each later one what was written since the
-//! round before began. The new owner keeps the mark in its log, and whoever leads the old one works out the next
-//! piece from it alone. So nothing is lost with a leader on either side, and a piece that comes twice changes nothing.
+//! A copy proceeds in rounds: the first sends every key in order, and each later one sends the
+//! writes since the previous round began. The target replicates the cursor through its log and the
+//! source derives the next chunk from it alone, so leader changes lose nothing and duplicate chunks
+//! are harmless.
 //!
-//! **Invariant:** with a mark, every key has the value that it had at version `upto`, or a newer one, except those
-//! behind `cursor`, of which that holds for the round before.
+//! **Invariant:** every copied key is at least as new as at `upto_version`. For keys after
+//! `last_key` this holds for the previous round.
 
 use super::configuration::ShardId;
 use super::data::{Backdated, ClientId, Clients, Data, Ending};
@@ -17,18 +18,17 @@ use shardlab_base::hash::Fold;
 use shardlab_raft::host::GroupId;
 use shardlab_storage::{Item, Key};
 
-/// How far a copy is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
-    /// Rounds that are done.
+    /// Number of completed rounds.
     pub round: u32,
-    /// This round brings what was written from this version on.
+    /// Lowest version that this round copies.
     pub from: u64,
-    /// The version of the shard when the round began.
+    /// Shard version at the start of the round.
     pub upto: u64,
-    /// The last key that the round has brought; none between two rounds.
+    /// `None` between rounds.
     pub cursor: Option<Key>,
-    /// The clients before this one have come ahead of the ending.
+    /// State of lower client IDs was sent ahead of the handoff.
     pub client: ClientId,
 }
 
@@ -42,13 +42,13 @@ impl Hash for Mark {
 }
 
 impl Mark {
-    /// True if the copy lacks nothing.
+    /// True if the copy is fully caught up with `data`.
     #[must_use]
     pub fn covers(&self, data: &Data) -> bool {
         self.cursor.is_none() && self.from > data.version()
     }
 
-    /// True if a copy that is so far, and knows of single writes beyond its last piece, can go on with this one.
+    /// True if this cursor, advanced by dual writes, lies in the chunk's version range.
     #[must_use]
     pub fn is_within(&self, piece: &Piece) -> bool {
         let whole_rounds = [self, &piece.after, &piece.upto].iter().all(|it| it.cursor.is_none());
@@ -57,55 +57,46 @@ impl Mark {
             && (piece.after.from..=piece.upto.from).contains(&self.from)
     }
 
-    /// True if a copy of what changes no more has that key, if there is such a key.
+    /// True if the copy of a frozen shard has passed `key`.
     #[must_use]
     pub fn has_passed(&self, key: &Key) -> bool {
         self.round > 1 || self.cursor.as_ref().is_some_and(|cursor| key <= cursor)
     }
 }
 
-/// A checksum of keys with their versions and values. Those of two parts add up, in whatever order they came.
+/// Order-independent, additive checksum of keys, versions and values.
 pub fn checksum<'i>(items: impl Iterator<Item = &'i Item>) -> u64 {
     items.fold(0, |sum, item| sum.wrapping_add(Fold::of(item)))
 }
 
-/// A part of a shard on its way.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Piece {
-    /// Which shard.
     pub shard: ShardId,
-    /// The configuration with which it changes hands.
+    /// Epoch of the ownership change.
     pub number: u32,
-    /// Its old owner.
     pub from: GroupId,
-    /// Its new owner.
     pub to: GroupId,
-    /// How far the copy must be.
+    /// Cursor that the target must have for this chunk to apply.
     pub after: Mark,
-    /// How far it is then.
+    /// Cursor after applying this chunk.
     pub upto: Mark,
-    /// Keys with their values; where versions are kept, several of a key side by side.
+    /// Versions of one key are adjacent.
     pub items: Rc<[Item]>,
-    /// Those of them that count from an earlier moment.
     pub backdated: Vec<Backdated>,
-    /// Clients for which the ending has no room.
+    /// Client state that does not fit in `handoff`.
     pub clients: Option<Rc<Clients>>,
-    /// With this the new owner can serve.
+    /// Lets the target start serving.
     pub ending: Option<Rc<Ending>>,
-    /// With this everything is there.
     pub whole: bool,
-    /// The new owner has asked for this key; the copy goes on as if nothing had come.
+    /// Set on the reply to an on-demand fetch, which does not advance the cursor.
     pub wanted: Option<Key>,
-    /// How many keys the shard has.
     pub keys: u64,
-    /// It is a write that the old owner has just done, and that both are to have.
     pub doubled: bool,
-    /// The checksum that all keys must have with it, if it is the last one and copies are verified.
+    /// Checksum of the whole shard; set on the final chunk if verification is on.
     pub sum: Option<u64>,
 }
 
 impl Piece {
-    /// How many bytes it takes on a disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let items: u64 = self.items.iter().map(Item::bytes).sum();
@@ -116,7 +107,8 @@ impl Piece {
             + self.ending.as_ref().map_or(0, |ending| ending.bytes())
     }
 
-    /// The same without the clients that have come. Where the others take more than so many bytes, the next ones go in its place.
+    /// Drops client state already sent. If the rest exceeds `max_bytes`, returns a chunk with only
+    /// the next batch of clients.
     #[must_use]
     pub fn within(mut self, room: u64) -> Self {
         let Some(ending) = &mut self.ending else { return self };
@@ -136,13 +128,12 @@ impl Piece {
         }
     }
 
-    /// Of how many keys it has versions.
     #[must_use]
     pub fn keys_in_it(&self) -> u64 {
         self.items.chunk_by(|one, other| one.key == other.key).count() as u64
     }
 
-    /// True if it only asks how far the copy is.
+    /// A probe carries no data and only requests the target's cursor.
     #[must_use]
     pub fn only_asks(&self) -> bool {
         let is_empty = self.items.is_empty() && self.clients.is_none() && self.ending.is_none();
@@ -172,14 +163,11 @@ impl PartialEq for Piece {
     }
 }
 
-/// A shard that a new owner begins to serve.
 #[derive(Clone, Debug)]
 pub struct Installation {
-    /// The piece that made it so.
     pub piece: Rc<Piece>,
-    /// What is there.
     pub data: Rc<Data>,
-    /// It was not served here before.
+    /// False if the target already served the shard (planted bug).
     pub starts: bool,
 }
 

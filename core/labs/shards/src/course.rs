@@ -1,33 +1,27 @@
-//! How far the copy of a shard is, how fast it goes, and when it will be there.
+//! Migration progress, throughput and estimated completion time.
 
 use super::copy::Piece;
 use alloc::collections::VecDeque;
 use shardlab_base::{Span, Time};
 
-/// The rate is that of the last so long.
+/// Sliding window for the rate.
 const WINDOW: Span = Span::seconds(1);
 
-/// What has come of a copy.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Course {
-    /// How many of its keys have come once.
     pub keys: u64,
-    /// How many keys the shard has.
     pub of: u64,
-    /// Every key has come once.
     pub is_through: bool,
-    /// All has come.
     pub is_whole: bool,
-    /// The pieces of late: when, and how many keys and bytes.
+    /// Arrival time, keys and bytes of recent chunks.
     late: VecDeque<(Time, u64, u64)>,
     since: Option<Time>,
 }
 
 impl Course {
-    /// A piece has come.
     pub fn add(&mut self, piece: &Piece, at: Time) {
         self.of = piece.keys;
-        // What comes later, or out of turn, are new values of keys that are there.
+        // Only first-round chunks count towards copied keys.
         let is_first = piece.after.from == 0 && !piece.doubled && piece.wanted.is_none();
         let keys = if is_first { piece.keys_in_it() } else { 0 };
         self.keys = (self.keys + keys).min(self.of);
@@ -40,7 +34,7 @@ impl Course {
         }
     }
 
-    /// Keys and bytes a second.
+    /// Keys and bytes per second.
     #[must_use]
     pub fn rate(&self, now: Time) -> (u64, u64) {
         let late = self.late.iter().filter(|(at, ..)| now.since(*at) <= WINDOW);
@@ -50,7 +44,7 @@ impl Course {
         (keys * 1_000_000 / took, bytes * 1_000_000 / took)
     }
 
-    /// After so long all keys will have come, if it goes on like that; nothing if it stands still.
+    /// Remaining time at the current rate; `None` if stalled.
     #[must_use]
     pub fn left(&self, now: Time) -> Option<Span> {
         let (rate, _) = self.rate(now);
@@ -100,7 +94,7 @@ mod tests {
         let now = Time(2_000_000);
         assert_eq!((course.keys, course.rate(now).0), (20, 20));
         assert_eq!(course.left(now), Some(Span::seconds(1)));
-        // It stands still.
+        // Stalled.
         assert_eq!(course.left(Time(9_000_000)), None);
     }
 }

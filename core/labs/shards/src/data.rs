@@ -1,7 +1,6 @@
-//! What a shard holds: keys and values, and what each client was told last.
+//! Shard contents: keys, versions, locks and the deduplication table.
 //!
-//! Both travel together. A client that asks again after the shard has moved gets the first answer, and
-//! nothing happens twice.
+//! These migrate together, so a retry at the new owner returns the original outcome.
 
 mod ending;
 mod locks;
@@ -23,28 +22,25 @@ use shardlab_base::layered::Layered;
 use shardlab_runtime::client::{Op, Outcome, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
-/// Who asks: a client, in one of its lives.
+/// Identifies one incarnation of a client.
 pub type ClientId = u64;
 
-/// What a client wants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
-    /// Who.
     pub client: ClientId,
-    /// Its number among the client's: a second try has the same.
+    /// Per-client sequence number, reused by retries.
     pub op: u32,
-    /// What.
     pub what: Op,
-    /// In which region the key lies, as far as the client knows. Where keys go by their hashes only a scan names a shard.
+    /// The region by the client's configuration. Under hash sharding only scans set it.
     pub region: Option<ShardId>,
-    /// Where versions are kept: the moment that a read is about, or what the leader's clock showed for a write.
+    /// With MVCC: the read timestamp, or the leader's clock for a write.
     pub at: Option<Stamp>,
-    /// What it does to its key, if it is a part of a write of two keys.
+    /// Set if the request is part of a two-key transaction.
     pub step: Option<Rc<Step>>,
 }
 
 impl Call {
-    /// How many bytes it takes beside who asks.
+    /// Size excluding client ID and sequence number.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.what.bytes() + self.at.map_or(0, |_| 8) + self.step.as_deref().map_or(0, Step::bytes)
@@ -66,36 +62,30 @@ impl Hash for Call {
     }
 }
 
-/// The content of a shard.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Data {
-    /// Answers share the items.
+    /// Items are shared with replies.
     items: CowMap<Rc<Item>>,
     past: Option<Rc<past::Past>>,
     locks: Option<Rc<locks::Locks>>,
     window: Window,
     told: Layered<(u32, Outcome)>,
-    /// Writes so far: the version of the last one. It goes on at the next owner.
+    /// Version of the latest write; continues across migrations.
     version: u64,
     bytes: u64,
     digest: u64,
 }
 
-/// What a call came to.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Done {
-    /// This, now.
     Now(Outcome),
-    /// It had been done before: this was the answer.
     Before(Outcome),
-    /// The client has gone on since then, and waits for nothing.
+    /// The client has since issued a later request.
     Stale,
-    /// This lock is in the way, and nothing was done.
     Locked(Rc<Lock>),
 }
 
 impl Data {
-    /// A shard that holds these from the start.
     pub fn loaded<'i>(items: impl Iterator<Item = &'i Item>) -> Self {
         let mut data = Self::default();
         for item in items {
@@ -105,56 +95,49 @@ impl Data {
         data
     }
 
-    /// All keys that it knows, deleted ones among them.
+    /// Newest version of each key, including tombstones.
     pub fn items(&self) -> impl Iterator<Item = &Item> {
         self.items.iter().map(|item| &**item)
     }
 
-    /// How many keys it knows.
     #[must_use]
     pub fn keys(&self) -> u64 {
         self.items.len()
     }
 
-    /// How many clients it remembers.
     #[must_use]
     pub fn clients(&self) -> usize {
         self.told.len()
     }
 
-    /// How many bytes it takes on a disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let locks = self.locks.as_ref().map_or(0, |it| it.bytes());
         16 + locks + self.bytes + self.kept().1 + ending::TOLD * self.told.len() as u64
     }
 
-    /// A number that tells two contents apart.
     #[must_use]
     pub fn digest(&self) -> u64 {
         Fold::of(&(self.digest, self.version, self.bytes, self.told.len()))
     }
 
-    /// The same without a memory of clients.
     #[must_use]
     pub fn without_clients(&self) -> Self {
         Self { told: Layered::default(), ..self.clone() }
     }
 
-    /// Writes so far.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// A key, if it was ever written.
     #[must_use]
     pub fn item(&self, key: &Key) -> Option<&Item> {
         self.items.get(key).map(|item| &**item)
     }
 
-    /// What a copy lacks next that has come so far, of about so many bytes, and how far it is then. Nothing if
-    /// somebody who knew more has made the copy, and this replica has not heard of that yet.
+    /// The next batch of about `max_bytes` after the cursor, and the advanced cursor. `None` if the
+    /// cursor is ahead of this replica.
     #[must_use]
     pub fn lacking(&self, copy: &Mark, room: u64) -> Option<(Vec<Item>, Mark)> {
         if copy.upto > self.version {
@@ -164,7 +147,7 @@ impl Data {
         let passed = |item: &Item| copy.cursor.as_ref().is_some_and(|cursor| item.key <= *cursor);
         let (mut items, mut bytes): (Vec<Item>, u64) = (Vec::new(), 0);
         for item in self.items().filter(|it| it.version.0 >= copy.from && !passed(it)) {
-            // The versions of a key go together.
+            // Never split the versions of one key across batches.
             let versions = self.versions(item).filter(|it| it.version.0 >= copy.from);
             let size: u64 = versions.clone().map(Item::bytes).sum();
             if !items.is_empty() && bytes + size > room {
@@ -177,7 +160,7 @@ impl Data {
         Some((items, Mark { round: copy.round + 1, from: upto + 1, upto, cursor: None, ..*copy }))
     }
 
-    /// Takes what has come from an old owner. What was written here since is newer; what is older stays, too, if it `keeps` versions.
+    /// Adds migrated items without overwriting newer local writes.
     pub fn merge(&mut self, items: &[Item], backdated: &[Backdated], keeps: bool) {
         backdated.iter().for_each(|it| self.backdate(it));
         for item in items {
@@ -196,12 +179,11 @@ impl Data {
         }
     }
 
-    /// Its first so many keys from one on.
     pub fn scan(&mut self, from: &Key, count: u16) -> Vec<Item> {
         scan::read(&mut self.items, (from, count), None, &|_| true)
     }
 
-    /// Does what a client wants, once.
+    /// Executes a request at most once.
     pub fn apply(&mut self, call: &Call) -> Done {
         if let Some((op, outcome)) = self.told.get(&call.client) {
             if *op == call.op {
@@ -233,7 +215,7 @@ impl Data {
         Outcome::Written(self.write(&op.key, value, at))
     }
 
-    /// Gives a key its next version, by a leader whose clock shows that if versions are kept.
+    /// Writes the key's next version. With MVCC, `at` is the leader's clock.
     fn write(&mut self, key: &Key, value: Value, at: Option<Stamp>) -> Rc<Item> {
         self.version = at.map_or(self.version + 1, |now| self.next_version(now));
         let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });
@@ -243,7 +225,7 @@ impl Data {
         item
     }
 
-    /// Makes an item the newest of its key, and gives the one that was.
+    /// Returns the replaced version.
     fn put(&mut self, item: impl Into<Rc<Item>>) -> Option<Rc<Item>> {
         let item = item.into();
         self.bytes += item.bytes();
@@ -274,7 +256,7 @@ mod tests {
         assert_eq!(moved.apply(&append), Done::Before(first));
         assert!(matches!(moved.apply(&call(2, Verb::Get, None, None)), Done::Now(_)));
         assert_eq!(moved.apply(&append), Done::Stale);
-        // Without the memory of clients it happens again.
+        // Without the deduplication table the append runs twice.
         assert!(matches!(data.without_clients().apply(&append), Done::Now(_)));
     }
 

@@ -1,4 +1,4 @@
-//! What a controller knows of machines when it places replicas: in which region and rack each stands, and which are to be empty.
+//! Node topology for replica placement.
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -7,11 +7,11 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
 
-/// The region and the rack of machines. One that is not here stands with all others of that kind.
+/// Geographic region and rack per node. Unlisted nodes share a default domain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zones(pub Rc<BTreeMap<NodeId, (u16, u16)>>);
 
-/// What is not stated counts nothing in a trace.
+/// An empty map hashes to nothing, to keep trace hashes stable.
 impl Hash for Zones {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.0.iter().for_each(|it| it.hash(state));
@@ -19,7 +19,7 @@ impl Hash for Zones {
 }
 
 impl Zones {
-    /// How many of some machines stand in the region of another one, and how many of these in its rack.
+    /// Counts the `others` in the node's region and in its rack.
     fn near(&self, machine: NodeId, others: impl Iterator<Item = NodeId>) -> (usize, usize) {
         let zone = |machine| self.0.get(&machine).copied().unwrap_or_default();
         let own = zone(machine);
@@ -27,13 +27,13 @@ impl Zones {
         near.fold((0, 0), |(region, rack), it| (region + 1, rack + usize::from(it == own)))
     }
 
-    /// How near a replica would be to the others of its group if it went from one machine to another: the less, the better.
+    /// Peers that would share the moved replica's region and rack. Lower is better.
     #[must_use]
     pub fn crowd(&self, group: &[NodeId], from: NodeId, to: NodeId) -> (usize, usize) {
         self.near(to, group.iter().copied().filter(|it| *it != from))
     }
 
-    /// So many machines for a group: its home first, and then as far apart as can be, and with the fewest replicas.
+    /// Prefers the home node, then domain diversity, then the fewest replicas.
     #[must_use]
     pub fn choose(
         &self,
@@ -54,12 +54,9 @@ impl Zones {
     }
 }
 
-/// Both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Estate {
-    /// Where machines stand.
     pub zones: Zones,
-    /// Machines that are to have no replicas.
     pub drained: Rc<[NodeId]>,
 }
 
@@ -71,13 +68,11 @@ impl Hash for Estate {
 }
 
 impl Estate {
-    /// True if a machine is to have no replicas.
     #[must_use]
     pub fn is_drained(&self, machine: NodeId) -> bool {
         self.drained.contains(&machine)
     }
 
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         8 * self.zones.0.len() as u64 + 4 * self.drained.len() as u64

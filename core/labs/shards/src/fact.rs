@@ -1,4 +1,4 @@
-//! What a screen may know of a sharded store.
+//! View models of a sharded store.
 
 use super::configuration::{CONTROLLER, Configuration, ShardId};
 use super::course::Course;
@@ -17,7 +17,7 @@ use shardlab_raft::Role;
 use shardlab_raft::host::{Durable, GroupId};
 use shardlab_runtime::lab::View;
 
-/// What a node says about itself: labels with their values.
+/// Label-value rows that describe a node.
 #[must_use]
 pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     match process {
@@ -50,7 +50,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     }
 }
 
-/// What the disk of a node that is off holds, in words.
+/// Summarizes the disk of a stopped node.
 #[must_use]
 pub fn on_disk(config: &Config, durable: &Durable<Shards>) -> Option<String> {
     match config {
@@ -59,53 +59,42 @@ pub fn on_disk(config: &Config, durable: &Durable<Shards>) -> Option<String> {
     }
 }
 
-/// What a group has to do with a shard at a moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Stand {
-    /// It serves it.
     Served,
-    /// It owns it, and its data is on the way.
+    /// Owned, but the data has not arrived.
     Awaited,
-    /// It has given it away, and keeps it until the new owner has it.
+    /// Handed off and retained until the target acknowledges.
     Given,
 }
 
-/// A shard at a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Tile {
-    /// Its name.
     pub shard: String,
-    /// What the group has to do with it.
     pub stand: Stand,
-    /// The other group, if it moves.
+    /// The peer group of a migration.
     pub other: Option<String>,
-    /// What it is like, if it is a region.
     pub region: Option<RegionFact>,
-    /// What its move is at, and how many of its keys have come, in hundredths.
+    /// Migration phase and percentage of keys copied.
     pub phase: Option<(Phase, u64)>,
-    /// The keys that are locked in it, as the group's leader has them.
+    /// Locked keys according to the leader.
     pub locked: Vec<String>,
 }
 
-/// What a move is at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Phase {
-    /// Nothing has come, and the old owner serves.
     Waiting,
-    /// Keys come for the first time.
     Copying,
-    /// What was written meanwhile comes.
     CatchingUp,
-    /// The old owner has stopped, and the new one lacks the last piece.
+    /// The source has stopped serving; the final chunk is outstanding.
     Switching,
-    /// The new owner serves, and keys still come.
+    /// The target serves while keys still arrive.
     Fetching,
-    /// The old owner has not deleted it.
+    /// The source has yet to delete its copy.
     CleaningUp,
 }
 
 impl Phase {
-    /// Of a move that is not over.
     fn of(one: &Move) -> Option<Self> {
         let Course { is_through, is_whole, .. } = one.course;
         one.deleted.is_none().then_some(match (one.stopped, one.started) {
@@ -119,153 +108,115 @@ impl Phase {
     }
 }
 
-/// How many keys of a move have come, in hundredths.
 fn part(one: &Move) -> u64 {
     (one.course.keys * 100).checked_div(one.course.of).unwrap_or(0)
 }
 
-/// A region at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RegionFact {
-    /// Its first key, and the first one behind it; empty if nothing lies there.
+    /// Start and exclusive end key; empty if unbounded.
     pub keys: (String, String),
-    /// How many bytes it has.
     pub bytes: u64,
-    /// Operations a second, of late.
+    /// Recent operations per second.
     pub load: u64,
-    /// How many old versions it keeps.
+    /// Number of retained old versions.
     pub versions: u64,
 }
 
-/// A group at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GroupFact {
-    /// Its name.
     pub name: String,
-    /// The configuration that it goes by.
+    /// Adopted epoch.
     pub number: u32,
-    /// Who leads it, if somebody does.
     pub leader: Option<String>,
-    /// It takes part in the last configuration.
+    /// Member of the latest configuration.
     pub takes_part: bool,
-    /// Its shards.
     pub tiles: Vec<Tile>,
 }
 
-/// A replica on a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ReplicaFact {
-    /// The name of its group.
     pub group: String,
-    /// It leads.
     pub leads: bool,
 }
 
-/// A machine at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MachineFact {
-    /// Its name.
     pub name: String,
-    /// It runs.
     pub is_up: bool,
-    /// It keeps configurations, and no shards.
+    /// True for controller nodes.
     pub controls: bool,
-    /// Whether it is to have no replicas; nothing if they cannot leave it.
+    /// `None` if replicas cannot move.
     pub is_drained: Option<bool>,
-    /// Its replicas.
     pub replicas: Vec<ReplicaFact>,
 }
 
-/// A shard that moved, or is to move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MoveFact {
-    /// Its name.
     pub shard: String,
-    /// The old owner.
     pub from: String,
-    /// The new owner.
     pub to: String,
-    /// How many keys it has, and how many bytes of it have come.
+    /// Total keys and bytes copied.
     pub size: (u64, u64),
-    /// Nobody serves it now.
+    /// Currently unavailable.
     pub is_dark: bool,
-    /// For how long nobody has served it.
+    /// Downtime so far.
     pub dark: Span,
-    /// How many keys clients had to wait for, and the longest of these times.
+    /// Number of keys that clients waited for, and the longest wait.
     pub waits: (usize, Span),
-    /// The new owner serves it.
     pub is_done: bool,
-    /// Its copy was found to be what the old owner had, and so many before it were not.
+    /// Whether the checksum matched, and the number of earlier mismatches.
     pub verified: (bool, u64),
-    /// What one can do about it.
     pub state: Moving,
-    /// How many of its keys have come, in hundredths.
+    /// Percentage of keys copied.
     pub part: u64,
-    /// Bytes a second.
+    /// Bytes per second.
     pub rate: u64,
-    /// After so long all keys will have come.
+    /// Estimated remaining time.
     pub left: Option<Span>,
-    /// What it is at, unless it is over.
     pub phase: Option<Phase>,
-    /// It is over, and the shard can go back to where it came from.
+    /// The migration has finished and can be reversed.
     pub can_return: bool,
 }
 
-/// Whether a move is under way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Moving {
-    /// The copy goes on, or is to begin.
     Goes,
-    /// It stands still.
     Paused,
-    /// It was cancelled, and the shard may still be on its way back.
     Cancelled,
-    /// It is over.
     Over,
 }
 
-/// A configuration, and what came of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ConfigurationFact {
-    /// Its number.
     pub number: u32,
-    /// When it was decided.
     pub at: Time,
-    /// Why.
     pub reason: String,
-    /// What moves by it.
     pub moves: Vec<MoveFact>,
 }
 
-/// A store at a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StoreFact {
-    /// Its name in the text.
     pub name: String,
-    /// How its shards go to their new owners.
     pub way: Way,
-    /// Its groups.
     pub groups: Vec<GroupFact>,
-    /// Its machines.
     pub machines: Vec<MachineFact>,
-    /// Its configurations, the newest first.
+    /// Newest first.
     pub configurations: Vec<ConfigurationFact>,
-    /// Shards that nobody serves.
+    /// Unavailable shards.
     pub dark: Vec<String>,
-    /// Copies may take so many bytes a second.
+    /// Migration rate limit in bytes per second.
     pub limit: Option<u64>,
-    /// Why the controller leaves things as they are, if it decides by itself.
+    /// The planner's reasons for taking no action.
     pub reasons: Vec<String>,
 }
 
-/// A screen shows so many configurations.
 const SHOWN: usize = 30;
 
 fn shard(id: ShardId) -> String {
     alloc::format!("s{}", id.0)
 }
 
-/// A store as it stands.
 #[must_use]
 pub fn store(view: View<'_, Process>) -> Option<StoreFact> {
     let counts = view.counts()?;
@@ -292,7 +243,6 @@ pub fn store(view: View<'_, Process>) -> Option<StoreFact> {
     })
 }
 
-/// The stores of the replicas that lead.
 fn leaders<'v>(view: &'v View<'_, Process>) -> impl Iterator<Item = (GroupId, &'v Store)> {
     let servers = view.site.nodes().filter_map(|node| match view.site.machine(node)? {
         Process::Server(server) => Some(server),
@@ -304,7 +254,6 @@ fn leaders<'v>(view: &'v View<'_, Process>) -> impl Iterator<Item = (GroupId, &'
         .map(|(id, it)| (id, &it.state().store))
 }
 
-/// The keys that a group has locks on in a shard, which it may have given away.
 fn locked(store: &Store, shard: ShardId, stand: Stand) -> Vec<String> {
     let data = match stand {
         Stand::Given => store.parcels().filter(|it| it.shard == shard).last().map(|it| &it.data),
@@ -313,7 +262,6 @@ fn locked(store: &Store, shard: ShardId, stand: Stand) -> Vec<String> {
     data.iter().flat_map(|it| it.locks()).map(|it| String::from(it.key.text())).collect()
 }
 
-/// What all regions are like, as the leaders of their groups have them.
 fn regions(
     view: &View<'_, Process>,
     counts: &Measures,
@@ -442,7 +390,7 @@ fn configuration(
     counts: &Measures,
     (now, nodes): (Time, &NodeTable),
 ) -> ConfigurationFact {
-    // The way back of a shard that never left is no move.
+    // Hide the return move of a shard that never left.
     let is_void = |one: &Move| {
         matches!(it.reason, super::configuration::Reason::Cancel(..)) && one.cancelled.is_some()
     };

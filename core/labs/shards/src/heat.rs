@@ -1,4 +1,4 @@
-//! Which shards and keys are busy when: operations, their bytes and their times by stretches of the run.
+//! Heat maps of load per shard or key over time.
 
 mod area;
 mod keys;
@@ -18,32 +18,27 @@ use serde::Serialize;
 use shardlab_base::{Span, Time};
 use shardlab_runtime::lab::View;
 
-/// Operations are counted for so long together.
 pub const STRETCH: Span = Span::millis(250);
 
-/// What was done with a shard or a key in a stretch.
+/// Activity of one shard or key in one time bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Count {
-    /// Reads that its group carried out.
     pub reads: u32,
-    /// Writes.
     pub writes: u32,
-    /// How long the items were that were read or written.
     pub bytes: u64,
-    /// Operations that clients had an answer to.
     pub answered: u32,
-    /// Operations that were given up, or not begun.
+    /// Operations abandoned or never started.
     pub failed: u32,
-    /// How long those took that were answered, all together.
+    /// Total latency of answered operations.
     pub took: Span,
-    /// How long operations waited within the stretch, all together: over its length, the mean queue.
+    /// Total waiting time within the bucket. Divided by the bucket length, this is the mean queue
+    /// depth.
     pub waited: Span,
-    /// How long machines worked on calls, on their entries at all replicas, and on copies.
+    /// CPU time for requests, replication and migration.
     pub worked: Span,
 }
 
 impl Count {
-    /// Both together.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -59,7 +54,7 @@ impl Count {
     }
 }
 
-/// The counts of one store, by shards or by keys. A copy shares all stretches that are over.
+/// Cells by time bucket. Clones share finished buckets.
 #[derive(Clone, Debug)]
 pub struct Heat<K = ShardId>(Vec<Rc<BTreeMap<K, Count>>>);
 
@@ -70,26 +65,22 @@ impl<K> Default for Heat<K> {
 }
 
 impl<K: Ord + Clone> Heat<K> {
-    /// An item of so many bytes was read or written.
     pub fn count(&mut self, at: Time, of: K, writes: bool, bytes: u64) {
         let count = self.at(at, of);
         *if writes { &mut count.writes } else { &mut count.reads } += 1;
         count.bytes += bytes;
     }
 
-    /// A machine has worked on it for so long.
     pub fn worked(&mut self, at: Time, of: K, took: Span) {
         self.at(at, of).worked.0 += took.0;
     }
 
-    /// A client had an answer, so long after its operation was due.
     fn answered(&mut self, at: Time, of: K, took: Span) {
         let count = self.at(at, of);
         count.answered += 1;
         count.took = count.took + took;
     }
 
-    /// An operation has ended, with an answer or without, so long after it was due.
     pub fn ended(&mut self, at: Time, of: K, took: Span, is_answered: bool) {
         self.waited(at, &of, took);
         if is_answered {
@@ -99,7 +90,6 @@ impl<K: Ord + Clone> Heat<K> {
         }
     }
 
-    /// An operation has waited for so long.
     fn waited(&mut self, at: Time, of: &K, took: Span) {
         let mut from = at.0.saturating_sub(took.0);
         while from < at.0 {
@@ -117,61 +107,51 @@ impl<K: Ord + Clone> Heat<K> {
         Rc::make_mut(&mut self.0[place]).entry(of).or_default()
     }
 
-    /// How many stretches there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// True if nothing was done.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The counts of all stretches that were not over at a moment.
     pub fn since(&self, at: Time) -> impl Iterator<Item = (&K, Count)> + '_ {
         let late = self.0.iter().skip((at.0 / STRETCH.0) as usize);
         late.flat_map(|counts| counts.iter().map(|(of, count)| (of, *count)))
     }
 
-    /// The counts of some stretches, with their places among these.
+    /// Cells in the given buckets, with indices relative to the range start.
     pub fn within(&self, some: &Range<usize>) -> impl Iterator<Item = (usize, &K, Count)> + '_ {
         let each = self.0.iter().take(some.end).skip(some.start).enumerate();
         each.flat_map(|(at, counts)| counts.iter().map(move |(of, count)| (at, of, *count)))
     }
 }
 
-/// A shard or a key, or several that lie side by side, over time.
+/// Time series for a contiguous range of shards or keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
-    /// What it is called.
     pub name: String,
-    /// Which they are.
     pub part: Part,
-    /// What was done with it in each stretch.
     pub counts: Vec<Count>,
-    /// When one of them went to another group.
+    /// Times at which a migration target started serving.
     pub moves: Vec<Time>,
 }
 
-/// All shards over time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Map {
-    /// When its first stretch begins.
     pub from: Time,
-    /// How long a stretch is.
+    /// Duration of one column.
     pub stretch: Span,
-    /// Shards, or keys in their order.
     pub rows: Vec<Row>,
-    /// Where regions begin.
     pub edges: Vec<Edge>,
-    /// How long machines have worked so far on what is about no key, such as heartbeats and acknowledgements.
+    /// CPU time not attributable to a key, such as heartbeats.
     pub overhead: Span,
 }
 
 impl Map {
-    /// The map of a store or of an area of it, with so many columns and rows at most: more are put together.
+    /// Builds the map, optionally for one area, merging cells to fit the given size.
     #[must_use]
     pub fn now(
         view: View<'_, Process>,
@@ -189,7 +169,7 @@ impl Map {
             }
         }
         if measures.by_range() {
-            // Regions are cut and joined while nobody asks for anything, too.
+            // Splits and merges also happen without traffic.
             all = measures.configurations.last().map_or(0, |(at, _)| at.0 / STRETCH.0 + 1) as usize;
         }
         let place = |at: Time| (at.0 / STRETCH.0) as usize;
@@ -212,12 +192,10 @@ impl Map {
         Some(map)
     }
 
-    /// How many stretches a column has.
     fn wide(&self) -> usize {
         (self.stretch.0 / STRETCH.0) as usize
     }
 
-    /// Adds a row in which nothing has happened.
     fn push(&mut self, name: String, part: Part, stretches: usize) {
         let counts = alloc::vec![Count::default(); stretches.div_ceil(self.wide())];
         self.rows.push(Row { name, part, counts, moves: Vec::new() });

@@ -1,4 +1,4 @@
-//! The laws of a sharded store: who serves a shard, what is left behind, what reads of the past find, and what becomes of pairs.
+//! Invariants: single ownership, convergence, snapshot consistency and transaction atomicity.
 
 mod pairs;
 mod snapshots;
@@ -24,7 +24,6 @@ use shardlab_runtime::lab::{Known, Moment, Seen, Site, Watched};
 use shardlab_runtime::metric::Common;
 use shardlab_sim::Fault;
 
-/// A shard that two groups served at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Twice {
     shard: ShardId,
@@ -32,32 +31,27 @@ struct Twice {
     seq: u32,
 }
 
-/// What is watched of one store.
 #[derive(Clone, Debug, Default)]
 pub struct Laws {
     applied: Applied,
-    /// Who serves each shard.
     served: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
     twice: Option<Twice>,
-    /// The groups' machines.
     machines: BTreeMap<GroupId, Rc<[NodeId]>>,
-    /// Nothing unless versions are kept.
+    /// `None` without MVCC.
     snapshots: Option<Snapshots>,
     pairs: Pairs,
 }
 
 impl Laws {
-    /// The first read of a moment that was wrong: why, and its events.
     fn misread(&self) -> Option<&(Rc<str>, [u32; 2])> {
         self.snapshots.as_ref()?.wrong.as_ref()
     }
 
-    /// How many reads of a moment were answered.
     fn reads(&self) -> usize {
         self.snapshots.as_ref().map_or(0, |it| it.reads.len())
     }
 
-    /// A group runs while a majority of its machines does.
+    /// A group is up while a majority of its nodes is.
     fn power(&self, site: &Site<'_, Process>, common: &mut Common) {
         for (group, machines) in self.machines.iter() {
             let up = machines.iter().filter(|node| site.machine(**node).is_some()).count();
@@ -65,7 +59,7 @@ impl Laws {
         }
     }
 
-    /// A group whose machines have nothing of it on their disks has lost its keys.
+    /// A group loses its keys when no replica's disk holds it.
     fn wiped(&self, site: &Site<'_, Process>, common: &mut Common) {
         for (group, machines) in self.machines.iter() {
             let has = |node: &NodeId| {
@@ -170,16 +164,16 @@ impl Monitor<Process> for Laws {
     }
 }
 
-/// One law.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
     /// A shard is served by at most one group at a time.
     OneOwner,
-    /// At the end every group has the last configuration, and no shard is left behind.
+    /// At the end, every group has the latest configuration and all migrations have finished.
     Settled,
-    /// A read of a moment finds what was there then, and no write comes beneath it later.
+    /// A snapshot read sees exactly the writes up to its timestamp, and none commits below it
+    /// later.
     TruePast,
-    /// Of a write of two keys both are written as of one moment, or neither.
+    /// A transaction writes both keys at one timestamp, or neither.
     WholePairs,
     /// At the end every lock was committed or rolled back.
     Unlocked,
@@ -187,7 +181,6 @@ pub enum Law {
 
 type Of<'p> = Known<'p, Laws, Measures>;
 
-/// What keeps a store from being settled, in words.
 fn unsettled(measures: &Measures) -> Option<String> {
     let last = measures.last()?;
     let behind = |group: &&GroupId| {
@@ -251,7 +244,7 @@ impl Invariant<Process> for Law {
         if self == Self::Unlocked {
             return (of.measures.locks.set == 0).then_some("no key was locked");
         }
-        // Groups go to the next configuration for a cut, too, and for a replica that moves.
+        // Splits, merges and replica moves also exercise convergence.
         let is_changed = of.measures.reshaped() != (0, 0) || of.measures.replica_moves() > 0;
         let is_cut = self == Self::Settled && is_changed;
         let is_idle = of.measures.moves.is_empty() && !is_cut;

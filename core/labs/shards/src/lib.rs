@@ -1,27 +1,19 @@
-//! A sharded store: many Raft groups on a few machines, and shards that go from group to group while clients
-//! read and write.
+//! A sharded key-value store on multi-Raft with online shard migration, in the style of MIT
+//! 6.5840's shardkv and TiKV.
 //!
-//! ```text
-//!   clients ──key ▸ shard ▸ group──▶  machines                        controllers
-//!                                     n1  g1 g2                       configuration 1, 2, 3, …
-//!      refused: ask, try again        n2  g1 g3      ◀──what is new?── which group owns which shard
-//!                                     n3  g1 g3
-//! ```
+//! The controller is a Raft group on dedicated nodes. It publishes configurations, numbered by
+//! consecutive *epochs*, that assign shards to groups. Group leaders poll for them and adopt each
+//! one in order through their logs (`store`), so all replicas agree on when a shard starts or stops
+//! being served. Clients route by a cached configuration and refresh it when rejected (`router`).
 //!
-//! The controller is a group like others, on nodes of its own. Each of its configurations has a number, and
-//! differs from the one before by what must move (`placement::rebalance`). The leaders of groups ask for
-//! configurations and take their groups through every one of them, in order, each by an entry of the log
-//! (`store`). So all replicas agree on the moment from which a shard is served no more, and on the one from
-//! which it is served again.
+//! A migration moves a shard from a *source* group to a *target* group in chunks (`chunk`), by one
+//! of five strategies (`strategy`). Versions, locks and the deduplication table move with the keys,
+//! so a retry at the target is not executed twice (`data`). Other shards stay available.
 //!
-//! With a shard go its keys, their versions, and what clients were told, so that an operation which is tried
-//! again at the new owner is not done twice (`data`). It goes in pieces (`copy`), by one of five ways (`way`). The
-//! time in which nobody serves it is the *dark time*; other shards do not feel it.
+//! Not implemented: reads that bypass the log, and transactions other than blind two-key writes
+//! (`data::locks`).
 //!
-//! What is left out: reads without the log, and operations on several keys other than a write of two (`data::locks`).
-//!
-//! **Invariant:** a machine here sees inputs only; a shard's old owner deletes it only after the new one has
-//! it on a majority of its disks.
+//! **Invariant:** the source deletes a shard only after the target has committed all of it.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! The machines of a sharded store as one: a machine with replicas, or a client.
+//! The `Machine` implementation, which dispatches to a server or a client.
 
 use super::app::Shards;
 use super::message::{Message, Note, Request, Timer};
@@ -11,24 +11,17 @@ use shardlab_base::machine::{Input, Machine, Turn};
 use shardlab_raft::host::{Durable, Host, Label, Write};
 use shardlab_runtime::client::{Client, Noted, Reply};
 
-/// A turn of either.
 pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
 
-/// What runs on a node.
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// It has replicas of groups: of those that hold shards, or of the controller.
     Server(Box<Server>),
-    /// It reads and writes.
     Client(Box<Client<ByConfiguration>>),
 }
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub enum Config {
-    /// For one that has replicas.
     Server(Rc<ServerConfig>),
-    /// For one that reads and writes.
     Client(Rc<ClientConfig>),
 }
 

@@ -1,7 +1,7 @@
-//! What became of configurations and shards, counted from what groups applied.
+//! Metrics derived from applied log entries.
 //!
-//! All replicas of a group apply the same entries, and the first that does so counts: what is committed
-//! has happened. Keys are counted by group, not by machine, as a group holds what a majority of it has.
+//! Each entry counts once, when the first replica applies it. Keys are accounted per group rather
+//! than per node.
 
 mod leaders;
 mod locks;
@@ -33,43 +33,31 @@ use shardlab_runtime::lab::{Alert, Measure};
 use shardlab_runtime::metric::Common;
 use shardlab_storage::Key;
 
-/// A shard that goes from one group to another.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Move {
-    /// Which.
     pub shard: ShardId,
-    /// The configuration with which it changes hands.
     pub number: u32,
-    /// Its old owner.
     pub from: GroupId,
-    /// Its new owner.
     pub to: GroupId,
-    /// When that was decided.
     pub decided: Time,
-    /// When the old owner stopped to serve it.
+    /// When the source stopped serving.
     pub stopped: Option<Time>,
-    /// When the new owner began to serve it.
+    /// When the target started serving.
     pub started: Option<Time>,
-    /// When the old owner had deleted it.
     pub deleted: Option<Time>,
-    /// How many keys it has.
     pub keys: u64,
-    /// How many bytes were taken by the new owner's log for it.
+    /// Bytes committed to the target's log.
     pub bytes: u64,
-    /// When it was cancelled, and the old owner knew that it keeps the shard.
+    /// When the source committed the abort.
     pub cancelled: Option<Time>,
-    /// Its copy was found to be what the old owner had.
     pub is_verified: bool,
-    /// How many copies before that were not.
     pub bad_copies: u64,
-    /// How far it is.
     pub course: Course,
-    /// Keys that were refused, or waited for, while it moved, and for how long each.
+    /// Longest client wait per key.
     pub waits: BTreeMap<Key, Span>,
 }
 
 impl Move {
-    /// For how long nobody has served it.
     #[must_use]
     pub fn dark(&self, now: Time) -> Span {
         let Some(stopped) = self.stopped else { return Span::ZERO };
@@ -77,12 +65,11 @@ impl Move {
     }
 }
 
-/// Up to where a group's log was read.
 #[derive(Clone, Debug, Default)]
 pub struct Applied(BTreeMap<GroupId, Index>);
 
 impl Applied {
-    /// True for the first replica of a group that applies an entry.
+    /// Returns true for the first replica to apply `index`.
     pub fn is_news(&mut self, group: GroupId, index: Index) -> bool {
         let upto = self.0.entry(group).or_default();
         let news = index > *upto;
@@ -91,87 +78,69 @@ impl Applied {
     }
 }
 
-/// A group, as the first of its replicas knows it.
+/// A group's state according to its most advanced replica.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Standing {
-    /// The configuration that it goes by.
     pub number: u32,
-    /// The shards that it has.
     pub has: BTreeMap<ShardId, ()>,
-    /// The shards that it awaits.
     pub awaits: Vec<ShardId>,
 }
 
-/// The numbers of one store.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
     applied: Applied,
-    /// All configurations, and when each was decided.
     pub configurations: Vec<(Time, Rc<Configuration>)>,
-    /// All moves, in the order in which they were decided.
+    /// In decision order.
     pub moves: Vec<Move>,
-    /// The groups that have begun.
     pub groups: Rc<BTreeMap<GroupId, Standing>>,
-    /// Who leads each group, and in which term.
     leaders: BTreeMap<GroupId, (Term, NodeId)>,
-    /// Who is to lead a group next, as the controller wants it; and how often that has come about.
+    /// Targets of requested leadership transfers.
     handed: BTreeMap<GroupId, NodeId>,
     leader_moves: u64,
-    /// Machines that stand still.
     paused: Vec<NodeId>,
-    /// Groups whose leaders are cut off.
+    /// Groups whose leader is unreachable.
     parted: Vec<GroupId>,
-    /// That has to be looked at again.
+    /// Set when `partitioned` must be recomputed.
     pub(super) has_new_leader: bool,
-    /// When nobody led a group.
     outages: Outages,
-    /// What an operator watches.
     monitor: Monitor,
-    /// Calls that were refused, as the group did not serve the shard.
+    /// Requests for shards that the group did not serve.
     pub turned_away: u64,
-    /// Keys that clients wait for as their shard moves: since when, and by which move.
+    /// Keys blocked by a migration: start of the wait, shard and epoch.
     waiting: BTreeMap<Key, (Time, (ShardId, u32))>,
-    /// Which shards were busy when.
     pub heat: Heat,
-    /// Which keys, if shards are regions.
+    /// Used only under range sharding.
     pub keys: Heat<Rc<str>>,
-    /// What was ordered about moves.
     pub pace: Pace,
-    /// Why the controller leaves things as they are, if it decides by itself.
     pub opinions: Rc<[Opinion]>,
-    /// It does.
     is_planned: bool,
-    /// How its groups work.
     pub manner: Manner,
-    /// Replicas that are to leave a drained machine, and that it has not deleted.
+    /// Replicas not yet deleted from drained nodes.
     pub leaving: Vec<(GroupId, NodeId)>,
-    /// Calls that an old owner has passed on.
     forwarded: u64,
-    /// Old versions that were let go, and reads that were refused for that.
+    /// Versions dropped by GC.
     collected: u64,
     too_old: u64,
-    /// What became of locks.
     pub locks: locks::Locks,
-    /// How long machines have worked on what is about no key.
+    /// CPU time not attributable to a key.
     pub overhead: Span,
-    /// The event by which a shard was dark for longest.
+    /// Duration and trace event.
     darkest: Option<(Span, u32)>,
 }
 
-/// A group in the ledger, which counts nodes.
+/// Synthetic node ID that represents a group in the ledger.
 #[must_use]
 pub fn in_ledger(group: GroupId) -> NodeId {
     NodeId((u32::MAX / 2).saturating_add(group.0))
 }
 
 impl Measures {
-    /// The last configuration.
     #[must_use]
     pub fn last(&self) -> Option<&Configuration> {
         self.configurations.last().map(|(_, it)| &**it)
     }
 
-    /// Shards that nobody serves: no group has them, or that group has no leader.
+    /// Shards that no group with a reachable leader serves.
     pub fn unserved(&self) -> impl Iterator<Item = ShardId> + '_ {
         let served = move |shard: &ShardId| {
             let mut led = self.groups.iter().filter(|(group, _)| self.is_led(**group));
@@ -181,12 +150,10 @@ impl Measures {
         shards.filter(move |shard| !served(shard))
     }
 
-    /// Shards that moved, and are served again.
     pub fn done(&self) -> impl Iterator<Item = &Move> + Clone {
         self.moves.iter().filter(|it| it.started.is_some())
     }
 
-    /// What the gauges showed for each second up to a moment.
     #[must_use]
     pub fn readings(&self, now: Time) -> Rc<Vec<Reading>> {
         let Some(last) = self.last().filter(|_| self.monitor.is_due(now)) else {
@@ -197,19 +164,17 @@ impl Measures {
         monitor.readings
     }
 
-    /// Gauges are read before anything counts that has happened in a later second.
+    /// Call before recording an event, so that it falls in the right second.
     fn read_gauges(&mut self, now: Time) {
         if let Some((_, last)) = self.configurations.last() {
             self.monitor.read(&last.groups, self.pace.limit.is_some(), now);
         }
     }
 
-    /// A group, to be changed.
     fn standing(&mut self, group: GroupId) -> &mut Standing {
         Rc::make_mut(&mut self.groups).entry(group).or_default()
     }
 
-    /// The move of a shard with a configuration.
     fn at(&mut self, shard: ShardId, number: u32) -> Option<&mut Move> {
         self.moves.iter_mut().rev().find(|it| (it.shard, it.number) == (shard, number))
     }
@@ -291,7 +256,7 @@ impl Measures {
         }
     }
 
-    /// A piece has come. What is served already counts as held by the new owner.
+    /// Keys enter the ledger only once the target serves the shard.
     fn copied(&mut self, piece: &Piece, at: Time, common: &mut Common) {
         self.monitor.copied(piece.bytes());
         let Some(it) = self.at(piece.shard, piece.number) else { return };
@@ -310,7 +275,6 @@ impl Measures {
         self.end_waits(by, at, |key| piece.whole || piece.wanted.as_ref() == Some(key) || has(key));
     }
 
-    /// A copy begins again.
     fn differs(&mut self, piece: &Piece) {
         self.monitor.copied(piece.bytes());
         let Some(it) = self.at(piece.shard, piece.number) else { return };
@@ -319,7 +283,6 @@ impl Measures {
         it.course = Course::default();
     }
 
-    /// A client wants a key that nobody can give it now.
     fn waits(&mut self, shard: ShardId, key: &Key, is_held: bool, at: Time) {
         let last = self.moves.iter().rev().find(|it| it.shard == shard && it.stopped.is_some());
         if let Some(it) = last.filter(|it| is_held || it.started.is_none()) {
@@ -328,7 +291,6 @@ impl Measures {
         }
     }
 
-    /// A write waits for a shard that is about to change hands.
     fn pauses(&mut self, shard: ShardId, key: &Key, at: Time) {
         let last = self.moves.iter().rev().find(|it| it.shard == shard);
         if let Some(it) = last.filter(|it| it.started.is_none()) {
@@ -337,7 +299,6 @@ impl Measures {
         }
     }
 
-    /// For how long a key has been waited for whose move goes on.
     fn longest_open_wait(&self, now: Time) -> Span {
         let mut longest = Span::ZERO;
         for it in self.moves.iter().filter(|it| it.deleted.is_none() && !it.course.is_whole) {
@@ -347,14 +308,13 @@ impl Measures {
         longest
     }
 
-    /// A key was written after all, before its shard changed hands.
+    /// Ends the wait of a key that was written before the cutover after all.
     fn written(&mut self, key: &Key, at: Time) {
         if let Some((_, by)) = self.waiting.get(key).copied() {
             self.end_waits(by, at, |other| other == key);
         }
     }
 
-    /// The new owner can give these keys now.
     fn end_waits(&mut self, by: (ShardId, u32), at: Time, has: impl Fn(&Key) -> bool) {
         let mut ended = Vec::new();
         self.waiting.retain(|key, (since, of)| {
@@ -389,7 +349,7 @@ impl Measures {
         self.copied(piece, at, common);
     }
 
-    /// An old owner keeps a shard. So the move that was to bring it back has nothing to bring.
+    /// Cancels both the migration and its return move, which has nothing to copy.
     fn kept(&mut self, group: GroupId, (shard, number): (ShardId, u32), starts: bool, at: Time) {
         let standing = self.standing(group);
         if starts {
@@ -506,7 +466,7 @@ impl Measure for Measures {
         let scatters = last.scatters(*verb);
         let group = last.owner(shard).filter(|_| !scatters);
         self.outages.ended(group, is_answered.then_some(*took));
-        // What was not begun has taken no time, and has gone nowhere.
+        // Skip operations that never started.
         if *is_answered || *took > Span::ZERO {
             self.monitor.ended(*took, scatters);
         }
@@ -538,7 +498,7 @@ impl Measure for Measures {
         now: Time,
     ) -> Option<Number> {
         let sum = |f: &dyn Fn(&Self) -> u64| -> u64 { each.clone().map(f).sum() };
-        // What is not there is not nought.
+        // Inapplicable metrics are absent rather than zero.
         match word {
             "region-count" | "region-cuts" | "region-joins"
                 if !each.clone().any(Self::by_range) =>
@@ -572,7 +532,7 @@ impl Measure for Measures {
             "shard-moves" => Number::count(sum(&|m| m.done().count() as u64)),
             "cancelled-moves" => {
                 let is_kept = |it: &&Move| it.cancelled.is_some();
-                // Each was to go and to come back.
+                // Each cancellation marks a migration and its return move.
                 Number::count(sum(&|m| m.moves.iter().filter(is_kept).count() as u64 / 2))
             }
             "verified-moves" => {

@@ -1,4 +1,4 @@
-//! What machines, controllers and clients say to each other, and their trace annotations.
+//! Messages, timers, external requests and trace events.
 
 use super::app::{Happened, Shards};
 use super::configuration::{Configuration, ShardId};
@@ -22,26 +22,22 @@ use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{Op, Outcome};
 use shardlab_storage::Key;
 
-/// A client's call that a machine passes on.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Forward {
-    /// Whose it is.
     pub client: NodeId,
-    /// The group that is to do it.
     pub group: GroupId,
-    /// The call.
     pub call: Rc<Call>,
-    /// The configuration by which that group owns its shard.
+    /// Epoch at which `group` owns the shard.
     pub number: u32,
-    /// A machine that does not lead the group may pass it on to the leader.
+    /// Allows a follower to relay the request to its leader.
     pub is_first: bool,
-    /// The group that passes it on, or at which it waits meanwhile.
+    /// The group that forwarded or is holding the request.
     pub by: GroupId,
-    /// Where it waits meanwhile: so many groups are asked at most whether they still serve its shard.
+    /// Hop budget, if this is a copy searching for a previous owner.
     pub seeks: Option<u32>,
 }
 
-/// Who passes it on, a digest has from the event that led to it.
+/// Omits `via`, which the trace hash covers through the causing event.
 impl Hash for Forward {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.client, self.group, &self.call, self.number, self.is_first).hash(state);
@@ -51,143 +47,98 @@ impl Hash for Forward {
     }
 }
 
-/// What travels between nodes.
+/// Migration messages identify a migration by `shard` and `epoch`; their `group` is the recipient.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[repr(u32)]
 pub enum Message {
-    /// Machine to machine: what the logs of groups agree by.
     Groups(Rc<Envelope<Shards>>),
-    /// Client to machine: let that group do this.
     Call(GroupId, Rc<Call>),
-    /// Machine to client: it is done.
     Answer {
-        /// The client's number for it.
         op: u32,
-        /// What came of it.
         outcome: Outcome,
     },
-    /// Machine to client: the group is led elsewhere.
     NotLeader {
-        /// The client's number for it.
         op: u32,
-        /// Which group.
         group: GroupId,
-        /// Where, if the machine knows.
         leader: Option<NodeId>,
     },
-    /// Machine to client: the group does not serve that shard.
     NotServed {
-        /// The client's number for it.
         op: u32,
-        /// The configuration that the group goes by.
+        /// The rejecting group's epoch.
         number: u32,
-        /// Who has the shard by that.
         whereabouts: Rc<Whereabouts>,
     },
-    /// To a controller: which configurations are there behind that number? Or only the last one.
     Ask {
-        /// The last number that the sender knows.
+        /// Latest epoch known to the sender.
         after: u32,
-        /// The last one will do.
+        /// Return only the latest configuration.
         last: bool,
     },
-    /// To a controller: this was ordered, under a number that no other order has.
+    /// A controller command and its unique ID.
     Order(u64, Rc<Order>),
-    /// Configurations, in order.
     Configurations(Rc<[Rc<Configuration>]>),
-    /// Old owner to new owner: this is of a shard that is, or will be, yours.
     Piece(Rc<Piece>),
-    /// New owner to old owner: so far the copy of a shard has come.
+    /// Target to source: the committed copy cursor.
     Copied {
-        /// The old owner.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// The configuration with which it comes.
         number: u32,
-        /// How far the copy is.
         mark: Box<Mark>,
-        /// The new owner goes by that configuration, and waits.
+        /// The target has adopted `epoch`.
         awaited: bool,
     },
-    /// New owner to old owner: a client wants this key, and it has not come.
+    /// Target to source: requests a key on demand.
     Fetch {
-        /// The old owner.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// The configuration with which it comes.
         number: u32,
-        /// Which key.
         key: Key,
     },
-    /// New owner to old owner: it is on our disks.
+    /// Target to source: the whole shard is committed.
     Taken {
-        /// The old owner.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// The configuration with which it came.
         number: u32,
     },
-    /// New owner to old owner: that write is on our disks, too.
     Doubled {
-        /// The old owner.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// The configuration with which it comes.
         number: u32,
-        /// The version of the write.
         version: u64,
-        /// How far the copy is.
         mark: Box<Mark>,
     },
-    /// Old owner to new owner: the move was cancelled. Let me keep the shard.
+    /// Source to target.
     Recall {
-        /// The new owner.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// The configuration with which it was to come.
         number: u32,
     },
-    /// New owner to old owner: I shall never take it.
+    /// Target to source: the shard will never be accepted at this epoch.
     Forgone {
-        /// The old owner.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// The configuration with which it was to come.
         number: u32,
     },
-    /// To an old owner: the new one is led elsewhere.
+    /// Leader hint between servers.
     Elsewhere {
-        /// Which group.
         group: GroupId,
-        /// Where, if the machine knows.
         leader: Option<NodeId>,
     },
-    /// Controller to machine: how large and how busy are the shards of the groups that you lead? This is the last
-    /// configuration.
+    /// Controller to server, with the latest epoch.
     Weigh(u32),
-    /// Machine to controller: a group that I lead says this.
     Weighed(Rc<Report>),
-    /// Machine to controller: I am here, and lead nothing.
+    /// Reply to `GetLoad` from a server that leads no group.
     Idle,
-    /// Controller to machine: let the replica over there lead that group.
     Lead(GroupId, NodeId),
-    /// To the machines of a group: no configuration wants my replica any more. Do you?
+    /// Asks whether the sender's replica is still a member.
     Spare(GroupId),
-    /// The answer of its leader: it is no member by what is committed up to there.
+    /// The recipient is not a member as of this commit index.
     Retire(GroupId, Index),
-    /// Old owner to new owner: a client wants this.
     Forward(Box<Forward>),
-    /// Machine to client, or to a leader that has asked: a step of a write of two keys came to this.
     Stepped(Rc<Stepped>),
-    /// Machine to client: the call of that number has met a lock on this key.
+    /// The request with this sequence number hit a lock on the key.
     Locked(u32, Key),
-    /// What the trace keeps of [`Self::Groups`]. Nobody sends it.
+    /// Trace summary of a `Raft` message. Never sent.
     // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
     #[serde(skip)]
     Label(Label),
@@ -222,11 +173,9 @@ tagged!(Message {
     25 Label(a),
 });
 
-/// What a message takes beside what it carries.
 const HEADER: u64 = 40;
 
 impl Message {
-    /// How many bytes it takes on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -255,7 +204,7 @@ impl Message {
         }
     }
 
-    /// How many entries of logs, or keys, it carries that a node must look at one by one.
+    /// Number of log entries or keys that incur per-item CPU cost.
     #[must_use]
     pub fn entries(&self) -> u64 {
         match self {
@@ -267,7 +216,6 @@ impl Message {
         }
     }
 
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -299,7 +247,6 @@ impl Message {
         }
     }
 
-    /// How it is drawn.
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
@@ -330,22 +277,18 @@ impl Message {
     }
 }
 
-/// Alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// What the groups of a machine wait for.
     Groups(host::Timer),
-    /// A machine has something to propose to its groups.
+    /// Processes the server's work queue.
     Work,
-    /// A machine asks for configurations, and sends again what was not confirmed.
+    /// Polls for configurations and retransmits.
     Poll,
-    /// A client sends again what was refused.
     Again,
-    /// A client's next operation of its workload is due.
+    /// Starts the next workload operation.
     Next,
-    /// A client has waited long enough for an answer.
     Timeout(u32),
-    /// Copies may go on that are not to take too much.
+    /// Resumes rate-limited migrations.
     Pace,
 }
 
@@ -359,18 +302,14 @@ tagged!(Timer {
     6 Pace,
 });
 
-/// What comes from outside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// To a client: do this.
     Do(Op),
-    /// To a client: work like this from now on; nothing stops it.
+    /// `None` stops the workload.
     Work(Option<Rc<Workload>>),
-    /// To a controller: an order, with a number that no other has.
     Order(u64, Rc<Order>),
-    /// To a client: read this as it was so long ago.
+    /// Reads as of this long ago.
     Past(Op, Span),
-    /// To a client: write both keys, or neither.
     Pair(Box<[Op; 2]>),
 }
 
@@ -382,71 +321,43 @@ tagged!(Request {
     4 Pair(a),
 });
 
-/// Trace annotations of machines.
 #[derive(Clone, Debug)]
 pub enum Note {
-    /// A replica has another role, or leads another term.
     Became {
-        /// In which group.
         group: GroupId,
-        /// What it is now.
         role: Role,
-        /// In which term.
         term: Term,
     },
-    /// A replica has applied an entry.
     Applied {
-        /// Of which group.
         group: GroupId,
-        /// Where it stands.
         index: Index,
-        /// What it came to.
         what: Happened,
     },
-    /// A machine turns a client away, as the group does not serve the shard.
     TurnedAway {
-        /// Which group.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// Which key the client wants.
         key: Key,
     },
-    /// An old owner begins to send a shard.
     Sent(Rc<Piece>),
-    /// A write waits, as the shard is about to change hands.
     Paused {
-        /// Which group.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// Which key.
         key: Key,
     },
-    /// A client waits until the key that it wants has come.
     Held {
-        /// Which group.
         group: GroupId,
-        /// Which shard.
         shard: ShardId,
-        /// Which key.
         key: Key,
     },
-    /// The controller leaves things as they are, for these reasons.
     Left(Rc<[Opinion]>),
-    /// The controller wants a group to be led on another machine.
     Hands(Box<(Step<GroupId, NodeId>, Ground)>),
-    /// A machine deletes a replica that has moved away.
     Retired(GroupId),
-    /// A leader refuses to read a moment that is so far ahead of its clock.
+    /// A read was rejected for being this far ahead of the leader's clock.
     Ahead(Span),
-    /// A call for a shard that moves is not refused.
     Forwarded {
-        /// Which shard.
         shard: ShardId,
-        /// Which key.
         key: Key,
-        /// The group that it is passed on to; nothing if it waits here.
+        /// `None` if the request is held locally.
         to: Option<GroupId>,
     },
 }

@@ -1,6 +1,6 @@
-//! What an operator watches of a sharded store, read once a second, and when it calls for an alert.
+//! Operational gauges, sampled once per second, and their alerts.
 //!
-//! A replica that catches up by a snapshot is seen to have done so with the next entry that it applies.
+//! A replica that catches up by snapshot is only seen as caught up when it applies its next entry.
 
 use super::configuration::Group;
 use alloc::collections::BTreeMap;
@@ -15,23 +15,17 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::Alert;
 use shardlab_runtime::metric::Histogram;
 
-/// The time between two readings.
 pub const EVERY: Span = Span::seconds(1);
-/// The times of a log's entries are known so exactly.
 const STAMPED: Span = Span::millis(100);
-/// Loads are compared once there are so many operations for each group: with fewer, chance alone makes one of them hot.
+/// Smaller samples would report noise as a hot group.
 const ENOUGH: u64 = 50;
 
-/// Something that is watched.
 #[derive(Clone, Copy, Debug)]
 pub struct Gauge {
-    /// Its highest reading as a metric.
+    /// Name of the metric for the gauge's peak value.
     pub word: &'static str,
-    /// What it is called.
     pub name: &'static str,
-    /// How a value of it reads.
     pub number: fn(i64) -> Number,
-    /// More calls for an alert.
     pub limit: i64,
 }
 
@@ -43,7 +37,7 @@ fn bytes(count: i64) -> Number {
     Number::bytes(count as u64)
 }
 
-/// All of them, with the field's thresholds. Copies call for an alert only if nothing throttles them in a busy second.
+/// Gauges with customary thresholds. The migration rate alerts only if unthrottled under high load.
 pub const GAUGES: [Gauge; 6] = [
     Gauge { word: "size-variance", name: "size variance", number: Number::share, limit: 200_000 },
     Gauge { word: "replica-lag", name: "replication lag", number: time, limit: 30_000_000 },
@@ -52,29 +46,25 @@ pub const GAUGES: [Gauge; 6] = [
     Gauge { word: "migration-rate", name: "copied in a second", number: bytes, limit: 0 },
     Gauge { word: "hot-shard", name: "hottest group", number: Number::share, limit: 1_500_000 },
 ];
-/// The place of copies among them.
+/// Index into `GAUGES`.
 pub const COPIES: usize = 4;
 const P99: usize = 3;
 const HOT: usize = 5;
 
-/// What the gauges showed for a second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Reading {
-    /// Their values.
     pub values: [i64; GAUGES.len()],
-    /// Clients asked half as much again as in the mean second before, and copies had no limit.
+    /// Load exceeded 1.5 times the running mean while migrations were unthrottled.
     is_rushed: bool,
 }
 
 impl Reading {
-    /// True if the gauge at that place calls for an alert.
     #[must_use]
     pub fn alerts(&self, gauge: usize) -> bool {
         self.values[gauge] > GAUGES[gauge].limit && (gauge != COPIES || self.is_rushed)
     }
 }
 
-/// What has happened since the last reading.
 #[derive(Clone, Debug, Default)]
 struct Second {
     latency: Histogram,
@@ -82,22 +72,20 @@ struct Second {
     copied: u64,
 }
 
-/// What is known of a group.
 #[derive(Clone, Debug, Default)]
 struct Watched {
     bytes: u64,
-    /// Operations since loads were compared.
+    /// Operations since the last load comparison.
     load: u64,
-    /// How far each replica has applied.
     applied: BTreeMap<NodeId, Index>,
-    /// Entries that some replica may lack, with the times at which they were committed.
+    /// Commit times of entries that some replica may lack.
     stamps: Vec<(Index, Time)>,
-    /// When its last entry was committed.
     newest: Time,
 }
 
 impl Watched {
-    /// From the first entry that one of these replicas lacks to the last one. What all have is forgotten.
+    /// Time from the oldest entry missing on any replica to the newest. Prunes fully applied
+    /// entries.
     fn lag(&mut self, replicas: &[NodeId]) -> Span {
         let least = replicas.iter().map(|it| self.applied.get(it).copied()).min().flatten();
         self.stamps.retain(|(index, _)| Some(*index) > least);
@@ -105,25 +93,21 @@ impl Watched {
     }
 }
 
-/// The readings of one store.
 #[derive(Clone, Debug, Default)]
 pub struct Monitor {
-    /// One for each second that is over.
     pub readings: Rc<Vec<Reading>>,
     second: Second,
     groups: BTreeMap<GroupId, Watched>,
-    /// Operations of all seconds that are over.
     operations: u64,
 }
 
 impl Monitor {
-    /// A replica has applied an entry.
     pub fn applied(&mut self, (group, node): (GroupId, NodeId), index: Index) {
         let upto = self.groups.entry(group).or_default().applied.entry(node).or_default();
         *upto = index.max(*upto);
     }
 
-    /// A group has committed an entry, which may be an operation, and holds so many bytes after it.
+    /// `bytes` is the group's size after the entry.
     pub fn committed(
         &mut self,
         (group, index): (GroupId, Index),
@@ -139,24 +123,20 @@ impl Monitor {
         }
     }
 
-    /// An operation has ended, which may have gone to all groups.
     pub fn ended(&mut self, took: Span, scatters: bool) {
         self.second.latency.add(took);
         self.second.scattered += u64::from(scatters);
     }
 
-    /// So many bytes of a shard have come to its new owner.
     pub fn copied(&mut self, bytes: u64) {
         self.second.copied += bytes;
     }
 
-    /// True if a second is over that was not read.
     #[must_use]
     pub fn is_due(&self, now: Time) -> bool {
         (self.readings.len() as u64) < now.0 / EVERY.0
     }
 
-    /// Reads all seconds that are over.
     pub fn read(&mut self, groups: &[Group], is_throttled: bool, now: Time) {
         while self.is_due(now) {
             let reading = self.reading(groups, is_throttled);
@@ -169,14 +149,14 @@ impl Monitor {
         let (mut sizes, mut loads, mut lag) = (Vec::new(), Vec::new(), Span::ZERO);
         for group in groups.iter().filter(|group| group.capacity > 0) {
             let it = self.groups.entry(group.id).or_default();
-            // A group that is to have twice as much is not uneven by that.
+            // Normalize by capacity.
             let fair = |has: u64| has.saturating_mul(100) / u64::from(group.capacity);
             sizes.push(fair(it.bytes));
             loads.push(it.load);
             lag = lag.max(it.lag(&group.machines));
         }
         let asked = latency.total();
-        // Where nothing has ended, all may be waiting: that ends no alert.
+        // No completions may mean that all requests are stuck, so keep the previous value.
         let before = self.readings.last().copied().unwrap_or_default().values;
         let p99 = if asked == 0 { before[P99] } else { latency.quantile(990).0 as i64 };
         let mut hot = if asked == 0 { 0 } else { before[HOT] };
@@ -192,7 +172,7 @@ impl Monitor {
     }
 }
 
-/// When each alert was raised, and when it was over.
+/// The times at which alerts fire and clear.
 #[must_use]
 pub fn alerts(readings: &[Reading]) -> Vec<Alert> {
     let (mut all, mut before) = (Vec::new(), Reading::default());

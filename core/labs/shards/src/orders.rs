@@ -1,5 +1,5 @@
-//! What a text can have done with shards that move: `pause-move s3`, `resume-move s3`, `cancel-move s3`, and
-//! `throttle-moves 200kB/s`; and with machines: `drain n2`, `undrain n2`.
+//! Scenario commands: `pause-move`, `resume-move`, `cancel-move`, `throttle-moves`, `drain` and
+//! `undrain`.
 
 use super::configuration::{Configuration, ShardId};
 use super::controller::Order;
@@ -8,35 +8,28 @@ use shardlab_base::NodeId;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_storage::Key;
 
-/// An order about moves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Deed {
-    /// The copy of a shard stands still.
     Pause(Rc<str>),
-    /// It goes on.
     Resume(Rc<str>),
-    /// The shard stays with the group that it is to leave.
     Cancel(Rc<str>),
-    /// Copies take at most so many bytes a second; nothing if they take what they get.
+    /// Bytes per second; `None` removes the limit.
     Throttle(Option<u64>),
-    /// A machine is to have no replicas, or may have some again.
+    /// `false` undrains the node.
     Drain(Rc<str>, bool),
 }
 
-/// The shard of that name: `s3`.
 pub fn shard_named(what: &str) -> Option<ShardId> {
     what.strip_prefix('s')?.parse().ok().map(ShardId)
 }
 
-/// The shard that is meant: by its name, its number, or a key that lies in it. One that is not there has a
-/// name, too: the controller refuses it.
+/// Resolves a shard name, index or key. Nonexistent shards are left for the controller to reject.
 pub fn shard_meant(what: &str, first: &Configuration) -> ShardId {
     let counted =
         || what.parse().ok().map(ShardId).filter(|shard| shard.index() < first.owners.len());
     shard_named(what).or_else(counted).unwrap_or_else(|| first.shard(&Key::new(what)))
 }
 
-/// Reads what stands behind the word of an order.
 pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Deed> {
     if word == "throttle-moves" {
         if reader.accept("off") {
@@ -58,7 +51,7 @@ pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Deed> {
 }
 
 impl Deed {
-    /// What the controller is told; nothing if it is about a machine that this store does not have.
+    /// Returns `None` if the named node is not in this cluster.
     #[must_use]
     pub fn order(
         &self,
@@ -78,7 +71,7 @@ impl Deed {
         })
     }
 
-    /// Whether it brings back what was there at the start.
+    /// Whether the command restores the initial setting.
     #[must_use]
     pub fn restores(&self) -> Option<bool> {
         match self {

@@ -1,4 +1,4 @@
-//! For how long nobody could write to a group because it had no leader, and how many keys that was about.
+//! Duration and blast radius of leaderless periods.
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -8,42 +8,33 @@ use shardlab_base::{Span, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
 
-/// Who waits for longer notices it.
 const LONG: Span = Span::seconds(1);
 
-/// The outages of one store.
 #[derive(Clone, Debug, Default)]
 pub struct Outages {
-    /// The keys of the start, each with whether nobody could write it for long. Shards come and go.
+    /// Preloaded keys, flagged once affected. Tracked by key because shards split and merge.
     keys: Rc<Vec<(Key, bool)>>,
-    /// How many of them that is.
     hit: u64,
-    /// Groups without a leader.
     open: BTreeMap<GroupId, Outage>,
-    /// The longest one that is over.
     longest: Span,
-    /// Groups that have had one.
     struck: BTreeMap<GroupId, ()>,
-    /// Operations that have ended.
     pub operations: u64,
-    /// Those that failed or took long since there was one: on keys of such groups, and others.
+    /// Failed or slow operations since the first outage: on affected groups, and on others.
     pub suffered: [u64; 2],
 }
 
 #[derive(Clone, Debug)]
 struct Outage {
     since: Time,
-    /// The keys that it is about, by their places, without those that were hit before.
+    /// Indices of keys not already affected.
     keys: Rc<[u32]>,
 }
 
 impl Outages {
-    /// The store has these keys at its start.
     pub fn know(&mut self, keys: impl Iterator<Item = Key>) {
         Rc::make_mut(&mut self.keys).extend(keys.map(|key| (key, false)));
     }
 
-    /// Nobody leads a group that has keys, these among them.
     pub fn begin(&mut self, group: GroupId, is_there: impl Fn(&Key) -> bool, at: Time) {
         let places = (0..).zip(&*self.keys);
         let fresh = || {
@@ -54,7 +45,7 @@ impl Outages {
         self.struck.insert(group, ());
     }
 
-    /// An operation has ended, after some time or without an answer. It was for one group, or for all.
+    /// `group` is `None` for a scatter; `elapsed` is `None` for a failure.
     pub fn ended(&mut self, group: Option<GroupId>, took: Option<Span>) {
         self.operations += 1;
         if !self.struck.is_empty() && took.is_none_or(|took| took > LONG) {
@@ -63,7 +54,6 @@ impl Outages {
         }
     }
 
-    /// Somebody leads it.
     pub fn end(&mut self, group: GroupId, at: Time) {
         let Some(outage) = self.open.remove(&group) else { return };
         let span = at.since(outage.since);
@@ -73,7 +63,7 @@ impl Outages {
         }
         let keys = Rc::make_mut(&mut self.keys);
         for place in outage.keys.iter() {
-            // Where it moved meanwhile, another outage may have hit it.
+            // A key that migrated may have been counted by another outage.
             if let Some((_, hit @ false)) = keys.get_mut(*place as usize) {
                 *hit = true;
                 self.hit += 1;
@@ -81,14 +71,13 @@ impl Outages {
         }
     }
 
-    /// The longest one.
     #[must_use]
     pub fn longest(&self, now: Time) -> Span {
         let open = self.open.values().map(|it| now.since(it.since));
         open.max().unwrap_or_default().max(self.longest)
     }
 
-    /// The share of the keys of the start, in millionths, that nobody could write for longer than a second.
+    /// Share of preloaded keys unwritable for over a second, in millionths.
     #[must_use]
     pub fn share(&self, now: Time) -> i64 {
         let open = self.open.values().filter(|it| now.since(it.since) > LONG);
@@ -113,7 +102,7 @@ mod tests {
         outages.end(GroupId(1), Time(4_000_000));
         let now = Time(9_000_000);
         assert_eq!((outages.longest(now), outages.share(now)), (Span::seconds(3), 250_000));
-        // What was hit once counts once.
+        // Each key counts once.
         outages.begin(GroupId(2), last, Time(10_000_000));
         assert_eq!(outages.share(Time(20_000_000)), 250_000);
     }

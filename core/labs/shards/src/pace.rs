@@ -1,24 +1,22 @@
-//! What was ordered about moves: which stand still, which were cancelled, and how fast copies may go.
+//! Pause, cancellation and throttling state of migrations.
 //!
-//! Orders are configurations without a change of owners, so every machine learns of them, one that was off among them. It
-//! counts what was ordered last, also if a group has not come so far.
+//! These commands are published as configurations, so even a node that was down learns them. They
+//! take effect once known, whether or not a group has adopted that epoch.
 
 use super::configuration::{Configuration, Reason, ShardId};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 
-/// The orders that hold.
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
-    /// Shards whose copies stand still.
     paused: BTreeMap<ShardId, ()>,
-    /// Moves that were cancelled, by the configurations that had ordered them.
+    /// Keyed by shard and the epoch of the cancelled migration.
     cancelled: BTreeMap<(ShardId, u32), ()>,
-    /// So many bytes a second.
+    /// Bytes per second.
     pub limit: Option<u64>,
 }
 
-/// The last configuration, of these in order, with which a shard got another owner.
+/// The latest configuration that changed the shard's owner.
 #[must_use]
 pub fn last_move(known: &[Rc<Configuration>], shard: ShardId) -> Option<&Rc<Configuration>> {
     let changes = |pair: &&[Rc<Configuration>]| pair[0].owner(shard) != pair[1].owner(shard);
@@ -26,7 +24,7 @@ pub fn last_move(known: &[Rc<Configuration>], shard: ShardId) -> Option<&Rc<Conf
 }
 
 impl Pace {
-    /// Learns of the next configuration. `ordered` tells with which one a shard got its last owner before.
+    /// `move_epoch` gives the epoch of a shard's previous ownership change.
     pub fn learn(&mut self, next: &Configuration, ordered: impl FnOnce(ShardId) -> Option<u32>) {
         match next.reason {
             Reason::Pause(shard) => drop(self.paused.insert(shard, ())),
@@ -38,19 +36,17 @@ impl Pace {
                 }
                 self.paused.remove(&shard);
             }
-            // Nobody can name it any more, and its groups would wait for its copy for ever.
+            // A merged-away region cannot be resumed, so its migration would block forever.
             Reason::Merge(_, gone) => drop(self.paused.remove(&gone)),
             _ => {}
         }
     }
 
-    /// True if the copy of a shard stands still.
     #[must_use]
     pub fn is_paused(&self, shard: ShardId) -> bool {
         self.paused.contains_key(&shard)
     }
 
-    /// True if a move was cancelled.
     #[must_use]
     pub fn is_cancelled(&self, shard: ShardId, number: u32) -> bool {
         self.cancelled.contains_key(&(shard, number))

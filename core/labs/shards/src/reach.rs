@@ -1,9 +1,9 @@
-//! How a client reaches a sharded store: key, shard, group, leader.
+//! Client routing: key to shard to group to leader.
 //!
-//! It goes by the last configuration that it has heard of. A group that does not serve the shard refuses, and
-//! the client asks a controller and tries again, under the same number: so what it wants happens once,
-//! wherever the shard is by then. Where an earlier owner still serves it, the client goes there (`whereabouts`).
-//! An owner that is down cannot say so: then the client tries the one that it knew before.
+//! On rejection the client refreshes its cached configuration and retries with the same sequence
+//! number, so the request executes once wherever the shard is. It follows hints to a previous owner
+//! that still serves the shard (`routing_hint`), and falls back to the previous owner it knew if
+//! the current one is down.
 
 mod pair;
 
@@ -25,67 +25,54 @@ use shardlab_runtime::client::{
 };
 use shardlab_storage::Key;
 
-/// What a client is told at first.
 pub type ClientConfig = client::Config<Start>;
 
-/// What it knows at first.
 #[derive(Clone, Debug)]
 pub struct Start {
-    /// Whom it asks for configurations.
     pub controllers: Rc<[NodeId]>,
-    /// The first configuration.
     pub first: Rc<Configuration>,
-    /// After so many timeouts in a row it does not wait for a group any more.
     pub breaker: Option<u32>,
-    /// It reads what was there so long ago.
     pub reads: Option<Span>,
-    /// Of a million puts of its workload, so many write a second key, too.
+    /// Workload puts per million that become two-key transactions.
     pub pairs: u32,
 }
 
-/// The way to a sharded store.
 #[derive(Clone, Debug)]
 pub struct ByConfiguration {
     store: Start,
     client: ClientId,
     configuration: Rc<Configuration>,
     leaders: BTreeMap<GroupId, NodeId>,
-    /// Shards that it asks for at an earlier owner.
+    /// Shards currently routed to a previous owner.
     detours: BTreeMap<ShardId, Group>,
-    /// Shards that it has seen change hands, each with the earliest owner that may still serve it.
+    /// The earliest owner that may still serve each reassigned shard.
     earlier: Rc<BTreeMap<ShardId, Group>>,
-    /// How often it has asked a controller.
     asked: usize,
-    /// By their numbers.
+    /// Keyed by sequence number.
     unsettled: BTreeMap<u32, pair::Unsettled>,
     belief: Belief,
     breaker: Breaker,
     timeout: Span,
 }
 
-/// What is kept of an operation.
 #[derive(Clone, Debug)]
 pub struct Sent {
     call: Rc<Call>,
     hops: u32,
-    /// When it began, or counted last as a timeout.
+    /// Start time or latest timeout.
     since: Time,
     scan: Option<Box<Scan>>,
-    /// The groups that a scan has asked, and that have not said anything.
+    /// Groups with an outstanding scan request.
     silent: BTreeMap<GroupId, ()>,
-    /// Who has refused it, for each shard that it is about.
     refusals: BTreeMap<ShardId, Refusals>,
-    /// The moment of the lock on the primary, if it writes two keys.
     locked: Stamp,
 }
 
-/// Sent to other leaders so often without a pause, it takes one.
+/// The client backs off after this many redirects.
 const HOPS_MAX: u32 = 3;
-/// The pause.
 const PAUSE: Span = Span::millis(10);
 
 impl ByConfiguration {
-    /// The configuration that it goes by.
     #[must_use]
     pub fn configuration(&self) -> &Configuration {
         &self.configuration
@@ -102,23 +89,21 @@ impl ByConfiguration {
         turn.send(to, Message::Ask { after, last: true });
     }
 
-    /// The group that serves a shard, as far as it knows.
     fn server(&self, shard: ShardId) -> Option<GroupId> {
         self.detours.get(&shard).map(|it| it.id).or_else(|| self.configuration.owner(shard))
     }
 
-    /// The group that serves a key, as far as it knows.
     fn group(&self, key: &Key) -> Option<GroupId> {
         self.server(self.configuration.shard(key))
     }
 
-    /// The machines of a group, which may have left and still serve.
+    /// Also finds removed groups that still serve a shard.
     fn machines(&self, group: GroupId) -> Option<Rc<[NodeId]>> {
         let earlier = || self.detours.values().find(|it| it.id == group);
         self.configuration.group(group).or_else(earlier).map(|it| it.machines.clone())
     }
 
-    /// A group has refused an operation; true if there is an earlier owner to ask in its place.
+    /// Records a rejection. Returns true if there is a previous owner to try.
     fn is_led_on(
         &mut self,
         sent: &mut Sent,
@@ -148,19 +133,17 @@ impl ByConfiguration {
         }
     }
 
-    /// A group does not answer: the owners will tell whether it still matters.
     fn end_detours(&mut self, group: GroupId) {
         self.detours.retain(|_, it| it.id != group);
     }
 
-    /// A group has let a timeout go by.
     fn miss(&mut self, group: GroupId, now: Time) {
         self.breaker.silence(group, now);
         self.end_detours(group);
         self.go_round(group);
     }
 
-    /// If a group is down, what was to come to it may still be served where it was.
+    /// Routes the shards of a down group to their previous owners.
     fn go_round(&mut self, group: GroupId) {
         if !self.configuration.group(group).is_some_and(|it| self.breaker.is_down(it)) {
             return;
@@ -172,7 +155,7 @@ impl ByConfiguration {
         }
     }
 
-    /// A machine has answered for a shard. If it leads the owner, nobody before that one matters any more.
+    /// Forgets previous owners once the current owner's leader has responded.
     fn settle(&mut self, shard: ShardId, by: NodeId) {
         let leader = || self.leaders.get(&self.configuration.owner(shard)?);
         if self.earlier.contains_key(&shard)
@@ -183,14 +166,12 @@ impl ByConfiguration {
         }
     }
 
-    /// A machine has answered a call about a key.
     fn answered(&mut self, key: &Key, by: NodeId) {
         let shard = self.configuration.shard(key);
         self.server(shard).into_iter().for_each(|group| self.breaker.answer(group));
         self.settle(shard, by);
     }
 
-    /// Goes by a newer configuration from now on.
     fn adopt(&mut self, next: Rc<Configuration>) {
         let last = core::mem::replace(&mut self.configuration, next);
         for shard in last.shards() {
@@ -204,12 +185,11 @@ impl ByConfiguration {
         }
     }
 
-    /// The region of a key, as far as it knows; nothing if keys go by their hashes.
     fn region(&self, key: &Key) -> Option<ShardId> {
         self.configuration.regions.as_ref().map(|regions| regions.region(key.text()))
     }
 
-    /// Sends to whom it takes for the leader of a group.
+    /// Sends a request to the group's presumed leader.
     fn call(&mut self, group: GroupId, call: Rc<Call>, turn: &mut ProcessTurn<'_>) {
         let machines = self.machines(group).unwrap_or_default();
         if machines.is_empty() {
@@ -220,7 +200,7 @@ impl ByConfiguration {
         turn.send(to, Message::Call(group, call));
     }
 
-    /// The groups of which a scan still wants something in this round, each with such a shard.
+    /// Groups still needed in this scan round, each with one missing shard.
     fn wanted(&self, scan: &Scan) -> BTreeMap<GroupId, ShardId> {
         let region = self.region(&scan.from);
         let is_wanted =
@@ -229,7 +209,6 @@ impl ByConfiguration {
         shards.filter_map(|shard| Some((self.server(shard)?, shard))).collect()
     }
 
-    /// Somebody else of a group may lead it.
     fn turn_to_next(&mut self, group: GroupId) {
         let Some(machines) = self.machines(group) else { return };
         let now = self.leaders.get(&group);
@@ -326,7 +305,7 @@ impl Reach for ByConfiguration {
     ) -> Sent {
         let (what, step) = self.first(ops, turn);
         let region = self.region(&what.key);
-        // Every try and every round of a scan is about the same moment.
+        // All retries and scan rounds share one read timestamp.
         let ago = ago.or(self.store.reads).filter(|_| what.verb.reads());
         let at = ago.map(|ago| Stamp::before(turn.wall, ago));
         let (scan, silent) = (Scan::of(&what), BTreeMap::new());
@@ -390,7 +369,8 @@ impl Reach for ByConfiguration {
                     silent.clear();
                     return Some((op, scan.turn(&rows)));
                 }
-                // A group may lack some of what it was taken to have: it is asked for that, and refuses.
+                // The group may lack some expected shards. Asking again for those yields a
+                // rejection.
                 silent.remove(&owner?)?;
                 Some((op, Heard::Further))
             }
@@ -411,12 +391,12 @@ impl Reach for ByConfiguration {
             }
             Message::NotLeader { op, group, leader } => {
                 let sent = &mut open.get_mut(&op)?.call;
-                // Somebody else was asked meanwhile.
+                // Stale reply: another node has been tried since.
                 if self.leaders.get(&group) != Some(&from) {
                     return None;
                 }
                 sent.hops += 1;
-                // A group whose machines answer for as long as a timeout, and have no leader, is as good as silent.
+                // A group that stays leaderless for a whole timeout counts as timed out.
                 if turn.now.since(sent.since) >= self.timeout {
                     sent.since = turn.now;
                     self.miss(group, turn.now);
@@ -447,7 +427,8 @@ impl Reach for ByConfiguration {
                 {
                     self.adopt(last.clone());
                 }
-                // A group that passes a call on says so in this way: it does not serve the shard any more.
+                // A configuration from a data node means that it forwarded the request and no
+                // longer serves the shard.
                 if !self.store.controllers.contains(&from) {
                     for operation in open.values() {
                         let shard = self.configuration.shard(&operation.call.call.what.key);
@@ -481,7 +462,7 @@ impl Reach for ByConfiguration {
         }
     }
 
-    /// The leader may have changed, or the group.
+    /// Either the leader or the owner may have changed.
     fn retry(&mut self, operation: &mut Operation<Self>, turn: &mut ProcessTurn<'_>) {
         operation.call.since = turn.now;
         let mut silent = core::mem::take(&mut operation.call.silent);
@@ -507,7 +488,7 @@ impl Reach for ByConfiguration {
         self.breaker.open(now).any(is_needed)
     }
 
-    /// A scan over regions may come to a silent group on its way.
+    /// A range scan may reach a group with an open breaker partway through.
     fn is_hopeless(&self, operation: &Operation<Self>, now: Time) -> bool {
         self.breaker.open(now).any(|group| match &operation.call.scan {
             Some(scan) => self.wanted(scan).contains_key(&group),

@@ -1,10 +1,10 @@
-//! A machine: replicas of many groups, and what their leaders do beside their logs.
+//! A server: hosts replicas of many groups and performs their leaders' duties.
 //!
-//! A leader goes to the next configuration, sends shards that were given away until they are confirmed,
-//! and proposes those that have come. All of this is done again if it was lost: every command counts once.
+//! Leaders adopt configurations, send outgoing shards and propose incoming chunks. All commands are
+//! idempotent and retried.
 //!
-//! **One write a turn.** A host orders one write for each thing that it is given, and a turn may order one
-//! only (see `raft::host`). So what leaders propose by themselves waits in a line, for a turn of its own.
+//! **One write per step.** Each host input may issue a disk write and a step allows only one (see
+//! `raft::host`), so a leader's own proposals are queued as tasks.
 
 mod attend;
 mod cancel;
@@ -42,38 +42,26 @@ use shardlab_raft::{self as raft, EntryId, Role};
 use shardlab_runtime::client::{Outcome, Reply, Verb};
 use shardlab_storage::Item;
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
-    /// The replicas that it has from the start.
     pub host: Rc<host::Config>,
-    /// The machines that keep the configurations.
     pub controllers: Rc<[NodeId]>,
-    /// The machines that the store begins with.
     pub machines: Rc<[NodeId]>,
-    /// The first configuration.
     pub first: Rc<Configuration>,
-    /// How its groups begin.
     pub foundings: Vec<Rc<Founding>>,
-    /// What is there at the start, if this node is the one to tell it.
+    /// Non-empty only on the node that reports preloaded data.
     pub loaded: Rc<[Item]>,
-    /// How often it asks for configurations.
     pub poll: Span,
-    /// A lock that has stood for so long is resolved.
     pub lock_ttl: Span,
-    /// How its groups give shards away.
     pub way: Way,
-    /// The last piece of each has a checksum of all its keys.
+    /// Send a checksum with each migration's final chunk.
     pub verifies: bool,
-    /// What a controller decides by itself; nothing if it only does what it is told.
+    /// `None` disables automatic splitting, merging and balancing.
     pub policy: Option<Policy>,
-    /// How its groups work.
     pub manner: Manner,
-    /// Mistakes that it makes.
     pub bugs: Bugs,
 }
 
-/// A client's call that stands in a log.
 #[derive(Clone, Debug)]
 struct Open {
     group: GroupId,
@@ -82,7 +70,6 @@ struct Open {
     call: Rc<Call>,
 }
 
-/// Something that a leader wants to have done.
 #[derive(Clone, Debug)]
 enum Work {
     Propose(GroupId, u64, Command),
@@ -90,7 +77,7 @@ enum Work {
     Call(NodeId, GroupId, Rc<Call>),
 }
 
-/// Something that was proposed: when, and where it stands in its group's log, or shortly before that.
+/// A recent proposal. `entry_id` is at or shortly after its log position.
 #[derive(Clone, Copy, Debug)]
 struct Proposed {
     at: Time,
@@ -98,83 +85,66 @@ struct Proposed {
     mark: Option<EntryId>,
 }
 
-/// The machine.
 #[derive(Clone, Debug)]
 pub struct Server {
     config: Rc<ServerConfig>,
     host: Host<Shards>,
-    /// All configurations that it has heard of, from the first one on.
+    /// Gapless history from epoch 1.
     known: Vec<Rc<Configuration>>,
-    /// Which controller it asks, and whether that one has answered.
+    /// Index of the polled controller, and whether it has replied.
     asks: (usize, bool),
-    /// Orders that the controller has not carried out as far as this machine knows.
     orders: Vec<(u64, Rc<Order>)>,
-    /// The name of its disk, if that is not the first one.
+    /// Set once the original disk has been lost.
     disk: Option<u64>,
-    /// When it said last that its disk is another one.
     told_disk: Option<Time>,
-    /// It has replicas by so many of the configurations that it knows.
+    /// Local replicas have been created up to this epoch.
     placed: usize,
     open: Vec<Open>,
     work: VecDeque<Work>,
-    /// What was proposed lately, by its digest: it is on its way through the log.
+    /// Keyed by digest, to suppress duplicate proposals.
     proposed: BTreeMap<u64, Proposed>,
-    /// Who leads other groups, as far as it was told.
+    /// Leader hints for other groups.
     leaders: BTreeMap<GroupId, NodeId>,
-    /// When it said last that a group is ready.
     hailed: BTreeMap<GroupId, Time>,
-    /// How far the copies of shards are that its groups give away.
+    /// Outgoing migrations by shard and epoch.
     copies: BTreeMap<(ShardId, u32), give::Copy>,
-    /// Pieces of shards that have come and are not in the log, with their senders.
+    /// Received but unapplied chunks, with their senders.
     arrived: BTreeMap<(ShardId, u32), (NodeId, Rc<Piece>)>,
-    /// Calls that wait for keys.
+    /// Requests waiting for a key or shard to arrive.
     held: Vec<take::Held>,
-    /// What was ordered about moves.
     pace: Pace,
-    /// When it asked last for shards whose moves were cancelled.
     recalled: BTreeMap<(ShardId, u32), Time>,
-    /// The next piece may be sent then, if copies are not to take all.
     free_at: Time,
-    /// What was written since copies began, where the way is to send that in order.
     streams: BTreeMap<(ShardId, u32), Stream>,
-    /// Answers that wait until the new owner has the write, too.
     doubled: Vec<double::Doubled>,
-    /// Writes of other machines that wait for their entries here, each with who sent it.
     doubling: Vec<(NodeId, Rc<Piece>)>,
-    /// Since when writes of a shard wait for it to change hands.
+    /// Start of each shard's pre-cutover write pause.
     pauses: BTreeMap<(GroupId, ShardId), Time>,
-    /// These writes.
     still: Vec<double::Still>,
-    /// The locks of the groups that are led here.
     watched: Vec<resolve::Watched>,
-    /// How busy the shards are that are led here.
     tallies: BTreeMap<(GroupId, ShardId), Tally>,
-    /// What groups have said to the controller, if that is led here.
     planner: weigh::Planner,
-    /// Since the last poll, a group that is led here was found not to be at rest; the controller never is. Every change
-    /// of a group is attended to at once, so without that a poll has nothing to find.
+    /// Set if a locally led group had work since the last poll; the controller always has. Changes
+    /// are reconciled immediately, so a poll can otherwise skip reconciliation.
     is_stirred: bool,
-    /// Room for what the host says, kept from turn to turn.
+    /// Reused across steps to avoid allocation, as is `reconcile_buffer`.
     room: Vec<Effect<Host<Shards>>>,
-    /// And for the groups that are attended to after that.
     attended: VecDeque<GroupId>,
 }
 
-/// So many calls wait at a machine; more are refused.
 const OPEN_MAX: usize = 10_000;
-/// A read may be of a moment so far ahead of a leader's clock, as in CockroachDB. All later writes come behind that moment.
+/// Bounds how far a read may be ahead of the leader's clock, as in CockroachDB, because it pushes
+/// all later writes.
 const AHEAD_MAX: Span = Span::millis(500);
-/// What is not confirmed for so long is done again.
 const AGAIN: Span = Span::millis(250);
 
 impl Server {
-    /// Starts from what survived.
     pub fn boot(
         config: &Rc<ServerConfig>,
         durable: &Durable<Shards>,
         turn: &mut ProcessTurn<'_>,
     ) -> Self {
-        // Machines that start together do not all ask at once.
+        // Stagger the polls of nodes that start together.
         let first = Span(turn.rng.below(config.poll.0.max(1)));
         turn.arm(Timer::Poll, first);
         let mut effects = Vec::new();
@@ -224,18 +194,15 @@ impl Server {
         server
     }
 
-    /// What it was told at first.
     #[must_use]
     pub fn config(&self) -> &ServerConfig {
         &self.config
     }
 
-    /// Its replicas.
     pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &Member<Shards>)> {
         self.host.members()
     }
 
-    /// Takes one input.
     pub fn step(&mut self, input: Input<super::Process>, turn: &mut ProcessTurn<'_>) {
         match input {
             Input::Message { from, message: Message::Groups(message) } => {
@@ -266,27 +233,26 @@ impl Server {
         self.go_on(turn);
     }
 
-    /// Sees to it that what waits in line has its turn. Behind a write it would wait for that.
+    /// Call before issuing a write, or the timer would wait for that write.
     fn go_on(&self, turn: &mut ProcessTurn<'_>) {
         if !self.work.is_empty() {
             turn.arm(Timer::Work, Span::ZERO);
         }
     }
 
-    /// How many of the groups that hold shards it leads.
+    /// Excludes the controller group.
     pub(super) fn groups_led(&self) -> u32 {
         let groups = self.host.members().map(|(group, _)| group);
         groups.filter(|group| *group != CONTROLLER && self.led(*group).is_some()).count() as u32
     }
 
-    /// The replica of a group here, if it leads.
     pub(super) fn led(&self, group: GroupId) -> Option<&Member<Shards>> {
         self.host.member(group).filter(|it| it.node().role() == Role::Leader)
     }
 
     // --- The host --------------------------------------------------------------------------------
 
-    /// Gives the host one thing, the only one in this turn. `client` is who wants it.
+    /// Call at most once per step. `client` is the originator of a proposal.
     fn drive(
         &mut self,
         input: Input<Host<Shards>>,
@@ -302,8 +268,8 @@ impl Server {
         self.settle(effects, client, turn);
     }
 
-    /// Answers who waits for what was applied, and then says what the host says: what is committed needs
-    /// no write of this turn.
+    /// Responds to applied entries before emitting the host's effects: committed results need not
+    /// wait for this step's write.
     fn settle(
         &mut self,
         mut effects: Vec<Effect<Host<Shards>>>,
@@ -352,7 +318,7 @@ impl Server {
         self.room = effects;
     }
 
-    /// Does the next thing in line, with all others that are for the same group.
+    /// Batches consecutive proposals for the same group.
     #[cold]
     fn take_up(&mut self, turn: &mut ProcessTurn<'_>) {
         let request = match self.work.pop_front() {
@@ -437,20 +403,17 @@ impl Server {
         self.drive(Input::Request { id: RequestId(0), request }, client, turn);
     }
 
-    /// Says who leads a group.
     #[cold]
     fn turn_away(&self, group: GroupId, client: NodeId, op: u32, turn: &mut ProcessTurn<'_>) {
         let leader = self.leader(group, turn.id).or_else(|| self.successor(group, op, turn.id));
         turn.send(client, Message::NotLeader { op, group, leader });
     }
 
-    /// Who else leads a group, as far as its replica here knows.
     fn leader(&self, group: GroupId, own: NodeId) -> Option<NodeId> {
         let member = self.host.member(group)?;
         member.node().leader().filter(|leader| *leader != own)
     }
 
-    /// Answers the client whose call stood there.
     fn answer(
         &mut self,
         group: GroupId,
@@ -477,13 +440,13 @@ impl Server {
             Happened::Read(read) => {
                 turn.send(client, Message::Answer { op, outcome: read.outcome.clone() });
             }
-            // It stood in the log behind the entry with which the shard went.
+            // The request was logged after the entry that handed the shard off.
             Happened::NotServed(_) if self.forwards(&call) => {
                 self.work.push_back(Work::Call(client, group, call));
             }
             Happened::NotServed(shard) => {
                 turn.send(client, self.not_served(&call, group, *shard));
-                // Where calls are passed on, the entry alone does not tell that one was refused.
+                // With forwarding on, metrics cannot infer a rejection from the entry alone.
                 if self.config.manner.forwards {
                     turn.note(Note::TurnedAway {
                         group,
@@ -492,12 +455,12 @@ impl Server {
                     });
                 }
             }
-            // Who has gone on waits for nothing.
+            // A stale request needs no response.
             _ => {}
         }
     }
 
-    /// Calls in whose place another entry was committed will never be done.
+    /// Rejects requests whose log position was taken by another entry.
     fn close(&mut self, turn: &mut ProcessTurn<'_>) {
         let host = &self.host;
         let is_gone = |open: &Open| {
@@ -559,7 +522,6 @@ impl Server {
         }
     }
 
-    /// Tells somebody the configurations behind a number, or the last one.
     fn tell(&self, to: NodeId, after: u32, last: bool, turn: &mut ProcessTurn<'_>) {
         let Some(member) = self.host.member(CONTROLLER) else { return };
         let news = member.state().controller.after(after);
@@ -571,7 +533,7 @@ impl Server {
     }
 }
 
-/// Says what a host says. Its notes and replies were read.
+/// Trace events and replies were already consumed by `process_effects`.
 fn say(effect: Effect<Host<Shards>>, turn: &mut ProcessTurn<'_>) {
     match effect {
         Effect::Send { to, message } => turn.send(to, Message::Groups(message)),

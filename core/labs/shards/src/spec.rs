@@ -1,4 +1,4 @@
-//! How a sharded store is set up: `5 machines, 3 groups, 10 shards, 3 replicas`.
+//! Parses cluster options such as `5 machines, 3 groups, 10 shards, 3 replicas`.
 
 use super::configuration::SHARDS_MAX;
 use super::region::merge::Limits;
@@ -12,61 +12,42 @@ use shardlab_base::Span;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{Read, Reader};
 
-/// It has at most so many machines.
 pub const MACHINES_MAX: u64 = 100;
-/// It begins with at most so many groups.
 const GROUPS_MAX: u64 = 100;
-/// A group has at most so many replicas, and the controller, too.
 const REPLICAS_MAX: u64 = 9;
-/// It begins with at most so many regions.
 const REGIONS_MAX: u64 = 500;
-/// Nobody asks more often.
 const SHORTEST: Span = Span::millis(5);
 
-/// Why a store cannot be read as it was.
 pub(super) const NO_VERSIONS: &str =
     "A snapshot needs old versions. Such as: shards 3 regions, versions 5s";
 
-/// What the text says of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Machines with replicas.
     pub machines: u32,
-    /// Groups that share the shards at first.
     pub groups: u32,
-    /// Parts of the keys.
     pub shards: u32,
-    /// They are regions: stretches of keys, which are cut and joined.
+    /// Range sharding instead of hash sharding.
     pub by_range: bool,
-    /// The text says how many there are.
     is_counted: bool,
-    /// When.
     pub limits: Limits,
-    /// How shards are spread over groups while it runs, if the text says it.
     pub even: Option<Even>,
-    /// Replicas of each group.
     pub replicas: u32,
-    /// Nodes that keep the configurations.
     pub controllers: u32,
-    /// How often machines ask for a new configuration.
     pub poll: Span,
-    /// How shards go to their new owners.
     pub way: Way,
-    /// A new owner holds its copy against a checksum of the old owner's shard.
+    /// Verify migrations by checksum.
     pub verifies: bool,
-    /// How large a log may grow before it becomes a snapshot.
+    /// Log size that triggers a snapshot.
     pub log_bytes: u64,
-    /// After so many timeouts in a row a client does not wait for a group any more.
+    /// Consecutive timeouts that open a client's circuit breaker.
     pub breaker: Option<u32>,
-    /// Old versions of keys are kept for so long.
+    /// `None` disables MVCC.
     pub versions: Option<Span>,
-    /// Clients read what was there so long ago.
     pub reads: Option<Span>,
-    /// A call for a shard that moves waits, or is passed on.
+    /// Hold or forward requests for migrating shards instead of rejecting them.
     pub forwards: bool,
-    /// Of a million puts of traffic, so many write a second key, too.
+    /// Workload puts per million that become two-key transactions.
     pub pairs: u32,
-    /// A lock that has stood for so long is resolved.
     pub lock_ttl: Span,
 }
 
@@ -83,7 +64,6 @@ pub(super) fn snapshot(reader: &mut Reader<'_, '_>) -> Read<Span> {
     Ok(ago)
 }
 
-/// When regions are cut and joined, if the text does not say it.
 const LIMITS: Limits =
     Limits { bytes: 64 << 10, load: 100, small: 16 << 10, calm: Span::seconds(3) };
 
@@ -114,7 +94,6 @@ impl Default for Spec {
 }
 
 impl Spec {
-    /// Reads one option.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         match reader.ahead() {
             "poll" => {
@@ -245,7 +224,7 @@ impl Spec {
         Ok(())
     }
 
-    /// What its controller decides by itself.
+    /// `None` if the controller makes no automatic decisions.
     #[must_use]
     pub fn policy(&self) -> Option<Policy> {
         let even = self.even.unwrap_or(if self.by_range { Even::Load } else { Even::Off });
@@ -253,14 +232,12 @@ impl Spec {
         decides.then_some(Policy { limits: self.limits, even })
     }
 
-    /// How its groups work.
     #[must_use]
     pub fn manner(&self) -> Manner {
         let is_apart = self.even == Some(Even::Apart);
         Manner { versions: self.versions, forwards: self.forwards, is_apart }
     }
 
-    /// Refuses what does not fit together, once everything was said.
     pub fn check(&self, reader: &mut Reader<'_, '_>) -> Read<()> {
         if self.versions.is_some() && !self.by_range {
             return reader.refuse(String::from(

@@ -1,18 +1,13 @@
-//! The state of a group that holds shards: its configuration, and each shard with its phase.
+//! The replicated state of a data group.
 //!
-//! ```text
-//!      old owner                          new owner
-//!      serves                             ·
-//!      adopts configuration 5: stops      adopts configuration 5: awaits the shard
-//!      sends it in pieces ──────────────▶ takes them through its log, and serves
-//!      deletes it     ◀────────────────── confirms, once that is committed
-//! ```
+//! On adopting a configuration, the source freezes a shard and the target awaits it. The target
+//! installs chunks through its log, serves and acknowledges; the source then deletes its copy.
 //!
-//! A group adopts the next configuration only when it awaits nothing any more, so it goes through every
-//! number, and whoever is past a number has installed what came with it. What it gives away lies apart,
-//! by shard and number, and hinders nothing.
+//! A group adopts the next configuration only when no shard is incomplete, so being past an epoch
+//! implies having received its shards. Outgoing shards are kept separately by shard and epoch and
+//! do not block progress.
 //!
-//! **Invariant:** all replicas of a group apply the same commands, so they agree on what is served.
+//! **Invariant:** replicas apply the same commands and so agree on which shards are served.
 
 mod cancel;
 mod incoming;
@@ -42,18 +37,12 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Verb;
 use shardlab_storage::Key;
 
-/// A shard on its way from one group to another.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Parcel {
-    /// Which.
     pub shard: ShardId,
-    /// The configuration with which it changes hands.
     pub number: u32,
-    /// Its old owner.
     pub from: GroupId,
-    /// Its new owner.
     pub to: GroupId,
-    /// What it holds.
     pub data: Rc<Data>,
 }
 
@@ -69,31 +58,24 @@ impl PartialEq for Parcel {
     }
 }
 
-/// How a group begins.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Founding {
-    /// Which group.
     pub group: GroupId,
-    /// The first configuration.
     pub first: Rc<Configuration>,
-    /// What its shards hold from the start.
     pub shards: Vec<(ShardId, Rc<Data>)>,
-    /// The node that tells what is there at the start, until the group has it.
+    /// Holds preloaded keys in the ledger until the group starts.
     pub teller: NodeId,
-    /// Mistakes that it makes.
     pub bugs: Bugs,
-    /// How its store works.
     pub manner: Manner,
 }
 
-/// What all groups of a store do that others do not.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manner {
-    /// They keep old versions of keys for so long.
+    /// `None` disables MVCC.
     pub versions: Option<Span>,
-    /// They refuse no call for a shard that moves: it waits, or is passed on.
+    /// Hold or forward requests for migrating shards.
     pub forwards: bool,
-    /// Each has one shard, and its leader and replicas move.
+    /// Also enables leader and replica movement.
     pub is_apart: bool,
 }
 
@@ -112,16 +94,14 @@ impl PartialEq for Founding {
     }
 }
 
-/// What a group has to do with a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
-    /// It owns it, and answers.
     Serving,
-    /// It owns it, and the data is still at that group.
+    /// Owned, but the data is still at this source.
     Awaited(GroupId),
-    /// It owns it and answers; some keys are still at that group.
+    /// Served while remaining keys are fetched from this source.
     Fetching(GroupId),
-    /// It owns it no more. Only a group that makes a mistake goes on answering.
+    /// Served without being owned; only under `Bug::KeepServing`.
     Left,
 }
 
@@ -133,69 +113,53 @@ tagged!(Phase {
 });
 
 impl Phase {
-    /// True if something of the shard has not come.
     fn is_open(self) -> bool {
         matches!(self, Self::Awaited(_) | Self::Fetching(_))
     }
 }
 
-/// A shard at a group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Shard {
-    /// Its phase.
     pub phase: Phase,
-    /// What it holds.
     pub data: Rc<Data>,
 }
 
-/// What a piece of a shard came to.
 #[derive(Clone, Debug)]
 pub enum Taken {
-    /// The copy has come further.
     Copied,
-    /// The shard is served from now on.
     Installed(Installation),
-    /// The copy is not what the old owner has, and begins again.
+    /// The copy restarts.
     Differs,
 }
 
-/// What a new configuration means for a group.
+/// The effect of adopting a configuration on a group.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Adoption {
-    /// The configuration.
     pub configuration: Rc<Configuration>,
-    /// Shards that it serves no more.
     pub stopped: Vec<ShardId>,
-    /// Shards that it serves from now on.
     pub started: Vec<ShardId>,
-    /// Shards whose data it awaits, and from whom.
     pub awaited: Vec<(ShardId, GroupId)>,
-    /// Shards that it gives away, and to whom.
     pub given: Vec<(ShardId, GroupId)>,
 }
 
-/// The state.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Store {
     id: GroupId,
     bugs: Bugs,
-    /// It keeps old versions.
     keeps: bool,
-    /// A lock has been here. Other stores need not look for any at each poll.
+    /// Lets stores that never held a lock skip the lock scan.
     had_lock: bool,
     configuration: Option<Rc<Configuration>>,
     shards: BTreeMap<ShardId, Shard>,
     parcels: BTreeMap<(ShardId, u32), Rc<Parcel>>,
-    /// What has come of shards that are not all here, by the configuration with which they come.
+    /// Partial copies by shard and epoch.
     copies: BTreeMap<(ShardId, u32), Copy>,
-    /// Shards that it will never take with these configurations: the moves were cancelled.
     forgone: BTreeMap<(ShardId, u32), ()>,
-    /// Shards that it will not give away with these.
     kept: BTreeMap<(ShardId, u32), ()>,
 }
 
 impl Store {
-    /// Begins, if it has not begun.
+    /// Returns false if already initialized.
     #[cold]
     pub fn found(&mut self, founding: &Founding) -> bool {
         if self.configuration.is_some() {
@@ -211,35 +175,30 @@ impl Store {
         true
     }
 
-    /// The configuration that it goes by.
     #[must_use]
     pub fn configuration(&self) -> Option<&Rc<Configuration>> {
         self.configuration.as_ref()
     }
 
-    /// The number of that; zero before the first.
+    /// Zero before initialization.
     #[must_use]
     pub fn number(&self) -> u32 {
         self.configuration.as_ref().map_or(0, |it| it.number)
     }
 
-    /// The shards that it has something to do with.
     pub fn shards(&self) -> impl Iterator<Item = (ShardId, &Shard)> {
         self.shards.iter().map(|(shard, it)| (*shard, it))
     }
 
-    /// A shard that it has something to do with.
     #[must_use]
     pub fn shard(&self, shard: ShardId) -> Option<&Shard> {
         self.shards.get(&shard)
     }
 
-    /// What it gives away, until the new owners have it.
     pub fn parcels(&self) -> impl Iterator<Item = &Rc<Parcel>> {
         self.parcels.values()
     }
 
-    /// True if it answers calls about a shard.
     #[must_use]
     pub fn serves(&self, shard: ShardId) -> bool {
         self.shards.get(&shard).is_some_and(|it| match it.phase {
@@ -248,18 +207,16 @@ impl Store {
         })
     }
 
-    /// The shards that it answers calls about.
     fn served(&self) -> impl Iterator<Item = ShardId> {
         self.shards.keys().copied().filter(|shard| self.serves(*shard))
     }
 
-    /// True if it owns a shard that cannot be served, as its data has not come.
     #[must_use]
     pub fn awaits(&self, shard: ShardId) -> bool {
         self.shards.get(&shard).is_some_and(|it| matches!(it.phase, Phase::Awaited(_)))
     }
 
-    /// The old owner of a shard that is served here, and lacks this key.
+    /// The group to fetch `key` from, if the shard is served but the key has not arrived.
     #[must_use]
     pub fn lacks(&self, shard: ShardId, key: &Key) -> Option<GroupId> {
         let held = self.shards.get(&shard)?;
@@ -269,19 +226,17 @@ impl Store {
         (held.data.item(key).is_none() && !copy.is_some_and(has)).then_some(from)
     }
 
-    /// True if it awaits nothing, so that the next configuration may come.
+    /// True if no shard is incomplete, so the next configuration can be adopted.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         !self.shards.values().any(|it| it.phase.is_open())
     }
 
-    /// How far the copy of a shard is that comes with a configuration.
     #[must_use]
     pub fn mark(&self, shard: ShardId, number: u32) -> Mark {
         self.copies.get(&(shard, number)).map_or_else(Mark::default, |it| it.mark.clone())
     }
 
-    /// True if a piece brings the copy of its shard on.
     #[must_use]
     pub fn goes_on(&self, piece: &Piece) -> bool {
         match self.copies.get(&(piece.shard, piece.number)) {
@@ -290,7 +245,7 @@ impl Store {
         }
     }
 
-    /// Does what a client wants; nothing if the shard is not served here.
+    /// Executes a request. Fails with the shard ID if the key cannot be served here.
     pub fn call(&mut self, call: &Call) -> Result<(ShardId, Done), ShardId> {
         let shard = self.meant(call);
         if let Verb::Scan(count) = call.what.verb {
@@ -303,7 +258,7 @@ impl Store {
         Ok((shard, Rc::make_mut(&mut held.data).apply(call)))
     }
 
-    /// Goes to the next configuration, if it is the next one and nothing is awaited.
+    /// Returns `None` unless `next` is the next epoch and the store is settled.
     #[cold]
     pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<Adoption> {
         let now = self.configuration.clone()?;
@@ -339,7 +294,6 @@ impl Store {
         Some(Adoption { configuration: next.clone(), stopped, started, awaited, given })
     }
 
-    /// Lays a shard apart for its new owner.
     fn give(&mut self, shard: ShardId, number: u32, to: GroupId) {
         let Some(held) = self.shards.remove(&shard) else { return };
         let data = match self.bugs {
@@ -355,7 +309,7 @@ impl Store {
         }
     }
 
-    /// Takes a piece of a shard, if the copy goes on with it.
+    /// Returns `None` for a duplicate or out-of-order chunk.
     #[cold]
     pub fn install(&mut self, piece: &Rc<Piece>) -> Option<Taken> {
         let (shard, number) = (piece.shard, piece.number);
@@ -377,7 +331,7 @@ impl Store {
             copy.double(piece, self.keeps);
             return Some(Taken::Copied);
         }
-        // What ends a copy counts only once the shard is awaited.
+        // A handoff applies only at its own epoch.
         if !copy.goes_on(piece) || piece.wanted.is_some() || piece.ending.is_some() && !is_due {
             return None;
         }
@@ -388,7 +342,8 @@ impl Store {
         }
         copy.mark = piece.upto.clone();
         if fetches {
-            // Clients write here meanwhile, so it is what came that is verified, not what is there.
+            // Clients are already writing here, so verify the received items rather than the
+            // contents.
             copy.came = copy.came.wrapping_add(checksum(piece.items.iter()));
             if piece.sum.is_some_and(|sum| sum != copy.came) {
                 (copy.mark, copy.came) = (Mark { round: 1, ..Mark::default() }, 0);
@@ -399,7 +354,7 @@ impl Store {
         }
         copy.data.merge(&piece.items, &piece.backdated, self.keeps);
         if let Some(ending) = &piece.ending {
-            // The old owner may have collected versions that had come before.
+            // The source may have collected versions that were copied earlier.
             copy.data.collect(ending.window);
         }
         if piece.sum.is_some_and(|sum| sum != checksum(copy.data.all())) {
@@ -423,7 +378,6 @@ impl Store {
         Some(Taken::Installed(Installation { piece: piece.clone(), data, starts }))
     }
 
-    /// Keys come for a shard that is served.
     fn fill(&mut self, piece: &Piece) {
         let Some(held) = self.shards.get_mut(&piece.shard) else { return };
         Rc::make_mut(&mut held.data).merge(&piece.items, &piece.backdated, self.keeps);
@@ -433,7 +387,7 @@ impl Store {
         }
     }
 
-    /// True if a shard that came with a configuration is safe here: its old owner may delete it.
+    /// True if the migration is complete, so the source may delete its copy.
     #[must_use]
     pub fn has_taken(&self, shard: ShardId, number: u32) -> bool {
         let is_open = || self.shards.get(&shard).is_some_and(|it| it.phase.is_open());
@@ -441,7 +395,7 @@ impl Store {
             && (self.number() > number || self.number() == number && !is_open())
     }
 
-    /// Deletes what it gave away, and says what that was, and whether it had served it until now.
+    /// Deletes an outgoing shard. Also returns whether it was still being served.
     #[cold]
     pub fn release(&mut self, shard: ShardId, number: u32) -> Option<(Rc<Parcel>, bool)> {
         let parcel = self.parcels.remove(&(shard, number))?;
@@ -452,7 +406,6 @@ impl Store {
         Some((parcel, left))
     }
 
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let shards = self.shards.values().map(|it| it.data.bytes());
@@ -462,7 +415,6 @@ impl Store {
         configuration + shards.chain(parcels).chain(copies).sum::<u64>()
     }
 
-    /// A number that tells two states apart.
     #[must_use]
     pub fn digest(&self) -> u64 {
         let shards = self.shards.iter();

@@ -1,6 +1,5 @@
-//! What was written to a shard since its copy began, write by write and in order.
-//!
-//! It is in the memory of the old owner's leader only. Whoever leads next begins another one.
+//! Ordered buffer of writes since a copy began. It lives in the source leader's memory; a new
+//! leader starts empty.
 
 use super::copy::Mark;
 use super::data::is_next;
@@ -8,19 +7,17 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_storage::Item;
 
-/// It holds at most so many bytes. What is longer is given up: the copy goes on from the shard itself.
+/// On overflow the buffer resets and the copy continues from the shard itself.
 const STREAM_MAX: u64 = 1 << 20;
 
-/// The writes.
 #[derive(Clone, Debug, Default)]
 pub struct Stream {
-    /// Their versions follow each other without a gap.
+    /// Consecutive versions without gaps.
     items: VecDeque<Item>,
     bytes: u64,
 }
 
 impl Stream {
-    /// Something was written.
     pub fn push(&mut self, item: &Item) {
         let follows =
             self.items.back().is_none_or(|last| is_next(last.version.0 + 1, item.version.0));
@@ -31,15 +28,14 @@ impl Stream {
         self.items.push_back(item.clone());
     }
 
-    /// The new owner has everything before this version.
     pub fn forget_before(&mut self, version: u64) {
         while let Some(item) = self.items.pop_front_if(|item| item.version.0 < version) {
             self.bytes -= item.bytes();
         }
     }
 
-    /// The next writes for a copy that has come so far, of about so many bytes, and how far it is then. Nothing if
-    /// the copy lacks something that is not here.
+    /// About `bytes` of writes after the cursor, and the advanced cursor. `None` if the next write
+    /// is not buffered.
     #[must_use]
     pub fn behind(&self, copy: &Mark, bytes: u64) -> Option<(Vec<Item>, Mark)> {
         let first = self.items.partition_point(|item| item.version.0 < copy.from);
@@ -82,7 +78,7 @@ mod tests {
         assert_eq!(stream.behind(&copy(6), 1_000).map(|(items, _)| items.len()), Some(3));
         assert_eq!(stream.behind(&copy(4), 1_000), None);
         assert_eq!(stream.behind(&copy(9), 1_000), None);
-        // A gap: what was before is of no use.
+        // A gap discards earlier writes.
         stream.push(&item(12));
         assert_eq!(stream.behind(&copy(6), 1_000), None);
         stream.forget_before(13);

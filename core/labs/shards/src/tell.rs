@@ -1,4 +1,4 @@
-//! What happens in a sharded store, in words.
+//! Formats messages, timers and trace events.
 
 mod locks;
 
@@ -20,13 +20,11 @@ use shardlab_raft::host::{GroupId, Label};
 use shardlab_runtime::client::tell::outcome_text;
 use shardlab_runtime::client::{Op, Outcome, Verb};
 
-/// The name of a group.
 #[must_use]
 pub fn group(id: GroupId) -> String {
     if id == CONTROLLER { String::from("the controller") } else { format!("g{}", id.0) }
 }
 
-/// Why a configuration came.
 #[must_use]
 pub fn reason(of: &Configuration, nodes: &NodeTable) -> String {
     match of.reason {
@@ -93,7 +91,6 @@ fn causes(cause: Cause) -> String {
     }
 }
 
-/// Why the controller leaves something as it is.
 #[must_use]
 pub fn opinion(opinion: &Opinion) -> String {
     match opinion {
@@ -133,7 +130,6 @@ fn op(op: &Op) -> String {
     format!("{} {}{value}", op.verb.word(), op.key.text())
 }
 
-/// What a piece of a shard has.
 fn content(piece: &super::copy::Piece) -> String {
     match (piece.keys_in_it(), piece.items.len() as u64) {
         _ if piece.clients.is_some() => String::from("a part of what it knows of its clients"),
@@ -142,7 +138,6 @@ fn content(piece: &super::copy::Piece) -> String {
     }
 }
 
-/// What a read of a moment came to.
 fn snapshot(read: &Snapshot) -> String {
     match &read.outcome {
         Outcome::Refused => {
@@ -152,7 +147,6 @@ fn snapshot(read: &Snapshot) -> String {
     }
 }
 
-/// What a message says, in a line.
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     let kind = message.kind();
@@ -239,7 +233,6 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     }
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -253,7 +246,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -316,7 +308,6 @@ fn adopted(id: GroupId, it: &Adoption) -> String {
     text
 }
 
-/// Trace annotations of a machine.
 #[must_use]
 pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     let (lane, kind, text) = match note {
@@ -383,7 +374,6 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     Told::new(lane, kind, text)
 }
 
-/// What a group does with its regions as it goes to a configuration.
 fn shape(it: &Adoption) -> Option<(&'static str, String)> {
     match it.configuration.reason {
         Reason::Split(old, new, _) if it.started.contains(&new) => {
@@ -476,7 +466,7 @@ fn applied(id: GroupId, what: &Happened, nodes: &NodeTable) -> (Lane, &'static s
     }
 }
 
-/// The event of the language that a note of a machine is, and the node that it is about.
+/// The `when` keyword that an event triggers, and its node.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     let word = match note {
@@ -505,7 +495,7 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some((word, node))
 }
 
-/// Whether it is a mark on the timeline.
+/// The event's timeline marker.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

@@ -1,20 +1,7 @@
-//! The ways in which a shard goes to its new owner.
+//! Shard migration strategies.
 //!
-//! ```text
-//!   stop-copy   old  ████████┤ stops                  copy: as long as the shard is large
-//!               new          ├── all of it ──┤████████
-//!   catch-up    old  ████ copies, goes on ███┤ stops  copy: ahead; dark for what was written last
-//!               new                           ├┤██████
-//!   on-demand   old  ████████┤ stops                  copy: behind; each key is dark for itself
-//!               new           ├┤██ asks for what it lacks
-//!   dual-write  old  ████ copies, goes on ███┤ stops  copy: ahead; a write is answered once both have it
-//!               new       └─ every write ─┘├┤█████
-//!   atomic-slot old  ████ copies, goes on █▒▒┤ stops  copy: a snapshot, then each write in order; at the end
-//!               new                          ├┤██████ writes wait until the stream is through
-//! ```
-//!
-//! All send the same pieces, each to go on from where the copy stands (`copy`). They differ in when the old owner
-//! may stop, and in what goes first. The new owner does not know the way: the pieces say what to do.
+//! All use the same chunks and cursor (`chunk`). They differ in when the source stops serving and
+//! in what is sent first. The target is unaware of the strategy.
 
 use super::copy::Mark;
 use super::data::{Data, Ending, is_next};
@@ -24,30 +11,23 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_storage::Item;
 
-/// A piece has about so many bytes at most, so that nothing else waits long behind it.
+/// Approximate limit, to bound head-of-line blocking.
 pub const PIECE: u64 = 32 << 10;
-/// What was written last is so little that the old owner stops.
 const BRIEF: u64 = 2 << 10;
-/// What of the stream has not come is so little that writes may wait for it.
 const LAG: u64 = 16 << 10;
-/// After so many rounds it stops in any case: clients may write as fast as it copies.
+/// Forces a cutover, since clients may write as fast as the copy proceeds.
 const ROUNDS: u32 = 8;
 
-/// What goes to the new owner next.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// Keys with their values.
     pub items: Vec<Item>,
-    /// How far the copy is with them.
     pub upto: Mark,
-    /// What the new owner needs to begin to serve.
     pub ending: Option<Rc<Ending>>,
-    /// Everything is there with it.
     pub whole: bool,
 }
 
 impl Load {
-    /// What a new owner needs to serve, as if it had all keys.
+    /// A final batch that claims all keys were copied. Used by planted bugs.
     #[must_use]
     pub fn without_keys(data: &Data, copy: &Mark) -> Self {
         let upto = data.version();
@@ -56,66 +36,54 @@ impl Load {
     }
 }
 
-/// A way.
 pub trait Migrate {
-    /// True if the old owner may stop to serve a shard whose copy has come so far. `awaited` if the new owner
-    /// waits for it.
+    /// True if the source may stop serving. `awaited` means that the target has adopted the epoch.
     fn may_stop(&self, data: &Data, copy: &Mark, awaited: bool) -> bool;
 
-    /// What goes next, of about so many bytes. `stopped` if the old owner serves the shard no more, so that its
-    /// content stays as it is.
+    /// `stopped` means that the source no longer serves the shard, so its data is frozen.
     fn next(&self, from: Source<'_>, copy: &Mark, stopped: bool, bytes: u64) -> Option<Load>;
 
-    /// True if all of the copy goes while nobody serves the shard.
     fn copies_in_the_dark(&self) -> bool {
         false
     }
 
-    /// True if each write goes to the new owner at once, and is answered when that has it, too.
     fn doubles(&self) -> bool {
         false
     }
 
-    /// True if the old owner keeps each write in order for the new one.
     fn streams(&self) -> bool {
         false
     }
 
-    /// True if writes should wait now, so that the old owner can stop.
     fn pauses(&self, _: &Data, _: &Mark, _: bool) -> bool {
         false
     }
 }
 
-/// What an old owner has of a shard.
 #[derive(Clone, Copy, Debug)]
 pub struct Source<'d> {
-    /// Its content.
     pub data: &'d Data,
-    /// What was written since the copy began, if the way keeps that.
     pub stream: Option<&'d Stream>,
-    /// From this version on each write was sent to the new owner by itself.
+    /// Writes from this version on were sent individually.
     pub doubled: Option<u64>,
 }
 
-/// True if a copy lacks at most so many bytes.
 fn lacks_little(data: &Data, copy: &Mark, bytes: u64) -> bool {
     data.lacking(copy, bytes).is_some_and(|(_, upto)| upto.covers(data))
 }
 
-/// These keys, and with the last ones what the new owner needs to serve.
+/// Attaches the handoff state if this is the final batch.
 fn ended(data: &Data, items: Vec<Item>, upto: Mark, stopped: bool) -> Load {
     let whole = stopped && upto.covers(data);
     Load { items, upto, ending: whole.then(|| Rc::new(data.ending())), whole }
 }
 
-/// The next piece of everything, and at its end what the new owner needs to serve.
 fn all(data: &Data, copy: &Mark, stopped: bool, bytes: u64) -> Option<Load> {
     let (items, upto) = data.lacking(copy, bytes)?;
     Some(ended(data, items, upto, stopped))
 }
 
-/// The old owner stops, and then everything is copied.
+/// Stop-and-copy: downtime is proportional to shard size.
 struct StopCopy;
 
 impl Migrate for StopCopy {
@@ -132,8 +100,8 @@ impl Migrate for StopCopy {
     }
 }
 
-/// Everything is copied while the old owner serves, then what was written meanwhile, again and again. It stops once
-/// little is lacking.
+/// Iterative pre-copy: sends the shard and then deltas while serving, and cuts over once the lag is
+/// small.
 struct CatchUp;
 
 impl Migrate for CatchUp {
@@ -146,7 +114,7 @@ impl Migrate for CatchUp {
     }
 }
 
-/// The new owner serves at once, and asks for a key that it lacks. The others come behind.
+/// Post-copy: the target serves immediately, fetches missing keys on demand and backfills the rest.
 struct OnDemand;
 
 impl Migrate for OnDemand {
@@ -168,7 +136,7 @@ impl Migrate for OnDemand {
     }
 }
 
-/// Everything is copied while the old owner serves, and each write goes to both, so that nothing has to be caught up.
+/// Pre-copy with each write sent synchronously to both groups.
 struct DualWrite;
 
 impl Migrate for DualWrite {
@@ -180,7 +148,7 @@ impl Migrate for DualWrite {
         let is_sent =
             from.doubled.is_some_and(|first| copy.from >= first || is_next(copy.from, first));
         if !stopped && copy.round > 0 && copy.cursor.is_none() && is_sent {
-            // There is nothing to add: it only asks how far the copy is.
+            // Nothing to send; probe the target's cursor.
             let (items, upto) = (Vec::new(), copy.clone());
             return Some(Load { items, upto, ending: None, whole: false });
         }
@@ -192,13 +160,13 @@ impl Migrate for DualWrite {
     }
 }
 
-/// A snapshot, and behind it every write in order. Once the stream is nearly through, writes wait, and when nothing is
-/// left of it the slot changes hands. Redis 8 and Dragonfly move slots so.
+/// A snapshot followed by an ordered write stream. Writes pause while the stream drains, then
+/// ownership changes. Modelled on slot migration in Redis 8 and Dragonfly.
 struct AtomicSlot;
 
 impl Migrate for AtomicSlot {
     fn may_stop(&self, data: &Data, copy: &Mark, awaited: bool) -> bool {
-        // Of an empty shard no piece ever comes.
+        // An empty shard never advances the cursor.
         let lacks_nothing =
             |(items, upto): (Vec<Item>, Mark)| items.is_empty() && upto.covers(data);
         awaited && data.lacking(copy, 0).is_some_and(lacks_nothing)
@@ -206,7 +174,7 @@ impl Migrate for AtomicSlot {
 
     fn next(&self, from: Source<'_>, copy: &Mark, stopped: bool, bytes: u64) -> Option<Load> {
         let streamed = from.stream.and_then(|stream| stream.behind(copy, bytes));
-        // A leader that has just been elected has no stream. It makes a snapshot of what was written since.
+        // A new leader has no stream and scans for the delta instead.
         let Some((items, upto)) = streamed else { return all(from.data, copy, stopped, bytes) };
         Some(ended(from.data, items, upto, stopped))
     }
@@ -220,24 +188,18 @@ impl Migrate for AtomicSlot {
     }
 }
 
-/// Which way.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[repr(u8)]
 pub enum Way {
-    /// Stop, copy, serve.
     #[default]
     StopCopy = 0,
-    /// Copy ahead, catch up, switch.
     CatchUp = 1,
-    /// Serve, and fetch what is asked for.
     OnDemand = 2,
-    /// Copy ahead, and write to both.
     DualWrite = 3,
-    /// Snapshot, stream, and hand over.
     AtomicSlot = 4,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each strategy with its scenario keyword and description.
 pub const WAYS: &[(Way, &str, &str)] = &[
     (Way::StopCopy, "stop-copy", "the old owner stops, then the shard is copied"),
     (
@@ -263,13 +225,11 @@ pub const WAYS: &[(Way, &str, &str)] = &[
 ];
 
 impl Way {
-    /// The word for it.
     #[must_use]
     pub fn word(self) -> &'static str {
         WAYS.iter().find(|(way, ..)| *way == self).map_or("", |(_, word, _)| word)
     }
 
-    /// What it does.
     #[must_use]
     pub fn migration(self) -> &'static dyn Migrate {
         match self {

@@ -1,16 +1,13 @@
-//! The words that sharded stores bring into the language.
+//! Scenario keywords of this lab.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
 pub const STATEMENTS: &[Entry] =
     &[("shards", "a store of many groups, whose shards move while it serves")];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] =
     &[("shards", "shards   5 machines, 3 groups, 10 shards, 3 replicas")];
 
-/// What such a store can be told at the start.
 pub const OPTIONS: &[Entry] = &[
     ("machines", "how many machines hold replicas: 5 machines"),
     ("groups", "how many groups share the shards at first: 3 groups"),
@@ -59,11 +56,9 @@ pub const OPTIONS: &[Entry] = &[
     ("deadline", "how long a client tries in all: deadline 5s"),
 ];
 
-/// How a read can be done.
 pub const WAYS: &[Entry] =
     &[("snapshot", "as of one moment, from the versions that regions keep: snapshot 2s ago")];
 
-/// Orders about shards that move, and about machines.
 pub const ORDERS: &[Entry] = &[
     (
         "pause-move",
@@ -82,7 +77,7 @@ pub const ORDERS: &[Entry] = &[
     ("undrain", "a machine may have replicas again: undrain n2"),
 ];
 
-/// What `when` can wait for.
+/// Triggers for `when`.
 pub const EVENTS: &[Entry] = &[
     ("configured", "the controller has a new configuration"),
     ("adopted", "a group goes by a new configuration"),
@@ -98,7 +93,6 @@ pub const EVENTS: &[Entry] = &[
     ("shard-deleted", "the old owner deletes a shard that it has given away"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("configurations", "how many configurations there have been"),
     ("shard-moves", "shards that have gone from one group to another"),
@@ -175,14 +169,12 @@ pub const METRICS: &[Entry] = &[
     ),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &["dark-time", "key-dark", "write-outage", "replica-lag", "worst-p99"];
 
-/// Of these, the ones that say nothing of a run in which no client asked anything.
+/// Metrics that are meaningless without client operations.
 pub const OF_OPERATIONS: &[&str] =
     &["turned-away", "hit-directly", "hit-indirectly", "scatter-ratio", "worst-p99", "hot-shard"];
 
-/// Laws by name.
 pub const LAWS: &[Entry] = &[
     ("one-owner", "a shard is served by at most one group at a time"),
     ("settled", "every group has the last configuration, and no shard is left behind, at the end"),
@@ -197,5 +189,4 @@ pub const LAWS: &[Entry] = &[
     ("unlocked", "every lock was committed or rolled back, at the end"),
 ];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect linearizable";

@@ -1,4 +1,4 @@
-//! The one machine beside a run, in the sessions of those who have transactions.
+//! Replays transactional statements on the single-node reference database, one session per client.
 
 use super::law::Laws;
 use super::message::{Came, Outcome};
@@ -23,7 +23,7 @@ fn statement(text: &str) -> Option<Statement> {
 }
 
 impl Laws {
-    /// The number of a person's session. That of the first is left to statements without a transaction.
+    /// The client's session ID. Session 0 is reserved for non-transactional statements.
     fn session(&mut self, person: &Rc<str>) -> u32 {
         let at = self.people.iter().position(|known| known == person).unwrap_or_else(|| {
             self.people.push(person.clone());
@@ -32,7 +32,7 @@ impl Laws {
         at as u32 + 1
     }
 
-    /// Does a statement in a session, and lets others go on.
+    /// Executes a statement, then resumes any sessions that it unblocked.
     fn does(&mut self, session: u32, statement: &Statement) {
         if let Progress::Done(answer) = self.one.start(session, statement) {
             self.answers.insert(session, answer);
@@ -46,7 +46,7 @@ impl Laws {
         }
     }
 
-    /// The gateway begins with a statement of a transaction. What ends one is done when it has ended.
+    /// Replays a statement as the gateway starts it. Commit points wait for `on_statement_end`.
     pub(super) fn begins(&mut self, person: &Rc<str>, text: &str, alone: bool) {
         let session = self.session(person);
         let Some(statement) = statement(text).filter(|it| !commits(it)) else { return };
@@ -58,7 +58,7 @@ impl Laws {
         self.does(session, &statement);
     }
 
-    /// A statement of a transaction has ended: what is wrong with it, if anything is.
+    /// Checks a completed statement and describes the mismatch, if any.
     pub(super) fn ends(&mut self, outcome: &Outcome) -> Option<String> {
         let Outcome { person, text, came, within, .. } = outcome;
         let session = self.session(person);
@@ -90,7 +90,7 @@ impl Laws {
         wrong
     }
 
-    /// Fails a person's transaction, and optionally ends its block.
+    /// Fails a client's transaction, and optionally ends its block.
     pub(super) fn abort(&mut self, person: &Rc<str>, ends_block: bool) {
         let session = self.session(person);
         self.answers.remove(&session);
@@ -98,7 +98,7 @@ impl Laws {
         self.drain();
     }
 
-    /// The gateway was off: all transactions are gone but for those that it commits.
+    /// Aborts all transactions except those of the `committed` clients.
     pub(super) fn restart(&mut self, committed: &[Rc<str>]) {
         for at in 0..self.people.len() {
             if !committed.contains(&self.people[at]) {

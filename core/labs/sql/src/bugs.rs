@@ -1,15 +1,14 @@
-//! Known mistakes of sharded databases that a scenario can switch on, so that the law can be seen to catch them.
+//! Planted bugs that a scenario can enable to show that the checker catches them.
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// The gateway answers without the shards that are silent.
+    /// The gateway silently omits the rows of unresponsive shards.
     PartialAnswers,
-    /// A shard confirms a change before it is on the disk.
+    /// A shard acknowledges a write before it is durable.
     EarlyConfirm,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::PartialAnswers,

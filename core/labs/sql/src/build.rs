@@ -1,4 +1,4 @@
-//! A gateway and its shards, from the text into the world.
+//! Parses a `sql` declaration and builds its gateway and shards.
 
 use super::bugs::Bug;
 use super::client::Clients;
@@ -46,12 +46,12 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// People ask it all the time, so faults matter.
+    /// Clients can send statements at any time, so faults always matter.
     fn is_busy(&self) -> bool {
         true
     }
 
-    /// One comes to ask it something.
+    /// The lab is queried interactively rather than benchmarked.
     fn is_measured(&self, _: bool) -> bool {
         false
     }
@@ -86,7 +86,7 @@ impl Setup for Spec {
     fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
         let mut spec = Self::default();
         let timeout = (Span::seconds(1), Span::seconds(1));
-        // The engine says itself where rows lie.
+        // The SQL engine places rows itself, so the strategy is unused.
         let mut head = Head { nodes: 4, timeout, ..Head::of(Strategy::Directory) };
         while reader.peek().is_some() {
             spec.option(reader, &mut head)?;
@@ -146,7 +146,7 @@ impl Setup for Spec {
         shards.iter().for_each(|shard| builder.install(*shard, config.clone()));
         let world = builder.world();
         for node in core::iter::once(gateway).chain(shards) {
-            // What the text says of a node's work counts more.
+            // A service time set by the scenario takes precedence.
             if world.load(node).is_none() {
                 let entry = Some(self.row);
                 world.preset_work(node, WorkChange { entry, ..WorkChange::default() });

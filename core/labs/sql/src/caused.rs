@@ -1,4 +1,4 @@
-//! Which messages are caused by reads of clients of a store: none, as statements are counted by themselves.
+//! Attributes no message to key-value reads: SQL statements have their own cost accounting.
 
 use super::{Message, Note, Process};
 use shardlab_runtime::lab::{Errand, Reads};

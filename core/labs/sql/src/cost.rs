@@ -1,4 +1,4 @@
-//! What a statement cost: on which shards, at which step of its plan.
+//! The cost of a statement, by shard and by plan stage.
 
 use super::way::Slot;
 use alloc::vec::Vec;
@@ -6,42 +6,39 @@ use core::hash::{Hash, Hasher};
 use serde::Serialize;
 use shardlab_base::Span;
 
-/// What a statement cost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cost {
-    /// How many shards there are.
     pub all: u32,
-    /// How often the gateway asked and waited.
+    /// Number of request rounds between the gateway and the shards.
     pub rounds: u32,
-    /// What each shard did that was asked, in their order.
+    /// Totals for each shard contacted, sorted by shard index.
     pub shards: Vec<Share>,
-    /// What came of each stage of the plan in which shards are asked.
+    /// Totals for each plan stage that contacts shards.
     pub stages: Vec<Share>,
-    /// What each shard did in each stage, by the number of the stage. Of rows only those count that it answered with.
+    /// Per-shard costs, indexed by stage. Here `rows` counts only the rows returned.
     pub parts: Vec<Vec<Share>>,
 }
 
-/// The parts say nothing that the messages have not said.
+/// Omits `stage_shards`, which follows from messages that are already hashed.
 impl Hash for Cost {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.all, self.rounds, &self.shards, &self.stages).hash(state);
     }
 }
 
-/// The part of a shard, or of a stage of the plan.
+/// The cost incurred by one shard or one plan stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct Share {
-    /// The place of the shard among all, or the number of the stage.
+    /// Shard index or stage number.
     pub at: u32,
-    /// Questions and answers.
+    /// Requests plus responses.
     pub messages: u32,
-    /// Rows that travelled, both ways.
+    /// Rows transferred in both directions.
     pub rows: u64,
-    /// Bytes that travelled, both ways.
+    /// Bytes transferred in both directions.
     pub bytes: u64,
-    /// Rows that were gone through.
     pub work: u64,
-    /// From the question to the last answer; of several rounds the sum.
+    /// Time from request to last response, summed over rounds.
     pub took: Span,
 }
 
@@ -54,7 +51,7 @@ fn of(shares: &mut Vec<Share>, at: u32) -> &mut Share {
 }
 
 impl Cost {
-    /// Adds a round. Of one without an end, `waited` is how long it was waited for.
+    /// Unanswered requests are charged a latency of `waited`.
     pub(super) fn add(&mut self, slots: &[Slot], waited: Span) {
         self.rounds += 1;
         for slot in slots {
@@ -70,7 +67,8 @@ impl Cost {
             part.took = part.took + took;
         }
         for shares in [false, true] {
-            // Who is asked several things in a round does them one after the other: the last answer counts.
+            // A shard serves a round's requests sequentially, so its last response determines the
+            // latency.
             let mut ends: Vec<Share> = Vec::new();
             for slot in slots {
                 let at = match (shares, slot.stage) {

@@ -1,4 +1,4 @@
-//! What a screen may know of a gateway and its shards.
+//! View models of a gateway and its shards.
 
 use super::Process;
 use super::machine::{Config, Held};
@@ -19,7 +19,7 @@ fn tables(store: &Store) -> String {
     if tables.is_empty() { String::from("no table") } else { tables.join(", ") }
 }
 
-/// What a node says about itself: labels with their values.
+/// A node's state as label-value pairs.
 #[must_use]
 pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     match process {
@@ -37,7 +37,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     }
 }
 
-/// What the disk of a node that is off holds, in words.
+/// Describes the durable state of a node that is down.
 #[must_use]
 pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
     match config {
@@ -48,58 +48,48 @@ pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
     }
 }
 
-/// A gateway with its shards, at a moment.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SqlFact {
-    /// Its name in the text.
     pub name: String,
-    /// The name of the gateway in the run, and whether it is on.
+    /// The gateway's node name, and whether it is up.
     pub gateway: (String, bool),
-    /// The nodes with rows: the first replica of each shard, then the second ones.
+    /// Storage nodes: the first replica of every shard, then the second, and so on.
     pub shards: Vec<ShardFact>,
-    /// On how many of them each shard is.
+    /// Replicas per shard.
     pub replicas: u32,
-    /// The tables, each with how its rows are spread and by which column.
     pub tables: Vec<TableFact>,
-    /// How many statements are on their way, and how many wait.
+    /// Numbers of in-flight and queued statements.
     pub busy: (usize, usize),
-    /// Those who are in a transaction, in words: whom each waits for.
+    /// One line per open transaction, naming the clients that block it.
     pub open: Vec<String>,
 }
 
-/// A shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardFact {
-    /// The name of the node in the run.
     pub name: String,
-    /// Whether it is on.
     pub is_on: bool,
-    /// How many questions it reads rows for.
     pub reading: usize,
 }
 
-/// A table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TableFact {
-    /// Its name.
     pub name: String,
-    /// Its columns.
     pub columns: String,
-    /// The columns by which it could be sharded: none for an index.
+    /// Empty for a global index.
     pub keys: Vec<String>,
-    /// How its rows are spread: `by hash of customer`.
+    /// The sharding rule, such as `by hash of customer`.
     pub spread: String,
-    /// The product by whose hash they are.
+    /// The product whose hash function is emulated, if any.
     pub product: Option<&'static str>,
-    /// How many rows lie on each node.
+    /// Row count per node.
     pub rows: Vec<u64>,
-    /// How many bytes these are.
+    /// Size per node.
     pub bytes: Vec<u64>,
-    /// How many there are, each counted once.
+    /// Row count excluding copies.
     pub count: u64,
 }
 
-/// A shard's part of the tables, on its disk if it is off.
+/// A shard's store, read from its disk if the node is down.
 pub(super) fn store(view: View<'_, Process>, node: NodeId) -> Option<&Store> {
     match view.site.machine(node) {
         Some(Process::Shard(shard)) => Some(shard.store()),
@@ -110,14 +100,13 @@ pub(super) fn store(view: View<'_, Process>, node: NodeId) -> Option<&Store> {
     }
 }
 
-/// How many rows and bytes of a table a shard has.
+/// Rows and bytes of a table on one node.
 fn held(view: View<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
     store(view, node)
         .and_then(|store| store.part(table))
         .map_or((0, 0), |part| (part.len() as u64, part.bytes))
 }
 
-/// Somebody who is in a transaction, with those for whom he waits.
 fn open((person, whom): &(Rc<str>, Vec<Rc<str>>)) -> String {
     match whom.as_slice() {
         [] => format!("{person} is in a transaction"),
@@ -125,7 +114,6 @@ fn open((person, whom): &(Rc<str>, Vec<Rc<str>>)) -> String {
     }
 }
 
-/// A gateway with its shards as it is.
 #[must_use]
 pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
     let replicas = view.spec.kind.get::<Process>()?.replicas;

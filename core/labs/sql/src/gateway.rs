@@ -1,4 +1,4 @@
-//! The gateway: it takes statements, leads them from round to round, and says in time what they came to.
+//! The SQL gateway: admits statements, drives their request rounds, and enforces timeouts.
 
 use super::client::{ClientStatus, TRANSACTION_LOST, ends_block};
 use super::machine::{Kept, Process, Setting};
@@ -19,30 +19,27 @@ use shardlab_sql::parse::statement::{Control, Statement};
 use shardlab_sql::shard::Answer;
 use shardlab_sql::{Dialect, Problem, Settings};
 
-/// So many queries run side by side at most.
 const SIDE_BY_SIDE: usize = 64;
-/// So many statements may wait.
 const LINE_MAX: usize = 10_000;
-/// So many answers must have come before one knows how long they take.
+/// Samples required before hedging on a latency percentile.
 const KNOWN: u64 = 50;
 /// Transaction IDs reserved per microsecond of the monotonic clock, which keeps running across restarts.
 const TRANSACTION_IDS_PER_MICROSECOND: u64 = 1 << 14;
 
-/// What a gateway must not forget.
+/// The gateway's durable state.
 #[derive(Clone, Debug)]
 pub struct Books {
-    /// What tables there are.
     engine: Engine,
-    /// The number of the last change that shards were asked for.
+    /// Sequence number of the last write sent to the shards.
     changes: u64,
-    /// The statements that were bound to go on.
+    /// Irrevocable statements, resumed after a restart.
     ways: Vec<Way>,
-    /// Those who have asked anything, if there was ever a transaction.
+    /// Client names by session ID. Empty until the first transaction.
     people: Vec<Rc<str>>,
 }
 
 impl Books {
-    /// About how many bytes it takes on the disk.
+    /// Approximate size on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let slots = self.ways.iter().flat_map(|way| &way.slots);
@@ -51,34 +48,32 @@ impl Books {
     }
 }
 
-/// A gateway.
 #[derive(Clone, Debug)]
 pub struct Gateway {
     setting: Rc<Setting>,
     engine: Engine,
     changes: u64,
-    /// The number of the next statement. The first is drawn by lot at each start, so that no late answer fits.
+    /// Starts at a random value on each boot, so responses from before a restart match no
+    /// statement.
     next: u64,
     line: VecDeque<Wish>,
     ways: Vec<Way>,
-    /// How long questions took.
     waits: Histogram,
-    /// Those who have asked anything: their places are the numbers of their sessions.
+    /// Client names by session ID.
     people: Vec<Rc<str>>,
     /// A transaction has begun, in this process or before a restart.
     has_begun: bool,
-    /// The place of what it told last.
+    /// Sequence number of the last ordered trace event. Restarts at 0 on boot.
     told: u64,
 }
 
-/// Whether a statement may begin.
+/// Whether a queued statement may start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Gate {
-    /// Yes.
     Open,
-    /// No, but others of other people may.
+    /// The statement waits, but other sessions may overtake it.
     Own,
-    /// No, and nobody behind it.
+    /// The statement and everything behind it wait.
     Shut,
 }
 
@@ -117,19 +112,17 @@ impl Gateway {
         gateway
     }
 
-    /// What tables there are, and how many rows of each lie where.
     #[must_use]
     pub fn engine(&self) -> &Engine {
         &self.engine
     }
 
-    /// How many statements are on their way, and how many wait.
+    /// Numbers of in-flight and queued statements.
     #[must_use]
     pub fn busy(&self) -> (usize, usize) {
         (self.ways.len(), self.line.len())
     }
 
-    /// The number of a person's session.
     fn session(&mut self, person: &Rc<str>) -> u32 {
         let at = self.people.iter().position(|known| known == person).unwrap_or_else(|| {
             self.people.push(person.clone());
@@ -138,14 +131,14 @@ impl Gateway {
         at as u32
     }
 
-    /// The number of a person's session if that is free for a statement, or else one that nobody has.
+    /// The client's session ID if that session is idle, otherwise an unused ID.
     pub(super) fn free_session(&self, person: &str) -> u32 {
         let wishes = || self.line.iter().chain(self.ways.iter().map(|way| &way.wish));
         let own = self.people.iter().position(|known| **known == *person).map(|at| at as u32);
         own.filter(|own| wishes().all(|it| it.session != *own)).unwrap_or(self.people.len() as u32)
     }
 
-    /// Those who are in a transaction or wait for one, and whom each waits for.
+    /// Clients that are in a transaction or waiting for one, each with its blockers.
     #[must_use]
     pub fn sessions(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
         let mut all = Vec::new();
@@ -158,13 +151,12 @@ impl Gateway {
         all
     }
 
-    /// Those for whom a statement waits.
     fn blocking(&self, way: &Way) -> Vec<Rc<str>> {
         let whom = self.engine.transactions.blocking(way.job.transaction());
         whom.into_iter().filter_map(|it| self.people.get(it as usize).cloned()).collect()
     }
 
-    /// Somebody runs statements, one after the other.
+    /// Queues a client's statements as one sequential batch.
     pub(super) fn run(&mut self, deed: &Deed, mut status: ClientStatus, turn: Out<'_, '_>) {
         let session = self.session(&deed.person);
         let batch = self.next;
@@ -176,12 +168,12 @@ impl Gateway {
             }
             status.advance(&statement);
             let text = deed.text.get(span.from as usize..span.to as usize).unwrap_or_default();
-            // Places in messages are those of the statement itself.
+            // Reparse so that error spans are relative to the statement.
             let own = parse(text, Dialect::Postgres).ok().and_then(|mut own| own.pop());
             let statement = Rc::new(own.map_or(statement, |(own, _)| own));
             let (number, person, since) = (self.next, deed.person.clone(), turn.now);
             self.next = self.next.wrapping_add(1);
-            // Its time begins once the statement before it is done.
+            // Later statements start their timeout when their predecessor finishes.
             if number == batch && !is_cancelled {
                 turn.arm(Timer::Timeout(number), self.setting.timeout);
             }
@@ -204,14 +196,14 @@ impl Gateway {
         self.flow(turn);
     }
 
-    /// Lets all go on that can. Who waits for a lock has it before anybody who begins later.
+    /// Runs everything runnable. Lock waiters take priority over new statements.
     fn flow(&mut self, turn: Out<'_, '_>) {
         while self.wake(turn) || self.begin(turn) {}
     }
 
-    /// Whether a statement may begin. While nobody has a transaction, queries run side by side and a change runs alone. Else
-    /// a person's statements come one after the other, and one of all changes is on its way, unless it waits: so rows are
-    /// locked in the order in which statements begin.
+    /// Admission control. With no open transaction, queries run concurrently and a write runs
+    /// alone. Otherwise each session runs sequentially and at most one unblocked locking statement
+    /// is in flight, so rows are locked in statement start order.
     fn gate(&self, wish: &Wish) -> Gate {
         let transactions = &self.engine.transactions;
         let gate = |is_free: bool, other: Gate| if is_free { Gate::Open } else { other };
@@ -224,7 +216,7 @@ impl Gateway {
                 return gate(self.ways.is_empty(), Gate::Shut);
             }
             let alone = |way: &Way| way.wish.is_change();
-            // The statements of one text come one after the other.
+            // The statements of a batch run sequentially.
             let own = |way: &Way| way.wish.batch == wish.batch;
             let is_free =
                 self.ways.len() < SIDE_BY_SIDE && !self.ways.iter().any(|it| alone(it) || own(it));
@@ -236,8 +228,8 @@ impl Gateway {
         if running >= SIDE_BY_SIDE || self.ways.iter().any(plain) {
             return Gate::Shut;
         }
-        // Whether a lock is free is not certain while a transaction commits. That matters to those who do not wait for
-        // locks, and to all once somebody waits: they would overtake that one.
+        // Lock ownership is in flux during a commit. That affects NOWAIT and SKIP LOCKED, and any
+        // locking statement that could overtake a waiter.
         let is_awaited =
             self.ways.iter().any(|way| way.waits) && !self.ways.iter().any(|way| way.is_told);
         let minds = |wish: &Wish| wish.is_hasty() || is_awaited && wish.locks();
@@ -254,8 +246,8 @@ impl Gateway {
         gate(is_free && self.ways.iter().all(is_other), Gate::Own)
     }
 
-    /// Whether a statement and one on its way belong to transactions that are to be serializable, and one of them commits: then
-    /// nothing may be read or changed by the other before that is done.
+    /// Whether both statements belong to serializable or prepared transactions and one may be
+    /// committing. The other must not read or write until that commit finishes.
     fn is_strict_beside(&self, wish: &Wish, way: &Way) -> bool {
         let strict =
             |wish: &Wish| wish.is_two_phase() || self.engine.transactions.is_strict(wish.session);
@@ -266,7 +258,7 @@ impl Gateway {
             && strict(&way.wish)
     }
 
-    /// Begins with the first one in line that may. False if there is none.
+    /// Dequeues the first admissible statement. Returns false if there is none.
     fn begin(&mut self, turn: Out<'_, '_>) -> bool {
         let mut behind = Vec::new();
         for at in 0..self.line.len() {
@@ -330,7 +322,7 @@ impl Gateway {
         if !transactions.is_idle() || wish.is_control() || is_linked {
             wish.within = Some(!transactions.is_open(wish.session) && !wish.is_control());
             if !self.has_begun {
-                // After a crash one must know that there were transactions.
+                // Recovery must know that transactions may have been open.
                 self.has_begun = true;
                 self.keep(None, turn);
             }
@@ -356,15 +348,16 @@ impl Gateway {
         }
     }
 
-    /// Lets the first statement go on that waited for a lock and need not any more. True if there was one.
+    /// Resumes the oldest lock waiter that can proceed. Returns false if there is none.
     fn wake(&mut self, turn: Out<'_, '_>) -> bool {
-        // A transaction that ends frees its locks before it is told, unless a silent shard holds it up.
+        // A finishing transaction releases its locks before it is reported. Wait for the report,
+        // unless it has timed out.
         let ends = |way: &Way| way.wish.is_control() && !way.is_told;
         if self.ways.iter().any(|way| (way.wish.locks() || ends(way)) && !way.waits) {
             return false;
         }
         loop {
-            // Until something has ended, nothing is free that was not. Those that began first come first.
+            // Locks can only have been released if `event_seq` advanced since the last attempt.
             let is_next = |way: &Way| {
                 let is_new = way.waits && way.tried != self.told;
                 is_new && !self.ways.iter().any(|it| self.is_strict_beside(&way.wish, it))
@@ -380,7 +373,7 @@ impl Gateway {
         }
     }
 
-    /// Goes on with the answers of a round.
+    /// Feeds a round's responses to the job, which then starts a round, blocks or finishes.
     fn go_on(&mut self, mut way: Way, mut answers: Vec<Answer>, turn: Out<'_, '_>) {
         let came = loop {
             match way.job.turn(&mut self.engine, answers) {
@@ -398,7 +391,7 @@ impl Gateway {
                     if way.changes() {
                         self.changes += 1;
                         way.change = Some(self.changes);
-                        // What a transaction changes can be taken back until it is decided.
+                        // Transactional writes can be rolled back until the commit decision.
                         if way.wish.within.is_none() || way.job.is_decided() {
                             way.is_bound = true;
                             self.keep(Some(&way), turn);
@@ -429,7 +422,6 @@ impl Gateway {
         self.end(&way.wish, came, Some(&way), turn);
     }
 
-    /// Writes down what must not be forgotten.
     fn keep(&self, way: Option<&Way>, turn: Out<'_, '_>) {
         let bound = self.ways.iter().chain(way).filter(|way| way.is_bound);
         let is_used = self.has_begun || !self.engine.transactions.is_idle();
@@ -442,7 +434,7 @@ impl Gateway {
         turn.save(Kept::Books(Box::new(books)));
     }
 
-    /// How long a question waits before it goes to another replica, too.
+    /// Delay before a read is also sent to another replica.
     fn patience(&self) -> Option<Span> {
         match self.setting.hedge? {
             Hedge::After(span) => Some(span),
@@ -452,7 +444,7 @@ impl Gateway {
         }
     }
 
-    /// Asks those that have not answered.
+    /// Sends all unanswered requests and arms the retransmission timer.
     fn send(&self, way: &Way, turn: Out<'_, '_>) {
         for (node, asked) in way.open() {
             if let Some(node) = self.setting.nodes.get(node as usize) {
@@ -462,7 +454,6 @@ impl Gateway {
         turn.arm(Timer::Again(way.wish.number), Span(self.setting.timeout.0 / 4));
     }
 
-    /// A statement has come to its end.
     fn end(&mut self, wish: &Wish, came: Came, way: Option<&Way>, turn: Out<'_, '_>) {
         turn.disarm(Timer::Timeout(wish.number));
         turn.disarm(Timer::Again(wish.number));
@@ -480,7 +471,7 @@ impl Gateway {
                 turn.arm(Timer::Timeout(next.number), self.setting.timeout);
             }
             (_, None) => {}
-            // What follows in the same text was to be done after it.
+            // An error skips the rest of the batch.
             (_, Some(_)) => self.line.retain(|other| other.batch != wish.batch),
         }
         self.told += 1;
@@ -503,7 +494,6 @@ impl Gateway {
         turn.note(Note::Ended(Rc::new(outcome)));
     }
 
-    /// A shard answers.
     pub(super) fn hear(&mut self, from: NodeId, told: &Told, turn: Out<'_, '_>) {
         let of = |way: &Way| way.wish.number == told.place.statement;
         let Some(at) = self.ways.iter().position(of) else { return };
@@ -543,10 +533,9 @@ impl Gateway {
         }
     }
 
-    /// The time of a statement is over.
     fn late(&mut self, number: u64, turn: Out<'_, '_>) {
         if let Some(at) = self.line.iter().position(|wish| wish.number == number) {
-            // It may wait for a change that a shard has not confirmed.
+            // The statement may be queued behind an unacknowledged write; name those nodes.
             let bound = self.ways.iter().find(|way| way.is_bound);
             let silent = bound.map(Way::silent).unwrap_or_default();
             if let Some(wish) = self.line.remove(at) {

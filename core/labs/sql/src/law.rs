@@ -1,13 +1,11 @@
-//! The law of sharded SQL: each answer is what one machine with all rows would have given.
+//! Differential checking: every result must match that of a single-node reference database.
 //!
-//! Such a machine is kept beside the run. It does every statement that the gateway has ended, in the order of their ends: a
-//! change runs alone, so that is the order in which they came about. What has no answer is not done there either. An answer
-//! that says which shards it lacks is not held to be whole: such ones are counted apart, as are those that
-//! would take one machine beyond its limits.
+//! Non-transactional statements are replayed in completion order, which is their serial order
+//! because a write runs alone. Timed-out statements are skipped. Results marked as partial, and
+//! those that exceed a single node's limits, are counted but not checked.
 //!
-//! Statements of transactions are done there when the gateway begins with them, in sessions of the same people, and a
-//! transaction commits there when the gateway says that it has. That gives the same answers, as the gateway locks rows in the
-//! order in which statements begin.
+//! Transactional statements are replayed when the gateway starts them, and commits when it reports
+//! them. The results agree because the gateway locks rows in statement start order.
 
 use super::client::TRANSACTION_LOST;
 use super::machine::Config;
@@ -30,25 +28,25 @@ use shardlab_sql::gateway::SCATTERS;
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Problem, Reply, Settings, Value};
 
-/// What is watched of one party.
 #[derive(Clone, Debug)]
 pub struct Laws {
     pub(super) one: Box<Cluster>,
     judged: u64,
-    /// Answers that said that they are not whole.
+    /// Number of results marked as partial.
     partial: u64,
-    /// Answers that were too much for one machine, and whether it lacks a change for that reason.
+    /// Number of results left unchecked because the reference hit a resource limit.
     beyond: u64,
+    /// The reference missed a write, so no later result can be checked.
     behind: bool,
     wrong: u64,
-    /// The first wrong answer: its event, and what it was.
+    /// Event sequence number and description.
     first: Option<(u32, String)>,
-    /// Those who have had a transaction: their places are the numbers of their sessions.
+    /// Client names; the session ID is the index plus one.
     pub(super) people: Vec<Rc<str>>,
-    /// The place of what the gateway tells next, and what came before that.
+    /// The next gateway event to apply. Events that wait for the disk can arrive out of order.
     next: u64,
     early: BTreeMap<u64, Note>,
-    /// What the one machine has answered in sessions.
+    /// The reference's latest result for each session.
     pub(super) answers: BTreeMap<u32, Answer>,
 }
 
@@ -73,7 +71,7 @@ impl Default for Laws {
     }
 }
 
-/// Whether two values are one. Sums of fractions differ in their last digits, as shards add in another order.
+/// Compares floats with a tolerance, because shards sum in a different order.
 fn is_same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Real(one), Value::Real(other)) => {
@@ -97,7 +95,7 @@ fn are_same(one: &Reply, other: &Reply) -> bool {
     one.len() == other.len() && one.iter().zip(&other).all(same)
 }
 
-/// Whether SQL leaves open which rows an answer has: the first ones among equals.
+/// Whether the result may depend on how ties are ordered.
 fn is_loose(text: &str) -> bool {
     let words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
     let mut words = words.filter(|word| !word.is_empty()).peekable();
@@ -117,16 +115,16 @@ fn last(replies: Vec<Reply>) -> Reply {
 }
 
 impl Laws {
-    /// What is wrong with an answer, if anything is.
+    /// Replays a non-transactional statement and describes the mismatch, if any.
     fn judge(&mut self, outcome: &Outcome) -> Option<String> {
         let Outcome { text, came, .. } = outcome;
         let wanted = match came {
             Came::Silent(_) | Came::Open(_) => return None,
             // The statement never ran.
             Came::Refused(problem) if problem.message == TRANSACTION_LOST => return None,
-            // One machine never scatters.
+            // A single node never scatters.
             Came::Refused(problem) if problem.message == SCATTERS => return None,
-            // Nor does it meet the limits of a node where a shard does.
+            // Resource limits apply per node, so the reference hits them at different points.
             Came::Refused(problem) if problem.is_stop() => return None,
             Came::Part(..) => {
                 self.partial += 1;
@@ -137,12 +135,13 @@ impl Laws {
         self.compare(text, came, wanted)
     }
 
-    /// What is wrong with an answer beside what it should be.
+    /// Describes how `result` differs from `expected`, if it does.
     pub(super) fn compare(&mut self, text: &str, came: &Came, wanted: Answer) -> Option<String> {
         if text.get(..7).is_some_and(|word| word.eq_ignore_ascii_case("explain")) {
             return None;
         }
-        // What shards share may be too much for one machine. After such a change it has other rows than they.
+        // Work that fits on the shards may exceed one node's limits. If it was a write, the
+        // reference diverges.
         let is_beyond = wanted.as_ref().is_err_and(Problem::is_stop);
         self.behind |= is_beyond && came.reply().is_some_and(|it| !it.done.starts_with("SELECT"));
         if is_beyond || self.behind {
@@ -171,7 +170,7 @@ impl Laws {
         }
     }
 
-    /// What is wrong with what the gateway tells, if anything is.
+    /// Replays a gateway event and describes the mismatch, if any.
     fn take(&mut self, note: &Note) -> Option<String> {
         match note {
             Note::Ended(outcome) if outcome.within.is_some() => self.ends(outcome),
@@ -213,7 +212,7 @@ impl Monitor<Process> for Laws {
             Note::Began(..) | Note::Waits(..) => return Watched::default(),
         };
         if order < self.next {
-            // The gateway was off. What it had not told by then, nobody knows.
+            // The gateway restarted; events that it had not emitted are lost.
             self.early.clear();
             self.next = 1;
         }
@@ -233,10 +232,8 @@ impl Monitor<Process> for Laws {
     }
 }
 
-/// The law.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
-    /// Answers are right.
     Right,
 }
 
@@ -296,7 +293,7 @@ mod tests {
         let mut laws = Laws::default();
         assert_eq!(laws.compare("select", &came("SELECT 0"), Err(stop.clone())), None);
         assert!(laws.compare("select", &came("SELECT 0"), Err(other.clone())).is_some());
-        // Without a change that the shards have made, it can say nothing any more.
+        // After the reference misses a write, nothing more is checked.
         assert_eq!(laws.compare("insert", &came("INSERT 0"), Err(stop)), None);
         assert_eq!(laws.compare("select", &came("SELECT 0"), Err(other)), None);
         assert_eq!((laws.judged, laws.beyond), (1, 3));

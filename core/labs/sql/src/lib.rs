@@ -1,29 +1,22 @@
-//! SQL on the simulated network: a gateway and shards that exchange messages, and people who ask.
+//! Sharded SQL on the simulated network: a gateway, shards and scripted clients.
 //!
-//! ```text
-//! ann: run "select …" ─▶ gateway ─Ask─▶ n1 n2 n3 ─▶ rows are read, which takes time ─Tell─▶ gateway ─▶ the answer
-//!                          │                                                                  │
-//!                          └───────────── the next round, with what the last one gave ◀───────┘
-//! ```
+//! `shardlab_sql` plans each statement as rounds of shard requests. This lab sends them as
+//! messages, and charges for bytes transferred and rows scanned.
 //!
-//! The engine is `sql`: its gateway says which shard is to do what, round by round, and what is made of the answers. Here
-//! its requests travel as messages, with their bytes, and reading a row takes time at the node that does it.
+//! **Concurrency.** Outside transactions, queries run concurrently and a write runs alone, so
+//! execution is serializable.
 //!
-//! **Queries run side by side, a change runs alone.** So what everybody sees is what the statements give one after the other.
+//! **Transactions.** Shards buffer uncommitted writes and the gateway holds all locks. Commit is
+//! two-phase: the shards prepare durably, the gateway persists its decision, then the shards apply
+//! it. An unresponsive shard aborts the transaction only before the decision. After a timeout or a
+//! gateway restart, every statement up to COMMIT or ROLLBACK fails (`client.rs`).
 //!
-//! **Transactions** of several people are open side by side. What they change lies beside the tables on the shards until they
-//! commit; the gateway keeps all locks. A commit asks all shards first whether they have everything on their disks, then it is
-//! written down here, then they are told. Who is silent before that makes the transaction fail, later nothing can.
+//! **Timeouts.** A statement that times out fails and names the unresponsive shards. An irrevocable
+//! write is instead reported as pending and retransmitted until every shard acknowledges it, while
+//! other statements wait. The gateway persists such a write before sending it, so it survives a
+//! crash.
 //!
-//! **A transaction block fails as a whole.** After a statement in it times out, or the gateway restarts, every statement up to
-//! COMMIT or ROLLBACK fails (`client.rs`).
-//!
-//! **A query ends in time.** A shard that does not answer within the timeout is named, and there is no answer without it. A
-//! statement that has not changed anything yet ends so, too. One that has begun to change rows goes on until every shard has
-//! confirmed it: who asked is told that this is open, and the others wait. The gateway has written down what it asks for
-//! before it does, so that holds when it falls.
-//!
-//! **Invariant:** an answer is what one machine with all rows would give (`law.rs`).
+//! **Invariant:** every result matches that of a single-node database (`invariants.rs`).
 #![no_std]
 
 extern crate alloc;

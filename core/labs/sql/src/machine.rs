@@ -1,4 +1,4 @@
-//! The machines of sharded SQL as one: the gateway, or a shard.
+//! The lab's `Machine`: a node is either the gateway or a shard.
 
 use super::gateway::{Books, Gateway};
 use super::message::Work;
@@ -13,74 +13,58 @@ use shardlab_base::{NodeId, Rng, Span, Watch};
 use shardlab_runtime::client::{Noted, Reply};
 use shardlab_sql::shard::{Open, Request as Wanted};
 
-/// What runs on a node.
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// It answers SQL.
     Gateway(Box<Gateway>),
-    /// It holds a part of the rows.
     Shard(Box<Shard>),
 }
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub enum Config {
-    /// For a gateway.
     Gateway(Rc<Setting>),
-    /// For a shard.
     Shard {
-        /// The mistake: it confirms changes before they are on its disk.
+        /// Planted bug: acknowledge writes before they are durable.
         early: bool,
-        /// Whether it may be told to stop: then it goes through few rows at a time.
+        /// Scan in batches, so that a hedged read can be cancelled.
         stops: bool,
-        /// Who waits for the run.
         watch: Watch,
     },
 }
 
-/// How a gateway is set up.
 #[derive(Clone, Debug)]
 pub struct Setting {
-    /// All nodes with rows: the first replica of each shard, then the second ones.
+    /// Storage nodes: the first replica of every shard, then the second, and so on.
     pub nodes: Rc<[NodeId]>,
-    /// On how many of them each shard is.
+    /// Replicas per shard.
     pub replicas: u32,
-    /// When a question goes to another replica, too.
     pub hedge: Option<Hedge>,
-    /// How long it waits for them.
+    /// Statement timeout.
     pub timeout: Span,
-    /// It answers without those that are silent, and says so.
+    /// Answer queries without unresponsive shards, and mark the result as partial.
     pub partial: bool,
-    /// The mistake: it does that, and does not say so.
+    /// Planted bug: return partial results without marking them.
     pub hides: bool,
-    /// Who waits for the run.
     pub watch: Watch,
 }
 
-/// What is on the disk. A node uses its own part.
+/// A node's disk. Only the field for its role is set, once it has written.
 #[derive(Clone, Debug, Default)]
 pub struct Held {
-    /// What a gateway knows.
     pub books: Option<Box<Books>>,
-    /// What a shard holds, once something was written.
     pub shelf: Option<Box<Shelf>>,
 }
 
-/// What is written to the disk.
 #[derive(Clone, Debug)]
 pub enum Kept {
-    /// What a gateway knows now.
     Books(Box<Books>),
-    /// A change of a shard's rows, by its number, and who waits while the disk makes it.
+    /// A non-transactional write: sequence number, request and the budget for applying it.
     Change(u64, Rc<Wanted>, Watch),
-    /// What a transaction that is prepared has changed on a shard.
+    /// The write set of a prepared transaction.
     Promise(Box<Open>),
-    /// It is committed.
     Commit(Rc<Wanted>),
 }
 
 impl Setting {
-    /// How many shards there are.
     #[must_use]
     pub fn shards(&self) -> usize {
         self.nodes.len() / (self.replicas as usize).max(1)
@@ -171,7 +155,7 @@ impl Machine for Process {
         }
     }
 
-    /// A change is one record: a torn one does not count.
+    /// Each write is a single record, discarded if torn.
     fn tear(_: Kept, _: &mut Rng) -> Option<Kept> {
         None
     }
@@ -191,7 +175,7 @@ impl Machine for Process {
         match message {
             Message::Ask(asked) => asked.wanted.bytes(),
             Message::Tell(told) => told.answer.bytes(),
-            // It leaves no node.
+            // A self-message that never crosses the network.
             Message::Read(_) => 0,
             Message::Stop(_) => 16,
         }

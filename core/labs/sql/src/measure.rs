@@ -1,4 +1,4 @@
-//! What is counted of sharded SQL: the statements with what they cost.
+//! Statement counts, latencies and costs.
 
 use super::message::{Came, Note, Outcome};
 use alloc::rc::Rc;
@@ -9,46 +9,34 @@ use shardlab_runtime::lab::{Measure, Tried};
 use shardlab_runtime::metric::{Common, Histogram};
 use shardlab_sql::Value;
 
-/// So many of the last statements are kept as a whole.
 const KEPT: usize = 64;
 
-/// A statement that has ended, with its event and its moment.
 #[derive(Clone, Debug)]
 pub struct Ended {
-    /// When.
     pub at: Time,
-    /// The event.
+    /// Sequence number of the completion event.
     pub seq: u32,
-    /// What it came to.
     pub outcome: Rc<Outcome>,
 }
 
-/// The numbers of one gateway with its shards.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// The last statements, the newest last.
+    /// The last `MAX_HISTORY` statements, oldest first.
     pub ended: Vec<Ended>,
-    /// What each person had.
     people: Vec<(Rc<str>, Had)>,
-    /// What all had together.
     all: Had,
-    /// The first statement without an answer.
     silent_at: Option<u32>,
 }
 
-/// What somebody had of statements.
 #[derive(Clone, Debug, Default)]
 struct Had {
     last: Option<Ended>,
-    /// How long queries took that were answered.
     queries: Histogram,
-    /// Statements without an answer.
     unanswered: u64,
-    /// Answers without the rows of silent shards.
     partial: u64,
-    /// Answered statements that read from all shards.
+    /// Successful statements that read from all shards.
     scatters: u64,
-    /// Questions to shards, those that went to another replica, too, and those that it answered first.
+    /// Shard reads: total, hedged, and won by the hedge.
     questions: (u64, u64, u64),
 }
 
@@ -89,7 +77,6 @@ impl Had {
     }
 }
 
-/// The number of that name of one statement.
 fn of(word: &str, outcome: &Outcome) -> Option<Number> {
     let cost = &outcome.cost;
     Some(match word {
@@ -151,7 +138,7 @@ impl Measure for Measures {
         self.add(Ended { at, seq, outcome: outcome.clone() });
     }
 
-    /// Of several, the largest number.
+    /// Aggregates clusters by taking the maximum.
     fn number<'m>(
         word: &str,
         each: &(impl Iterator<Item = &'m Self> + Clone),

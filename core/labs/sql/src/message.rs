@@ -1,4 +1,4 @@
-//! What a gateway and its shards say to each other, and their trace annotations.
+//! Messages, timers and trace events of the SQL lab.
 
 use super::client::ClientStatus;
 use super::cost::Cost;
@@ -12,40 +12,31 @@ use shardlab_sql::shard::{Answer, Request as Wanted};
 use shardlab_sql::spread::Note as Plan;
 use shardlab_sql::{Problem, Reply};
 
-/// What travels.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// The gateway asks a shard.
     Ask(Rc<Asked>),
-    /// A shard answers.
     Tell(Rc<Told>),
-    /// A shard has to go through rows before it answers: it gives itself this work.
+    /// A shard's message to itself, which models the time spent scanning rows.
     Read(Work),
-    /// The gateway needs no answer any more: another replica was faster.
+    /// Cancels a read that another replica has answered.
     Stop(Place),
 }
 
 tagged!(Message { 0 Ask(a), 1 Tell(a), 2 Read(a), 3 Stop(a) });
 
-/// Which request of a statement it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Place {
-    /// The number of the statement.
     pub statement: u64,
-    /// The round.
     pub round: u32,
-    /// Its place among the requests of that round.
+    /// Index of the request within its round.
     pub slot: u32,
 }
 
-/// What a shard is asked.
 #[derive(Clone, Debug)]
 pub struct Asked {
-    /// Which request it is.
     pub place: Place,
-    /// The number of the change, if it changes anything: each is done once, in their order.
+    /// Set for writes, so that shards apply each once and in order.
     pub change: Option<u64>,
-    /// What is wanted.
     pub wanted: Rc<Wanted>,
 }
 
@@ -55,14 +46,10 @@ impl Hash for Asked {
     }
 }
 
-/// What a shard answers.
 #[derive(Clone, Debug)]
 pub struct Told {
-    /// Which request it is about.
     pub place: Place,
-    /// The answer.
     pub answer: Rc<Answer>,
-    /// How many rows the shard went through for it.
     pub work: u64,
 }
 
@@ -71,7 +58,7 @@ impl Hash for Told {
         (self.place, self.work, self.answer.bytes()).hash(state);
         match &*self.answer {
             Answer::Rows(rows) => rows.hash(state),
-            // A trace does not tell how rows lie in memory.
+            // The trace hash must not depend on the memory layout of rows.
             Answer::Groups(block) => {
                 block.rows().len().hash(state);
                 block.rows().for_each(|row| row.hash(state));
@@ -81,17 +68,14 @@ impl Hash for Told {
     }
 }
 
-/// Rows that a shard has to go through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Work {
-    /// For which request.
     pub place: Place,
-    /// How many.
     pub rows: u64,
 }
 
 impl Message {
-    /// A word for its kind.
+    /// The message's label in traces.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -103,7 +87,7 @@ impl Message {
         }
     }
 
-    /// How it is drawn.
+    /// The message's shape in diagrams.
     #[must_use]
     pub fn form(&self) -> Form {
         match self {
@@ -117,10 +101,9 @@ impl Message {
     }
 }
 
-/// What comes from outside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Somebody runs SQL, starting from this transaction status.
+    /// A client runs SQL, starting from the given transaction status.
     Run(Deed, ClientStatus),
 }
 
@@ -132,36 +115,32 @@ impl Hash for Request {
     }
 }
 
-/// Alarms of a gateway, by the number of a statement. A shard sets none.
+/// Gateway timers, keyed by statement ID. Shards have none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// It was to be answered by now.
     Timeout(u64),
-    /// Who has not answered is asked again.
     Again(u64),
-    /// Another replica is asked, too.
     Hedge(u64),
 }
 
 tagged!(Timer { 0 Timeout(a), 1 Again(a), 2 Hedge(a) });
 
-/// Trace annotations of a gateway.
 #[derive(Clone, Debug)]
 pub enum Note {
-    /// The gateway works on a statement.
+    /// A non-transactional statement started: client and SQL text.
     Began(Rc<str>, Rc<str>),
-    /// A statement has come to its end, or to that of its time.
+    /// A statement finished or timed out.
     Ended(Rc<Outcome>),
-    /// The gateway works on a statement of a transaction; true if that has no other. The number is its place in the order of
-    /// what the gateway tells.
+    /// Client, SQL text, whether the transaction is implicit, and the gateway's event sequence
+    /// number.
     Within(Rc<str>, Rc<str>, bool, u64),
-    /// Somebody's statement waits for the transactions of others.
+    /// A statement waits for a lock: client, SQL text and blocking clients.
     Waits(Rc<str>, Rc<str>, Rc<[Rc<str>]>),
-    /// The gateway was off: all transactions are gone but for those of these people, which it commits.
+    /// The gateway restarted. The listed clients' transactions will commit; other open ones are
+    /// lost.
     Back(Rc<[Rc<str>]>),
     /// A transaction failed because one of its statements was dropped from the queue.
     Aborted {
-        /// The owner of the session.
         person: Rc<str>,
         /// The dropped statement would have ended the block, so the session has left it.
         ends_block: bool,
@@ -175,28 +154,23 @@ tagged!(Note {
     5 Aborted { person, ends_block, order },
 });
 
-/// What a statement came to.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// Who asked.
     pub person: Rc<str>,
-    /// The statement.
     pub text: Rc<str>,
-    /// How long it took, from when it was asked.
+    /// Includes time spent queued.
     pub took: Span,
-    /// What it came to.
     pub came: Came,
-    /// Whether it was part of a transaction; true if that had no other statement.
+    /// `None` outside a transaction, `Some(true)` in a single-statement one, `Some(false)` in a
+    /// block.
     pub within: Option<bool>,
-    /// Its place in the order of what the gateway tells: some of it waits for the disk.
+    /// The gateway's event sequence number. Events that wait for the disk can be emitted out of
+    /// order.
     pub order: u64,
-    /// Whoever asked had been told before that it was open.
+    /// The statement was reported as pending earlier, or resumed after a restart.
     pub late: bool,
-    /// What it cost.
     pub cost: Cost,
-    /// Which questions went to another replica, too.
     pub hedged: Hedged,
-    /// Its plan, if it reads.
     pub plan: Option<Rc<Plan>>,
 }
 
@@ -216,35 +190,31 @@ impl Hash for Outcome {
     }
 }
 
-/// What a statement came to.
 #[derive(Clone, Debug)]
 pub enum Came {
-    /// It was answered.
     Done(Reply),
-    /// The engine refuses it.
     Refused(Problem),
-    /// These shards are silent, by their places: there is no answer, and nothing was changed. If none is silent, it had
-    /// to wait too long for statements before it.
+    /// Timed out without effect. Lists the unresponsive node indexes; empty if it only waited in
+    /// the queue.
     Silent(Vec<u32>),
-    /// These shards have not confirmed a change yet: it will be done.
+    /// Timed out before these nodes acknowledged a write, which will still complete.
     Open(Vec<u32>),
-    /// It was answered without the rows of these shards, which are silent.
+    /// The result lacks the rows of these unresponsive nodes.
     Part(Reply, Vec<u32>),
 }
 
-/// Which questions of a statement went to another replica, too.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Hedged {
-    /// On how many nodes each shard is.
+    /// Replicas per shard.
     pub replicas: u32,
-    /// How many questions there were.
+    /// Number of shard reads, hedged or not.
     pub questions: u32,
-    /// Of which shards, and whether the second replica answered first.
+    /// The shard of each hedged read, and whether the hedge won.
     pub shards: Vec<(u32, bool)>,
 }
 
 impl Came {
-    /// The answer, if there is one, whole or not.
+    /// The complete or partial reply, if any.
     #[must_use]
     pub fn reply(&self) -> Option<&Reply> {
         match self {
@@ -255,13 +225,13 @@ impl Came {
 }
 
 impl Outcome {
-    /// Whether a shard was silent.
+    /// Whether the statement timed out.
     #[must_use]
     pub fn is_unanswered(&self) -> bool {
         matches!(self.came, Came::Silent(_) | Came::Open(_))
     }
 
-    /// Whether it only reads.
+    /// Whether the statement ran a plan and returned a result set.
     #[must_use]
     pub fn is_query(&self) -> bool {
         self.plan.is_some() && self.came.reply().is_some_and(|reply| !reply.columns.is_empty())

@@ -1,4 +1,5 @@
-//! What people run: `ann: run "select count(*) from orders"`. Several texts behind each other are one.
+//! The `run` command: `ann: run "select count(*) from orders"`. Adjacent string literals are
+//! joined.
 
 use super::fact::TableFact;
 use alloc::format;
@@ -12,23 +13,21 @@ pub use shardlab_sql::adopt::{Left, adopt, is_foreign};
 use shardlab_sql::parse::{BEGINNINGS, RESERVED, parse, without_quotes};
 use shardlab_sql::plan::Function;
 
-/// Somebody runs SQL.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Deed {
-    /// Who.
     pub person: Rc<str>,
-    /// What: statements with semicolons between them.
+    /// Semicolon-separated SQL statements.
     pub text: Rc<str>,
 }
 
-/// Whether a text contains anything that could belong to a schema dump. Looser than [`is_foreign`].
+/// A cheap test for anything that could belong to a schema dump. May give false positives.
 #[must_use]
 pub fn may_be_foreign(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     ["create", "{", "comment on", "lock tables", "pg_catalog"].iter().any(|it| text.contains(it))
 }
 
-/// How many statements a text has; or what is wrong with it, and between which bytes.
+/// Returns the number of statements, or an error message with its byte range.
 pub fn checked(text: &str) -> Result<usize, (String, [usize; 2])> {
     match parse(text, Dialect::Postgres) {
         Ok(all) if all.is_empty() => Err((String::from("There is no statement yet."), [0, 0])),
@@ -40,7 +39,7 @@ pub fn checked(text: &str) -> Result<usize, (String, [usize; 2])> {
     }
 }
 
-/// The word that is begun at the end of a text, and what it may become: the names of these tables first, then keywords.
+/// The partial word at the end of `before` and its completions: schema names first, then keywords.
 #[must_use]
 pub fn completions<'t>(before: &'t str, tables: &[TableFact]) -> (&'t str, Vec<String>) {
     let rest = before.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
@@ -68,8 +67,8 @@ pub fn completions<'t>(before: &'t str, tables: &[TableFact]) -> (&'t str, Vec<S
     (begun, words)
 }
 
-/// The statement that gives a table another shard key; without a column, every shard gets all of it.
-/// Where tables lie by a product's hash, this one does, too, or it would not lie with them.
+/// The statement that reshards a table by `column`, or makes it a reference table if there is none.
+/// Reuses the product hash of other tables to stay colocated with them.
 #[must_use]
 pub fn resharding(all: &[TableFact], table: &TableFact, column: Option<&String>) -> String {
     let product = table.product.or_else(|| all.iter().find_map(|it| it.product));
@@ -79,7 +78,8 @@ pub fn resharding(all: &[TableFact], table: &TableFact, column: Option<&String>)
     format!("alter table \"{table}\" shard by {rule}")
 }
 
-/// SQL as a text of the language runs it: each of its lines is a text of its own, so it has no double quotes.
+/// Formats SQL as a `run` command with one string literal per line. Double quotes are replaced, as
+/// they would end a literal.
 #[must_use]
 pub fn written(person: &str, text: &str) -> String {
     let text = without_quotes(text);
@@ -88,10 +88,10 @@ pub fn written(person: &str, text: &str) -> String {
     format!("{person}: run {}", lines.join(" "))
 }
 
-/// Reads the SQL behind `run`. A mistake in it is marked at its place.
+/// Parses the SQL after `run`, mapping error spans to scenario positions.
 pub fn read(reader: &mut Reader<'_, '_>) -> Read<Deed> {
     let mut text = String::new();
-    // Where each piece begins: in the SQL, and in the scenario.
+    // Start offset of each literal in the SQL and in the scenario.
     let mut pieces: Vec<(usize, u32)> = Vec::new();
     while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Text) {
         reader.take();
@@ -119,7 +119,7 @@ pub fn read(reader: &mut Reader<'_, '_>) -> Read<Deed> {
     };
     let span = match problem.span {
         Some(span) if span.to > span.from => (place(span.from), place(span.to - 1) + 1),
-        // At the end of the text something is missing: the last letter is marked.
+        // Unexpected end of input: mark the last character.
         _ => {
             let last = text.chars().next_back().map_or(0, char::len_utf8);
             let end = place(text.len() as u32);

@@ -1,7 +1,7 @@
-//! A statement is tried on a copy of a gateway and its shards, beside the run.
+//! Dry runs of statements on a copy of the cluster.
 //!
-//! In a run, what one node does for one request is one event, which nothing interrupts. The copy knows no network and no time, and
-//! whoever waits for it is told how far it has come and may stop it: so a screen learns what a statement takes before it is in the text.
+//! A simulation event cannot be interrupted. The copy has no network or clock, reports progress and
+//! can be cancelled, so the UI can learn what a statement costs before adding it to the scenario.
 
 use super::fact::store;
 use super::{Process, tell};
@@ -14,8 +14,8 @@ pub use shardlab_sql::limit::WORK;
 use shardlab_sql::parse::parse;
 use shardlab_sql::{Cluster, Dialect, Outcome, Progress, Reply};
 
-/// What a person's statements come to: the last one, or the first that is refused. Nothing if the gateway is off, or if
-/// they would wait for somebody.
+/// Returns the first error or the last result; `None` if the gateway is down or a statement would
+/// block.
 #[must_use]
 pub fn rehearse(
     view: View<'_, Process>,
@@ -31,7 +31,7 @@ pub fn rehearse(
         }
     }
     let (engine, session) = (gateway?.engine().clone(), gateway?.free_session(person));
-    // Behind the first replica of each shard stand the others.
+    // Keep only the first replica of each shard.
     shards.truncate(engine.settings.shards);
     let (mut copy, mut last) = (Cluster::of(engine, shards), None);
     copy.watch(Some(patience));
@@ -44,7 +44,6 @@ pub fn rehearse(
     last
 }
 
-/// What came of a rehearsal, in a line.
 #[must_use]
 pub fn said(came: &Outcome<Reply>) -> String {
     match came {
@@ -62,7 +61,7 @@ fn in_a_line(reply: &Reply) -> String {
     values.join(", ")
 }
 
-/// The first statement that has ended at a moment or later, and what it came to, in a line.
+/// Summarizes the first statement that completed at or after `at`.
 #[must_use]
 pub fn first(view: View<'_, Process>, at: Time) -> Option<String> {
     let outcome = &view.counts()?.ended.iter().find(|it| it.at >= at)?.outcome;

@@ -1,4 +1,4 @@
-//! A shard: it does what the gateway asks with its part of the tables.
+//! A shard replica: executes gateway requests against its part of each table.
 
 use super::machine::{Kept, Process};
 use super::message::{Asked, Message, Place, Told, Work};
@@ -10,12 +10,11 @@ use shardlab_base::{NodeId, Watch};
 use shardlab_sql::shard::{Answer, Request as Wanted, Store};
 use shardlab_sql::{Dialect, limit};
 
-/// Tables with the last change that was made to them: what is in memory, and what is on the disk.
+/// Shard data, used both in memory and on disk.
 #[derive(Clone, Debug)]
 pub struct Shelf {
-    /// The shard's part of the tables.
     pub store: Store,
-    /// The number of the last change, and what came of it.
+    /// Sequence number and response of the last write, for deduplication.
     last: (u64, Rc<Answer>),
 }
 
@@ -27,7 +26,7 @@ impl Default for Shelf {
 }
 
 impl Shelf {
-    /// Makes a change.
+    /// Returns the number of rows scanned.
     pub(super) fn change(&mut self, number: u64, wanted: &Wanted) -> u64 {
         let (answer, work) = self.store.measured(wanted);
         self.last = (number, Rc::new(answer));
@@ -35,19 +34,17 @@ impl Shelf {
     }
 }
 
-/// A shard.
 #[derive(Clone, Debug)]
 pub struct Shard {
     shelf: Shelf,
-    /// The mistake: it confirms changes before they are on the disk.
+    /// Planted bug: acknowledge writes before they are durable.
     early: bool,
-    /// Whether it may be told to stop.
     stops: bool,
-    /// Answers that it has to read rows for, each with how many are left.
+    /// Reads in progress: requester, precomputed response and rows left to scan.
     reads: Vec<(NodeId, Rc<Told>, u64)>,
 }
 
-/// So many rows a shard goes through before it looks whether it is to stop.
+/// Rows scanned between checks for cancellation.
 const PIECE: u64 = 500;
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
@@ -59,13 +56,11 @@ impl Shard {
         Self { shelf, early, stops, reads: Vec::new() }
     }
 
-    /// Its part of the tables.
     #[must_use]
     pub fn store(&self) -> &Store {
         &self.shelf.store
     }
 
-    /// How many questions it reads rows for.
     #[must_use]
     pub fn reading(&self) -> usize {
         self.reads.len()
@@ -80,14 +75,14 @@ impl Shard {
         }
     }
 
-    /// Remembers what a transaction changes. Nothing is written to the disk before it is prepared.
+    /// Buffers a transactional write in memory until prepare.
     fn write(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
         let (answer, work) = self.shelf.store.measured(&asked.wanted);
         let (place, answer) = (asked.place, Rc::new(answer));
         turn.send(from, Message::Tell(Rc::new(Told { place, answer, work })));
     }
 
-    /// Prepares a transaction or commits it: the answer comes once that is on the disk. Each may be asked again.
+    /// Responds once the record is durable. Idempotent.
     fn end(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
         let (answer, work) = self.shelf.store.measured(&asked.wanted);
         let is_done = matches!(answer, Answer::Done);
@@ -110,7 +105,7 @@ impl Shard {
         }
     }
 
-    /// Changes rows, once: a change that comes again is only confirmed again.
+    /// Applies a non-transactional write. A duplicate is only acknowledged again.
     fn change(&mut self, from: NodeId, (asked, number): (&Asked, u64), turn: Out<'_, '_>) {
         let (last, _) = self.shelf.last;
         if number < last {
@@ -133,11 +128,11 @@ impl Shard {
         }
     }
 
-    /// Reads rows, and gives itself the work that this is.
+    /// Computes the response immediately, but delays it by the simulated scan time.
     fn read(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
         let place = asked.place;
         if self.reads.iter().any(|(_, told, _)| told.place == place) {
-            // It is asked again because it is slow.
+            // Retransmission of a read that is still in progress.
             return;
         }
         let (answer, work) = self.shelf.store.measured(&asked.wanted);
@@ -145,7 +140,6 @@ impl Shard {
         self.go_on(self.reads.len() - 1, turn);
     }
 
-    /// Gives itself the next rows of a question.
     fn go_on(&mut self, at: usize, turn: Out<'_, '_>) {
         let (_, told, left) = &mut self.reads[at];
         let rows = if self.stops { PIECE.min(*left) } else { *left };
@@ -153,12 +147,10 @@ impl Shard {
         turn.send(turn.id, Message::Read(Work { place: told.place, rows }));
     }
 
-    /// Nobody needs this answer any more.
     pub(super) fn stop(&mut self, place: Place) {
         self.reads.retain(|(_, told, _)| told.place != place);
     }
 
-    /// It has gone through the rows for a question.
     pub(super) fn done(&mut self, place: Place, turn: Out<'_, '_>) {
         if let Some(at) = self.reads.iter().position(|(_, told, _)| told.place == place) {
             if self.reads[at].2 > 0 {

@@ -1,4 +1,4 @@
-//! A statement as a screen shows it: its answer as cells, its plan with what each step moved, and its shards with their times.
+//! The view model of a completed statement: result, annotated plan and per-shard costs.
 
 use super::cost::{Cost, Share};
 use super::message::Came;
@@ -13,19 +13,17 @@ use shardlab_sql::{Dialect, Value, csv};
 
 use super::measure::Ended;
 
-/// So many rows of an answer tell which columns hold numbers.
+/// Rows sampled to decide which columns are numeric.
 const ROWS: usize = 50;
 
-/// What became of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Fate {
-    /// It was answered.
     Answered,
-    /// The engine refuses it.
+    /// The engine returned an error.
     Refused,
-    /// It was answered without the rows of silent shards.
+    /// The result lacks the rows of unresponsive shards.
     Partial,
-    /// A shard was silent.
+    /// The statement timed out.
     Unanswered,
 }
 
@@ -40,64 +38,48 @@ impl Fate {
     }
 }
 
-/// A statement that has ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StatementFact {
-    /// The event that tells it, and when that was.
+    /// Sequence number and time of the completion event.
     pub event: (u32, Time),
-    /// Who asked.
     pub person: String,
-    /// The statement.
     pub text: String,
-    /// What became of it.
     pub fate: Fate,
-    /// The same in words. Of a mistake, with its place in the statement.
+    /// A summary of the result, or the error with its position.
     pub said: String,
     /// Whether it is a read-only query that can be run again.
     pub is_repeatable: bool,
-    /// How long it took.
     pub took: Span,
-    /// The columns of the answer, each with whether it holds numbers.
+    /// Column names, each with whether the column is numeric.
     pub columns: Vec<(String, bool)>,
-    /// How many rows it has; [`Ended::cells`] gives them.
+    /// Row count. Fetch rows with `CompletedStatement::cells`.
     pub rows: usize,
-    /// The plan.
     pub plan: Vec<PlanLine>,
-    /// All shards.
     pub shards: Vec<LaneFact>,
-    /// Rows and bytes that travelled.
+    /// Rows and bytes sent over the network.
     pub moved: (u64, u64),
 }
 
-/// A step of a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PlanLine {
-    /// How deep it stands.
     pub depth: usize,
-    /// It is a way that was not taken, and this `join_strategy` would force it.
+    /// For a rejected alternative, the `join_strategy` that would force it.
     pub rejected: Option<&'static str>,
-    /// What is done.
     pub text: String,
-    /// What it moved, if shards were asked for it.
+    /// `None` if the operator contacts no shard.
     pub share: Option<Share>,
-    /// How many rows the planner expected of them.
     pub estimate: u64,
-    /// What each of them did, and how many rows it gave.
     pub parts: Vec<Share>,
 }
 
-/// A shard's part of a statement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LaneFact {
-    /// Its name.
     pub name: String,
-    /// What it did, if it was asked.
+    /// `None` if the shard was not contacted.
     pub share: Option<Share>,
-    /// It took longest of several.
     pub is_slowest: bool,
-    /// It has not answered in time.
     pub is_silent: bool,
-    /// Another replica was asked, too; true if that one answered first.
+    /// Set if the read was hedged; true if the hedge won.
     pub hedged: Option<bool>,
 }
 
@@ -123,7 +105,6 @@ fn lines(plan: &Plan, depth: usize, cost: &Cost, all: &mut Vec<PlanLine>) {
 }
 
 impl StatementFact {
-    /// A statement as it ended.
     #[must_use]
     pub fn of(ended: &Ended) -> Self {
         let outcome = &*ended.outcome;
@@ -179,7 +160,7 @@ impl StatementFact {
 }
 
 impl Ended {
-    /// A row of the answer as it reads.
+    /// The formatted cells of a result row; empty if out of range.
     #[must_use]
     pub fn cells(&self, row: usize) -> Vec<String> {
         let cell = |value: &Value| match value {
@@ -190,7 +171,7 @@ impl Ended {
         row.map_or_else(Vec::new, |row| row.iter().map(cell).collect())
     }
 
-    /// All of the answer, below the names of its columns.
+    /// The complete result with a header line.
     #[must_use]
     pub fn csv(&self) -> String {
         let Some(reply) = self.outcome.came.reply() else { return String::new() };
@@ -202,7 +183,7 @@ impl Ended {
         text
     }
 
-    /// True if it was answered, read from shards and changed nothing: it may be run again.
+    /// Whether this is a successful read-only query, which is safe to run again.
     #[must_use]
     pub fn is_repeatable(&self) -> bool {
         let reply = self.outcome.came.reply();
@@ -210,7 +191,7 @@ impl Ended {
             && self.outcome.plan.is_some()
     }
 
-    /// The shards that it asked, the rows that they read, the bytes that moved, and its microseconds.
+    /// Shards contacted, rows scanned, bytes transferred and latency in microseconds.
     #[must_use]
     pub fn figures(&self) -> [u64; 4] {
         let cost = &self.outcome.cost;
@@ -223,10 +204,9 @@ impl Ended {
     }
 }
 
-/// Who runs a query when a plan is forced.
 pub const FORCED: &str = "forced";
 
-/// Of each query its last run with the planner's own plan.
+/// The latest execution of each distinct query, ignoring forced plans.
 #[must_use]
 pub fn queries(ended: &[Ended]) -> Vec<&Ended> {
     let mut all: Vec<&Ended> = Vec::new();
@@ -237,7 +217,7 @@ pub fn queries(ended: &[Ended]) -> Vec<&Ended> {
     all
 }
 
-/// The last statement that altered a table or made an index, and the queries that ran both before and after it.
+/// The last ALTER or index statement, and the queries that ran both before and after it.
 #[must_use]
 pub fn around_change(ended: &[Ended]) -> Option<(&Ended, Vec<[&Ended; 2]>)> {
     let changes = |done: &str| done.starts_with("ALTER") || done.ends_with("INDEX");

@@ -1,4 +1,4 @@
-//! How sharded tables are set up: `4 shards, 2 replicas, hedge 10ms, row 1us, timeout 500ms`.
+//! Cluster options: `4 shards, 2 replicas, hedge 10ms, row 1us, timeout 500ms`.
 
 use alloc::format;
 use alloc::string::String;
@@ -6,32 +6,26 @@ use shardlab_base::Span;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_runtime::lab::Head;
 
-/// Tables are spread over at most so many nodes.
 pub const SHARDS_MAX: u64 = 64;
-/// Each shard is on at most so many nodes.
 pub const REPLICAS_MAX: u64 = 3;
-/// There are at most so many nodes.
 pub const NODES_MAX: u32 = 128;
 
-/// When a question goes to another replica, too.
+/// When to send a read to a second replica (Dean and Barroso, "The Tail at Scale", 2013).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hedge {
-    /// After this long.
     After(Span),
-    /// When so many thousandths of all questions would have been answered.
+    /// After this quantile of observed read latency, in thousandths.
     Beyond(u32),
 }
 
-/// What the text says of it, beside how many shards there are and how long the gateway waits for them.
+/// Lab-specific options. The shard count and timeout are in `CommonConfig`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// How long a node works on each row that it reads.
     pub row: Span,
-    /// On how many nodes each shard is.
+    /// Replicas per shard.
     pub replicas: u32,
-    /// When a question goes to another of them, too.
     pub hedge: Option<Hedge>,
-    /// A query is answered without the shards that are silent, and says so.
+    /// Answer queries without unresponsive shards, and mark the result as partial.
     pub partial: bool,
 }
 
@@ -42,7 +36,6 @@ impl Default for Spec {
 }
 
 impl Spec {
-    /// Reads one option.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>, head: &mut Head) -> Read<()> {
         match reader.ahead() {
             "row" => {
@@ -90,7 +83,7 @@ impl Spec {
         Ok(())
     }
 
-    /// Reads when a question goes to another replica, too: `10ms`, or `p95`.
+    /// Parses a delay (`10ms`) or a percentile (`p95`).
     fn hedge(reader: &mut Reader<'_, '_>) -> Read<Hedge> {
         for (word, part) in [("p50", 500), ("p90", 900), ("p95", 950), ("p99", 990)] {
             if reader.accept(word) {

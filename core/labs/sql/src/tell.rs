@@ -1,4 +1,4 @@
-//! What happens between a gateway and its shards, in words.
+//! Formats the lab's messages, timers and trace events.
 
 use super::message::{Came, Outcome};
 use super::{Message, Note, Request, Timer};
@@ -11,10 +11,9 @@ use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_sql::shard::{Answer, Request as Wanted};
 
-/// The longest text of a statement that is told as a whole.
 const LONG: usize = 90;
 
-/// A text, cut if it is long: between two words, unless that would drop more than a third.
+/// Truncates long text at a word boundary, unless that would drop more than a third.
 #[must_use]
 pub fn short(text: &str) -> String {
     let plain: Vec<&str> = text.split_whitespace().collect();
@@ -28,7 +27,6 @@ pub fn short(text: &str) -> String {
     }
 }
 
-/// What a shard is asked, in words.
 fn wanted(wanted: &Wanted) -> String {
     match wanted {
         Wanted::Define(table) => format!("there is a table {}", table.name),
@@ -53,7 +51,6 @@ fn wanted(wanted: &Wanted) -> String {
     }
 }
 
-/// What a message says.
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     match message {
@@ -71,7 +68,6 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
     }
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -81,7 +77,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -89,7 +84,7 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// The names of nodes by their places: n1 and n3.
+/// Formats node indexes as `n1 and n3`.
 #[must_use]
 pub fn names(shards: &[u32]) -> String {
     let names: Vec<String> = shards.iter().map(|shard| format!("n{}", shard + 1)).collect();
@@ -103,7 +98,6 @@ fn be(shards: &[u32]) -> &'static str {
     if shards.len() == 1 { "is" } else { "are" }
 }
 
-/// What a statement came to, in a sentence without its end.
 #[must_use]
 pub fn came(outcome: &Outcome) -> String {
     let Outcome { came, cost, .. } = outcome;
@@ -137,7 +131,6 @@ fn listed(people: &[Rc<str>]) -> String {
     people.join(" and ")
 }
 
-/// What a gateway lets be seen.
 #[must_use]
 pub fn note(note: &Note, _: &NodeTable) -> Told {
     match note {
@@ -178,7 +171,7 @@ pub fn note(note: &Note, _: &NodeTable) -> Told {
     }
 }
 
-/// The word of the language for what a gateway lets be seen, and the node that it is about.
+/// The `when` keyword that an event triggers, and the node concerned.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
@@ -195,7 +188,7 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     }
 }
 
-/// Whether it is a mark on the timeline.
+/// Whether an event is marked on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {
@@ -208,7 +201,6 @@ pub fn mark(note: &Note) -> Mark {
     }
 }
 
-/// A number of bytes, in words.
 #[must_use]
 pub fn bytes(count: u64) -> String {
     Number::bytes(count).shown().to_string()

@@ -48,7 +48,7 @@ pub struct Baseline {
     pub plan_changed: bool,
 }
 
-/// The costs of two executions, each in the order of [`Ended::figures`].
+/// The costs of two executions, each in the order of `CompletedStatement::cost_summary`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CostComparison {
     /// SQL text of the second execution.

@@ -1,4 +1,4 @@
-//! A statement on its way: what shards were asked in this round, and who has answered.
+//! State of queued and running statements, including the shard requests of the current round.
 
 use super::cost::Cost;
 use super::message::{Asked, Hedged, Place, Told};
@@ -12,20 +12,18 @@ use shardlab_sql::parse::statement::{Control, Statement};
 use shardlab_sql::shard::{Answer, Request as Wanted};
 use shardlab_sql::spread::Note as Plan;
 
-/// A statement that somebody wants done.
 #[derive(Clone, Debug)]
 pub(super) struct Wish {
-    /// Its number.
     pub number: u64,
-    /// The number of the text that it is from.
+    /// ID of the first statement in the same client request.
     pub batch: u64,
     pub person: Rc<str>,
     pub text: Rc<str>,
     pub statement: Rc<Statement>,
     pub since: Time,
-    /// The number of the person's session.
     pub session: u32,
-    /// Whether it is part of a transaction, once it has begun; true if that has no other statement.
+    /// Set on start: `None` outside a transaction, `Some(true)` in a single-statement one,
+    /// `Some(false)` in a block.
     pub within: Option<bool>,
     /// The client sent the statement inside a transaction block, so it must never run in autocommit mode.
     pub in_block: bool,
@@ -34,22 +32,21 @@ pub(super) struct Wish {
 }
 
 impl Wish {
-    /// Whether it may change something, so that it has to run alone.
+    /// Whether the statement may modify state, and so must run alone.
     pub(super) fn is_change(&self) -> bool {
         !matches!(*self.statement, Statement::Query(_) | Statement::Explain(..))
     }
 
-    /// Whether it begins or ends a transaction, or marks a place in one.
+    /// Whether this is transaction control, including savepoints.
     pub(super) fn is_control(&self) -> bool {
         matches!(*self.statement, Statement::Control(_))
     }
 
-    /// Whether it prepares a transaction under a name, or ends such a one.
+    /// Whether this is PREPARE TRANSACTION, COMMIT PREPARED or ROLLBACK PREPARED.
     pub(super) fn is_two_phase(&self) -> bool {
         matches!(*self.statement, Statement::Control(Control::Prepare(_) | Control::Finish(..)))
     }
 
-    /// Whether it takes locks within a transaction.
     pub(super) fn locks(&self) -> bool {
         match &*self.statement {
             Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) => true,
@@ -58,28 +55,27 @@ impl Wish {
         }
     }
 
-    /// Whether it does not wait for locks.
+    /// Whether the query uses NOWAIT or SKIP LOCKED.
     pub(super) fn is_hasty(&self) -> bool {
         let Statement::Query(query) = &*self.statement else { return false };
         query.locks.iter().any(|lock| lock.busy != Busy::Wait)
     }
 }
 
-/// What a shard was asked in this round.
+/// One shard request of the current round.
 #[derive(Clone, Debug)]
 pub(super) struct Slot {
     pub shard: u32,
-    /// The stage of the plan.
     pub stage: Option<u32>,
     pub wanted: Rc<Wanted>,
-    /// The replica that was asked first, and how many have been asked.
     first: u32,
     asks: u32,
-    /// The replicas that have confirmed a change, a bit each.
+    /// One bit per replica that has acknowledged the write.
     confirmed: u32,
-    /// What the first of them said that could not make it: a replica may have forgotten what a transaction did before.
+    /// An error from any replica fails the write: that replica may have lost the transaction's
+    /// earlier writes.
     refused: Option<Rc<Answer>>,
-    /// The answer, how many rows were gone through for it, and how long it took.
+    /// The response, rows scanned and latency.
     pub answer: Option<(Rc<Answer>, u64, Span)>,
 }
 
@@ -88,7 +84,7 @@ impl Slot {
         self.answer.is_some()
     }
 
-    /// Rows and bytes that travelled, rows that were gone through, and how long it took; `waited` so far.
+    /// Rows and bytes transferred, rows scanned, and latency (`waited` if unanswered).
     pub(super) fn moved(&self, waited: Span) -> (u64, u64, u64, Span) {
         let asks = u64::from(self.asks);
         let (rows, bytes) = (asks * self.wanted.rows(), asks * self.wanted.bytes());
@@ -100,13 +96,11 @@ impl Slot {
         }
     }
 
-    /// How many rows its answer has.
     pub(super) fn rows(&self) -> u64 {
         self.answer.as_ref().map_or(0, |(answer, ..)| answer.rows())
     }
 }
 
-/// Whether a request changes something on a shard.
 fn changes(wanted: &Wanted) -> bool {
     match wanted {
         Wanted::Define(_) | Wanted::Forget(_) | Wanted::Change(..) => true,
@@ -116,43 +110,40 @@ fn changes(wanted: &Wanted) -> bool {
     }
 }
 
-/// A statement on its way.
 #[derive(Clone, Debug)]
 pub(super) struct Way {
     pub wish: Wish,
     pub job: Job,
     pub plan: Option<Rc<Plan>>,
-    /// What the gateway knew before, if this may change it.
+    /// Engine state to restore if a non-transactional write times out.
     pub before: Option<Box<Gateway>>,
     pub slots: Vec<Slot>,
     round: u32,
     began: Time,
-    /// The number of the change that this round makes, if it makes one.
+    /// Set if the current round writes.
     pub change: Option<u64>,
-    /// It has begun to change rows, so it goes on to its end.
+    /// The statement can no longer be rolled back and must run to completion.
     pub is_bound: bool,
-    /// It waits for another transaction.
+    /// The statement is waiting for a lock.
     pub waits: bool,
-    /// How much the gateway had told when it began.
+    /// The gateway's `event_seq` when the statement started.
     pub begun: u64,
-    /// How much it had told when it began to wait, or tried again last.
+    /// The gateway's `event_seq` at the last attempt to acquire the lock.
     pub tried: u64,
-    /// Who asked was told that it is open.
     pub is_told: bool,
     pub cost: Cost,
     pub hedged: Hedged,
-    /// Nodes that were silent and are left out from now on.
+    /// Nodes that timed out. Later rounds skip their shards.
     pub missing: Vec<u32>,
 }
 
-/// What an answer means for the statement.
+/// The effect of one response on the current round.
 #[derive(Debug, Default)]
 pub(super) struct Taken {
-    /// How long it took, if it answers a question.
+    /// Set only for reads.
     pub took: Option<Span>,
-    /// Whether it was the last one of its round.
     pub is_last: bool,
-    /// Nodes that work on the same question for nothing.
+    /// Nodes still working on the same hedged read.
     pub others: Vec<u32>,
 }
 
@@ -184,7 +175,6 @@ impl Way {
         }
     }
 
-    /// Begins a round.
     pub(super) fn ask(&mut self, requests: Vec<(usize, Wanted)>, now: Time) {
         let (stages, replicas) = (self.job.stages(), self.hedged.replicas);
         let slot = |(at, (shard, wanted)): (usize, (usize, Wanted))| {
@@ -194,7 +184,7 @@ impl Way {
                 shard: shard as u32,
                 stage: stages.get(at).map(|stage| *stage as u32),
                 wanted: Rc::new(wanted),
-                // Statements take turns, so that replicas share the work.
+                // Rotate by statement to balance load across replicas.
                 first: (self.wish.number.wrapping_add(shard as u64) % u64::from(replicas)) as u32,
                 asks: 1,
                 confirmed: 0,
@@ -206,29 +196,26 @@ impl Way {
         self.round += 1;
         self.began = now;
         if self.changes() {
-            // Every replica makes a change.
+            // Writes go to every replica.
             self.slots.iter_mut().for_each(|slot| slot.asks = replicas);
         } else {
             self.hedged.questions += self.slots.len() as u32;
         }
     }
 
-    /// Whether all questions of the round are answered.
     pub(super) fn is_answered(&self) -> bool {
         self.slots.iter().all(Slot::is_answered)
     }
 
-    /// Whether this round changes something on shards.
     pub(super) fn changes(&self) -> bool {
         self.slots.iter().any(|slot| changes(&slot.wanted))
     }
 
-    /// The place of a replica of a shard among all nodes.
     fn node(&self, shard: u32, replica: u32) -> u32 {
         shard + replica % self.hedged.replicas * self.cost.all
     }
 
-    /// The nodes that are to answer a question: the one that was asked last, or all that have not confirmed a change.
+    /// For a read, the replica tried last. For a write, all replicas that have not acknowledged it.
     fn wanted_of(&self, slot: &Slot) -> Vec<u32> {
         if self.change.is_none() {
             return [self.node(slot.shard, slot.first + slot.asks - 1)].into();
@@ -237,7 +224,7 @@ impl Way {
         open.map(|replica| self.node(slot.shard, replica)).collect()
     }
 
-    /// The requests that nobody has answered, each with the node that is to do it.
+    /// Unanswered requests with their target node indexes.
     pub(super) fn open(&self) -> impl Iterator<Item = (u32, Asked)> {
         let open = self.slots.iter().enumerate().filter(|(_, slot)| !slot.is_answered());
         open.flat_map(|(at, slot)| {
@@ -248,7 +235,8 @@ impl Way {
         })
     }
 
-    /// Lets the next replica answer what is open. False if there is no other one.
+    /// Redirects unanswered reads to the next replica. Returns false for writes and unreplicated
+    /// shards.
     pub(super) fn turn_to_others(&mut self) -> bool {
         let replicas = self.hedged.replicas;
         if replicas == 1 || self.change.is_some() {
@@ -259,7 +247,6 @@ impl Way {
         true
     }
 
-    /// The nodes that have not answered.
     pub(super) fn silent(&self) -> Vec<u32> {
         let mut silent = Vec::new();
         for slot in self.slots.iter().filter(|slot| !slot.is_answered()) {
@@ -276,7 +263,7 @@ impl Way {
         silent
     }
 
-    /// Takes an answer of a node. The first one to a question counts; a change is done when all replicas have made it.
+    /// A read completes on its first response, a write when all replicas have responded.
     pub(super) fn take(&mut self, from: u32, told: &Told, now: Time) -> Taken {
         let (replicas, all) = (self.hedged.replicas, self.cost.all);
         let took = now.since(self.began);
@@ -307,7 +294,7 @@ impl Way {
         taken
     }
 
-    /// Ends the round: its answers, where there is none, no rows.
+    /// Returns the round's responses, with an empty row set for each missing one.
     pub(super) fn answers(&mut self, now: Time) -> Vec<Answer> {
         self.cost.add(&self.slots, now.since(self.began));
         let slots = core::mem::take(&mut self.slots);
@@ -318,7 +305,7 @@ impl Way {
         slots.into_iter().map(answer).collect()
     }
 
-    /// Goes on after the gateway was off. What was asked under way is asked again.
+    /// Resets timing after a gateway restart.
     pub(super) fn resume(&mut self, now: Time) {
         (self.began, self.wish.since, self.is_told) = (now, now, true);
     }

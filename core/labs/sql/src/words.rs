@@ -1,15 +1,13 @@
-//! The words that sharded SQL brings into the language.
+//! Scenario keywords of the SQL lab.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
+/// Keywords that declare a cluster.
 pub const STATEMENTS: &[Entry] =
     &[("sql", "tables that are spread over shards, with a gateway that answers SQL")];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] = &[("sql", "sql      a: 4 shards, row 1us")];
 
-/// What such a statement can be told.
 pub const OPTIONS: &[Entry] = &[
     ("shards", "over how many nodes tables are spread: 4 shards"),
     (
@@ -25,17 +23,15 @@ pub const OPTIONS: &[Entry] = &[
     ("timeout", "how long the gateway waits for its shards: timeout 1s"),
 ];
 
-/// What people can do, each with a statement.
 pub const ORDERS: &[Entry] =
     &[("run", "somebody runs SQL at the gateway: ann: run \"select count(*) from orders\"")];
 
-/// What `when` can wait for.
+/// Events that `when` can wait for.
 pub const EVENTS: &[Entry] = &[
     ("answered", "a statement of SQL has its answer"),
     ("unanswered", "a shard was silent, so a statement of SQL has no answer"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("shards-touched", "shards that the last statement asked, of all or of one person"),
     ("rows-moved", "rows that travelled for the last statement, of all or of one person"),
@@ -51,18 +47,14 @@ pub const METRICS: &[Entry] = &[
     ("unanswered", "statements without an answer, as a shard was silent, of all or of one person"),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &["query-time"];
 
-/// Measures of clients' operations that are counted of statements, too.
+/// Generic client metrics that this lab also reports.
 pub const OF_CLIENTS: &[&str] = &["throughput", "latency", "p50", "p99", "failed"];
 
-/// The law.
 pub const RIGHT: &str = "right-answers";
 
-/// Laws by name.
 pub const LAWS: &[Entry] =
     &[(RIGHT, "every answer is what one machine with all rows would have given")];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect right-answers";

@@ -1,27 +1,26 @@
-//! Known mistakes of storage engines that a scenario can switch on, so that a law can be seen to catch them.
+//! Planted storage engine bugs that scenarios enable to exercise the invariant checkers.
 
 use shardlab_storage::disk::Mistakes;
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// A write is acknowledged before its log record is on the disk.
+    /// Acknowledges a write before its WAL record is durable.
     AckBeforeSync,
-    /// Filters do not know deleted keys.
+    /// Omits tombstones from Bloom filters.
     BlindFilter,
-    /// A compaction drops tombstones though older values lie deeper.
+    /// Drops tombstones while deeper levels still hold older values.
     EarlyDrop,
-    /// A table is listed before it is written.
+    /// Adds a table to the manifest before writing it.
     EarlyManifest,
-    /// Pages are written to their places without a copy in the journal.
+    /// Overwrites pages in place without a double-write journal.
     NoJournal,
-    /// The log is deleted before what it tells of is on the disk elsewhere.
+    /// Truncates the WAL before its contents are durable elsewhere.
     EarlyCut,
-    /// Versions are collected though an open snapshot still reads them.
+    /// Collects versions that an open snapshot still needs.
     EarlyCollect,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::AckBeforeSync,
@@ -56,7 +55,6 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     ),
 ];
 
-/// What an engine is told of these.
 #[must_use]
 pub fn mistakes(bugs: &[Bug]) -> Mistakes {
     let has = |bug| bugs.contains(&bug);

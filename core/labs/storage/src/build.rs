@@ -1,4 +1,4 @@
-//! A storage engine, from the text into the world: one machine with its workers.
+//! Builds a single-node storage engine and its workers from a scenario.
 
 use super::bugs::{self, Bug};
 use super::machine::Config;
@@ -14,7 +14,6 @@ use shardlab_runtime::lab::Deeds;
 use shardlab_runtime::lab::setup::{Builder, Head, NoOrder, NoWay, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
-/// The machine of an engine; what is kept of a party has a type of its own in each tenant.
 #[derive(Clone, Copy, Debug)]
 pub struct Machine(NodeId);
 
@@ -68,7 +67,7 @@ impl Setup for Spec {
         while reader.accept(",") {
             spec.option(reader)?;
         }
-        // No keys are placed here.
+        // The strategy is unused: this lab places no keys.
         Ok((spec, Head { nodes: 1, ..Head::of(Strategy::Directory) }))
     }
 

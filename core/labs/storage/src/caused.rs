@@ -1,4 +1,4 @@
-//! Which messages of a storage engine are caused by reads: it sends none.
+//! Read-cost attribution. This lab sends no messages.
 
 use super::{Message, Note, Process};
 use shardlab_runtime::lab::{Errand, Reads};

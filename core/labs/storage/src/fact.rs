@@ -1,4 +1,4 @@
-//! What a screen may know of a storage engine: its levels or pages at a moment, and what it has cost so far.
+//! UI views of a storage engine's structure and amplification.
 
 use super::Process;
 use super::formula::{self, Expected};
@@ -19,7 +19,7 @@ fn bytes(count: u64) -> String {
     Number::bytes(count).shown()
 }
 
-/// What a node says about itself: labels with their values.
+/// Label-value pairs for the node inspector.
 #[must_use]
 pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let (workers, waiting) = process.workers();
@@ -41,91 +41,73 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     rows
 }
 
-/// What the disk of a node that is off holds, in words.
 #[must_use]
 pub fn on_disk(_: &Rc<Config>, held: &Held) -> Option<String> {
     Some(bytes(held.files.bytes()))
 }
 
-/// So much of so much.
 pub type Share = (u64, u64);
 
-/// An engine at a moment.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct EngineFact {
-    /// Its name in the text.
     pub name: String,
-    /// What kind it is.
     pub kind: &'static str,
-    /// True if its machine runs.
     pub is_up: bool,
-    /// What is in memory and on the disk.
+    /// `None` while the node is down.
     pub shape: Option<Shape>,
-    /// Bytes in the log since the last flush or checkpoint began.
+    /// Logged since the last flush or checkpoint began.
     pub log: u64,
-    /// How many workers wait because writes stall.
+    /// Workers blocked by a write stall.
     pub stalled: usize,
-    /// With mvcc: how many versions it holds, and by how many writes the watermark is behind.
+    /// With MVCC: the number of versions, and the GC watermark's lag in writes.
     pub versions: Option<(u64, u32)>,
-    /// Amplification so far, as far as there is any: of writes, reads and space.
+    /// Write, read and space amplification.
     pub measured: [Option<Number>; 3],
-    /// What is expected of these.
     pub expected: Option<Expected>,
 }
 
-/// What an engine is made of.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub enum Shape {
-    /// Sorted runs in levels.
     Lsm(LsmFact),
-    /// Pages.
     Btree(BtreeFact),
 }
 
-/// An LSM at a moment.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LsmFact {
-    /// How full the memtable is.
+    /// Bytes used and capacity.
     pub memtable: Share,
-    /// How much of the memtable before is written.
+    /// Progress of flushing the immutable memtable.
     pub flush: Option<Share>,
-    /// The levels.
     pub levels: Vec<LevelFact>,
-    /// The compaction under way: from which level, and how much of it is done.
+    /// Source level and progress of the running compaction.
     pub merge: Option<(usize, Share)>,
-    /// How full the cache is.
+    /// Bytes used and capacity.
     pub cache: Share,
 }
 
-/// A level of an LSM.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelFact {
-    /// Its runs, the newest one first: the bytes of each table, and whether it is being merged.
+    /// Sorted runs, newest first. Per table: its size in bytes and whether it is being compacted.
     pub runs: Vec<Vec<(u64, bool)>>,
-    /// All its bytes, and how many it should have at most, if there is such a bound.
+    /// Current size and target size, if any.
     pub bytes: (u64, Option<u64>),
 }
 
-/// Where a page is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum PageState {
-    /// On the disk only.
+    /// On disk only.
     Cold,
-    /// In memory, too.
     Cached,
-    /// In memory, and newer than on the disk.
     Dirty,
 }
 
-/// A B-tree at a moment.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct BtreeFact {
-    /// The pages from the top down, each level in the order of its keys: how full each is in thousandths, and where it
-    /// is.
+    /// Pages by level from the root, in key order, with their fill factor in thousandths.
     pub levels: Vec<Vec<(u32, PageState)>>,
-    /// How many pages the cache holds, and how many have room.
+    /// Cached pages and capacity.
     pub cache: Share,
-    /// The checkpoint under way: how many of its steps are done.
+    /// Completed and total steps of the running checkpoint.
     pub checkpoint: Option<Share>,
 }
 
@@ -175,7 +157,7 @@ fn btree(tree: &Btree, files: &Files) -> BtreeFact {
             }
         }
         levels.push(level);
-        // Damaged pages may lead in a circle.
+        // Limit the depth, because corrupt pages may form a cycle.
         row = if levels.len() < 16 { below } else { Vec::new() };
     }
     let all = tree.checkpoint().map(|it| (u64::from(it.all - it.left()), u64::from(it.all)));
@@ -183,7 +165,6 @@ fn btree(tree: &Btree, files: &Files) -> BtreeFact {
     BtreeFact { levels, cache, checkpoint: all }
 }
 
-/// An engine as it is.
 #[must_use]
 pub fn engine(view: View<'_, Process>) -> Option<EngineFact> {
     let spec = view.spec.kind.get::<Process>()?;
@@ -210,7 +191,7 @@ pub fn engine(view: View<'_, Process>) -> Option<EngineFact> {
             .and_then(Process::mvcc)
             .map(|it| (it.versions(), it.now() - it.watermark())),
         measured: words.map(|word| Measure::number(word, &each, Time::ZERO)),
-        // The rules of thumb know nothing of versions.
+        // The formulas do not model multiple versions.
         expected: process
             .filter(|_| !spec.load.mvcc)
             .map(|it| formula::expected(it.engine(), &spec.engine, entry)),

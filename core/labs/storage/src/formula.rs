@@ -1,32 +1,29 @@
-//! What the literature expects of an engine, beside what is measured.
+//! Textbook amplification estimates, shown beside the measurements.
 //!
-//! With a fanout of T and L levels below level 0, an entry is written once into the log and once into level 0. *Levelled*, it
-//! is then merged into each level, and takes T/2 to T entries along each time. *Tiered*, it is written once in each level.
-//! A B-tree writes a page for a changed entry, at worst, and here a copy of it into the journal. Its pages are two thirds
-//! full, if keys come by chance (ln 2, Yao 1978).
+//! An LSM tree writes each entry once to the WAL and once to level 0. With fanout T, leveled
+//! compaction rewrites T/2 to T other entries with it at each deeper level; tiered compaction
+//! writes it once per level. A B-tree writes at worst one page per update, plus a journal copy
+//! here. Under random inserts its pages are about 69% full (ln 2; Yao, 1978).
 
 use serde::Serialize;
 use shardlab_base::number::part;
 use shardlab_storage::disk::lsm::Compaction;
 use shardlab_storage::disk::{Engine, Setting};
 
-/// From so much to so much, in millionths.
+/// Lower and upper estimate, in millionths.
 pub type Span = (i64, i64);
 
-/// What is expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Expected {
-    /// Of write amplification.
     pub write: Span,
-    /// Of read amplification, for reads of keys that are there.
+    /// For point reads of existing keys.
     pub read: Span,
-    /// Of space amplification.
     pub space: Span,
 }
 
 const ONE: i64 = 1_000_000;
 
-/// What is expected of an engine that is so deep, with entries of so many bytes.
+/// Estimates amplification at the engine's current depth.
 #[must_use]
 pub fn expected(engine: &Engine, setting: &Setting, entry: u64) -> Expected {
     match (setting, engine) {
@@ -42,7 +39,7 @@ pub fn expected(engine: &Engine, setting: &Setting, entry: u64) -> Expected {
                 }
                 Compaction::Tiered => (ONE * 2, ONE * (2 + deeper)),
             };
-            // A filter lets nearly all runs be left out that do not have the key.
+            // Bloom filters skip nearly all runs that lack the key.
             let read = if lsm.filter > 0 { (0, ONE * 11 / 10) } else { (0, ONE * runs as i64) };
             let space = match lsm.compaction {
                 Compaction::Levelled => (ONE, ONE + ONE / fanout),

@@ -1,4 +1,4 @@
-//! What workers know of the keys: what was acknowledged last, so that reads and recoveries can be held against it.
+//! A reference model of acknowledged writes, against which reads and crash recovery are checked.
 
 use super::message::{Did, Opened};
 use core::ops::Bound;
@@ -14,14 +14,14 @@ struct Acked {
 }
 
 impl Acked {
-    /// What a read must see that began then; nothing if nobody remembers.
+    /// The newest write acknowledged by `started_at`; `None` if it is not retained.
     fn at(&self, began: Time) -> Option<Entry> {
         let all = [Some(self.last), self.before];
         let mut older = all.into_iter().flatten().filter(|(at, _)| *at <= began);
         older.next().map(|(_, entry)| entry)
     }
 
-    /// True if somebody who began then may have found this.
+    /// Whether a read that began at `started_at` may return `found`.
     fn allows(&self, began: Time, found: Option<Entry>) -> bool {
         let Some(floor) = self.at(began) else { return true };
         match found {
@@ -37,13 +37,11 @@ impl Acked {
     }
 }
 
-/// All keys that were ever written.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
     keys: CowTree<Key, Acked>,
-    /// The same when the open snapshot was taken.
+    /// A copy of `keys` from when the open snapshot was taken.
     frozen: CowTree<Key, Acked>,
-    /// Bytes of the entries that are still of use.
     pub live: u64,
 }
 
@@ -52,7 +50,6 @@ fn live(entry: &Entry) -> u64 {
 }
 
 impl Known {
-    /// A write was acknowledged.
     fn ack(&mut self, at: Time, entry: Entry) {
         let before = self.keys.get(&entry.key).map(|(_, acked)| acked.last);
         self.live += live(&entry);
@@ -60,19 +57,19 @@ impl Known {
         self.keys.put((entry.key, Acked { last: (at, entry), before }));
     }
 
-    /// A snapshot was opened, or closed.
     pub fn freeze(&mut self, is_open: bool) {
         self.frozen = if is_open { self.keys.snapshot() } else { CowTree::default() };
     }
 
-    /// Takes what an operation came to; false if it is a read that missed something.
+    /// Records a write or checks a read. Returns false if the read is incorrect.
     pub fn did(&mut self, at: Time, did: &Did) -> bool {
         if let (Some(count), Answer::Scanned(found)) = (did.versions.of_snapshot, &did.answer) {
             let all = self.frozen.scan((Bound::Included(&did.key), Bound::Unbounded));
             let there = all.map(|(_, acked)| &acked.last.1).filter(|it| it.len.is_some());
             return there.take(count as usize).eq(found);
         }
-        // A version shows only once it is acknowledged, which may be later in the microsecond in which a read began.
+        // An MVCC version becomes visible on acknowledgment, which may come later within the
+        // microsecond in which the read began.
         let began = Time(at.0.saturating_sub(did.took.0 + u64::from(did.versions.kept.is_some())));
         let fits = |key: &Key, found: Option<Entry>| {
             self.keys.get(key).is_none_or(|(_, acked)| acked.allows(began, found))
@@ -95,8 +92,8 @@ impl Known {
         }
     }
 
-    /// Holds what is on the disk after a crash against what was acknowledged, and goes on with what is there. Gives how
-    /// many writes are lost.
+    /// Returns the number of acknowledged writes missing after recovery, and resets the model to
+    /// the recovered contents.
     pub fn opened(&mut self, at: Time, opened: &Opened) -> u64 {
         let mut found = opened.found.iter().peekable();
         let mut lost = 0;
@@ -104,7 +101,7 @@ impl Known {
             while found.next_if(|entry| entry.key < *key).is_some() {}
             let (known, there) = (acked.last.1, found.next_if(|entry| entry.key == *key));
             let is_there = match there {
-                // Of a deleted key an older tombstone may be left, in a log that is not deleted yet.
+                // A WAL that is not yet truncated may hold an older tombstone of a deleted key.
                 Some(there) => there.seq >= known.seq || (there.len, known.len) == (None, None),
                 None => known.len.is_none(),
             };

@@ -1,4 +1,4 @@
-//! The laws of a storage engine: what was acknowledged stays, and reads see it.
+//! Storage invariants: acknowledged writes are durable and visible to reads.
 
 use super::measure::Measures;
 use super::words::{LAWS, SAFE};
@@ -12,7 +12,7 @@ use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Known;
 pub use shardlab_runtime::lab::Unwatched as Laws;
 
-/// One law, by its place among the words of laws.
+/// An index into `INVARIANTS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Law(usize);
 
@@ -23,7 +23,7 @@ impl Law {
         LAWS[self.0].0 == SAFE
     }
 
-    /// How often it was broken, and by which event first.
+    /// The number of violations and the first violating event.
     fn broken(self, of: Of<'_>) -> (u64, Option<u32>) {
         if self.is_safety() { of.measures.lost } else { of.measures.wrong }
     }

@@ -1,17 +1,11 @@
-//! Storage engines on one machine, and workers that write and read: what an LSM and a B-tree cost, and when they stall.
+//! Amplification and write stalls of an LSM tree and a B-tree on one simulated disk.
 //!
-//! ```text
-//! workers ─▶ engine (`store/disk`) ─▶ reads and writes ─▶ the simulated disk with its queue
-//!    ▲                                                        │
-//!    └────────── answers, once the disk has done its part ◀───┘
-//! ```
+//! Workers model threads of a program that embeds the engine, with no network in between. Each runs
+//! one operation at a time. Flushes, compactions and checkpoints compete with them for the disk
+//! queue.
 //!
-//! Workers are threads of the program that the engine is a part of: no network lies between them. Each does one operation
-//! after the other, so whoever waits asks for nothing else. What goes on in the background (flushes, compactions,
-//! checkpoints) uses the same disk, and that is felt.
-//!
-//! **Invariant:** the engine sees what its disk has given; laws are judged by what workers were told, and by what is on the
-//! disk after a crash.
+//! Invariant: the engine sees only data that its disk has returned. Checkers use only the workers'
+//! results and the disk contents after a crash.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! What the workers of an engine do: `10000 keys, value 100B, 8 workers, reads 50%, zipf 0.99`.
+//! The workers' workload, such as `10000 keys, value 100B, 8 workers, reads 50%, zipf 0.99`.
 
 use alloc::string::String;
 use shardlab_base::text::quantity::{Quantity, Unit};
@@ -8,41 +8,28 @@ use shardlab_runtime::client::Verb;
 use shardlab_runtime::client::workload::{Choice, Keys};
 use shardlab_storage::disk::{Key, Op};
 
-/// An engine has at most so many workers.
 const WORKERS_MAX: u64 = 256;
-/// Workers choose among at most so many keys.
 const KEYS_MAX: u64 = 200_000;
-/// A value is at most so long.
 const VALUE_MAX: u64 = 64_000;
-/// A worker thinks at least so long, so that time goes on.
+/// Ensures that simulated time advances.
 const THINK_MIN: Span = Span::micros(10);
 
-/// What workers do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// How many they are.
     pub workers: u32,
-    /// Among how many keys they choose.
     pub keys: u32,
-    /// How long values are.
     pub value: u32,
-    /// The share of reads, in millionths.
+    /// Fraction of operations in millionths, as are `scans` and `deletes`. The rest are puts.
     pub reads: u32,
-    /// The share of scans.
     pub scans: u32,
-    /// The share of deletes. All else are writes.
     pub deletes: u32,
-    /// How many keys a scan reads.
     pub scan: u32,
-    /// Which keys.
     pub choice: Choice,
-    /// How long a worker thinks between two operations.
     pub think: Span,
-    /// The letter of a workload of YCSB. Each key is written once before it begins.
+    /// The YCSB workload letter. A load phase first writes each key once.
     pub ycsb: Option<u8>,
-    /// Each write is a version of its own.
     pub mvcc: bool,
-    /// One more worker keeps a snapshot open from then until then, and scans it.
+    /// The interval during which an extra worker holds a snapshot open and scans it.
     pub snapshot: Option<(Time, Time)>,
 }
 
@@ -66,7 +53,7 @@ impl Default for Load {
 }
 
 impl Load {
-    /// Reads an option; false if none comes next.
+    /// Returns false if the next option is not a workload option.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
         if reader.ahead().starts_with(|letter: char| letter.is_ascii_digit()) {
             let many =
@@ -170,8 +157,8 @@ impl Load {
         Ok(())
     }
 
-    /// Draws a worker's next operation, and the one that has to follow it. So many were drawn before, and so many of them have
-    /// added a key behind the others.
+    /// Returns the next operation and, for a read-modify-write, the write to follow. `inserted`
+    /// counts keys appended beyond the initial key space.
     pub fn next(
         &self,
         keys: &Keys,
@@ -203,7 +190,6 @@ impl Load {
             hit
         };
         let (reads, scans, deletes) = (is(self.reads), is(self.scans), is(self.deletes));
-        // Who goes through the keys one after the other begins anew at the end.
         let number = match self.choice {
             Choice::Sequential => before % u64::from(self.keys.max(1)),
             _ => keys.draw(Verb::Get, rng, added.into(), (0, 1)),

@@ -1,4 +1,4 @@
-//! The machine: an engine on its disk, and the workers of the program around it.
+//! The lab's `Machine`: an embedded storage engine, its disk and its workers.
 
 use super::load::Load;
 use super::message::{Did, Note, Opened, Timer, Versions};
@@ -15,84 +15,69 @@ use shardlab_storage::disk::files::{Change, Files, Read, stretches};
 use shardlab_storage::disk::{Engine, Mistakes, Op, Out, Setting};
 use shardlab_storage::mvcc::{Mvcc, Timestamp};
 
-/// What the machine is told at first.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// How its engine is set up.
     pub engine: Setting,
-    /// The mistakes of that.
     pub mistakes: Mistakes,
-    /// What its workers do.
     pub load: Load,
 }
 
-/// What is on the disk.
 #[derive(Clone, Debug, Default)]
 pub struct Held {
-    /// The engine's files.
     pub files: Files,
-    /// It has run before, or its disk was wiped.
+    /// Also set after a wipe, so that the next boot counts as a recovery.
     pub ran: bool,
 }
 
-/// Changes that are written together.
 #[derive(Clone, Debug)]
 pub struct Batch(Vec<Change>);
 
-/// What a worker is at, and since when.
+/// A worker's current operation and its start time.
 type Open = Option<(Op, Time)>;
 
-/// The machine.
 #[derive(Clone, Debug)]
 pub struct Process {
     config: Rc<Config>,
     engine: Engine,
-    /// The versions in it, if it keeps any.
     mvcc: Option<Box<Mvcc>>,
-    /// The open snapshot. Its reader is the last of the workers.
+    /// The open snapshot, read by the last worker.
     snapshot: Option<Timestamp>,
-    /// The disk as the machine sees it: with all that it has ordered.
+    /// The files including writes that are not durable yet.
     files: Files,
     keys: Keys,
     workers: Vec<Open>,
     reads: Vec<Read>,
-    /// How many operations have begun.
     begun: u64,
-    /// How many keys were added behind the others.
     added: u32,
-    /// The write that each worker has read a key for.
+    /// Each worker's pending write of a read-modify-write.
     planned: Vec<Option<Op>>,
-    /// How many of the writes that have landed the engine knows of.
+    /// Write completions already delivered to the engine.
     landed: u32,
-    /// Bytes that went to the disk and came from it since the last operation has ended.
+    /// Bytes written and read since the last operation completed.
     moved: (u64, u64),
 }
 
 type Says<'t, 'a> = &'t mut Turn<'a, Process>;
 
-/// Workers begin within so long.
 const START: u64 = 200;
 
 impl Process {
-    /// The engine.
     #[must_use]
     pub fn engine(&self) -> &Engine {
         &self.engine
     }
 
-    /// The versions in the engine, if it keeps any.
     #[must_use]
     pub fn mvcc(&self) -> Option<&Mvcc> {
         self.mvcc.as_deref()
     }
 
-    /// The disk as the machine sees it.
     #[must_use]
     pub fn files(&self) -> &Files {
         &self.files
     }
 
-    /// How many workers there are, and how many of them wait for the engine.
+    /// Returns the number of workers and how many have an operation in flight.
     #[must_use]
     pub fn workers(&self) -> (usize, usize) {
         (self.workers.len(), self.workers.iter().flatten().count())
@@ -111,7 +96,7 @@ impl Process {
         self.ask(worker, op, None, turn);
     }
 
-    /// The reader waits for its time, scans its snapshot here and there, and closes it.
+    /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
     fn read_snapshot(&mut self, worker: u32, turn: Says<'_, '_>) {
         let Load { snapshot, keys, scan, .. } = self.config.load;
         let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot) else { return };
@@ -136,14 +121,14 @@ impl Process {
         let mut out = Out::default();
         match self.mvcc.as_mut().map(|mvcc| mvcc.ask(&mut self.engine, worker, op, at)) {
             Some(Ok(said)) => out = said,
-            // Keys or timestamps have run out.
+            // The key or timestamp space is exhausted.
             Some(Err(_)) => return turn.halt(),
             None => self.engine.ask(worker, op, &mut out),
         }
         self.take(out, turn);
     }
 
-    /// Carries out what the engine says. What is written comes last, as all that is said later waits for it.
+    /// Turns engine output into effects. The write goes last, because later effects wait for it.
     fn take(&mut self, out: Out, turn: Says<'_, '_>) {
         let Out { changes, reads, answers, work } = out;
         let debt = match &self.engine {
@@ -183,8 +168,8 @@ impl Process {
         }
     }
 
-    /// Tells the engine of a write that has landed. What it writes then holds up all that is said later in the same
-    /// turn, so the next one is told in a turn of its own.
+    /// Delivers one completion per step, because a write issued in response delays all later
+    /// effects of that step.
     fn land(&mut self, turn: Says<'_, '_>) {
         if self.landed == turn.landed {
             return;
@@ -216,7 +201,7 @@ impl Machine for Process {
         let (engine, mut read) = Engine::open(config.engine, config.mistakes, &held.files);
         let mut found = if held.ran { contents(config.engine, &held.files) } else { Vec::new() };
         let mvcc = config.load.mvcc.then(|| {
-            // It reads everything, to find its last timestamp and its garbage.
+            // MVCC recovery scans everything to find the last timestamp and obsolete versions.
             let (mvcc, newest) = Mvcc::open(&found, config.mistakes);
             (found, read) = (newest, read.max(held.files.bytes()));
             Box::new(mvcc)
@@ -273,7 +258,7 @@ impl Machine for Process {
         }
     }
 
-    /// Of changes that were under way together each is whole, torn or gone.
+    /// Each change in the batch is independently applied, torn or lost.
     fn tear(Batch(changes): Batch, rng: &mut Rng) -> Option<Batch> {
         let left = changes.into_iter().filter_map(|change| match rng.below(3) {
             0 => None,

@@ -1,4 +1,4 @@
-//! What is counted of a storage engine: amplification, stalls, and how long operations took.
+//! Storage engine metrics: amplification, write stalls and latency.
 
 use super::known::Known;
 use super::message::{Did, Note};
@@ -8,39 +8,34 @@ use shardlab_runtime::lab::{Measure, Tried};
 use shardlab_runtime::metric::{Common, Histogram};
 use shardlab_storage::disk::{Answer, Work};
 
-/// The numbers of one engine.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// What was acknowledged.
     pub known: Known,
-    /// How often the engine was opened.
     pub opened: u32,
-    /// Bytes that workers wrote.
+    /// Logical bytes written by workers.
     pub user: u64,
-    /// Bytes that went to the disk, and that came from it.
+    /// Bytes written and read.
     pub disk: (u64, u64),
-    /// Bytes that the files take.
     pub files: u64,
-    /// How long reads and scans took.
+    /// Includes scans.
     pub reads: Histogram,
-    /// How long writes and deletes took.
+    /// Includes deletes.
     pub writes: Histogram,
-    /// All operations.
     all: Histogram,
     slowest: Span,
-    /// Reads of one key, and the blocks that they looked into.
+    /// Point reads and the blocks that they accessed.
     pub gets: (u64, u64),
-    /// Blocks that operations looked into, and those of them that came from the disk.
+    /// Block accesses and cache misses.
     pub blocks: (u64, u64),
-    /// How often writes stalled, how long in all, and since when they do.
+    /// Stall count, total duration of finished stalls, and start of the current one.
     pub stalls: (u64, Span, Option<Time>),
-    /// By how much levels are too large.
+    /// Bytes by which levels exceed their targets.
     pub debt: u64,
-    /// Writes that were lost, and the first event that showed it.
+    /// Count and first violating event.
     pub lost: (u64, Option<u32>),
-    /// Reads that were wrong, and the first one.
+    /// Count and first violating event.
     pub wrong: (u64, Option<u32>),
-    /// How many versions the engine holds, if it keeps any.
+    /// Number of stored versions; `None` without MVCC.
     versions: Option<u64>,
     last: Option<u32>,
 }
@@ -79,13 +74,11 @@ impl Measures {
         stretch.latency_max = stretch.latency_max.max(did.took.0);
     }
 
-    /// How long writes have stalled up to a moment.
     fn stalled(&self, now: Time) -> Span {
         let (_, before, since) = self.stalls;
         before + since.map_or(Span::ZERO, |since| now.since(since))
     }
 
-    /// The number of that name of one engine.
     fn one(&self, word: &str, now: Time) -> Option<Number> {
         let ratio = |of: u64, all: u64| (all > 0).then(|| Number::ratio(part(of, all)));
         let time = |span: Span, of: &Histogram| (of.total() > 0).then(|| Number::time(span.0));
@@ -152,7 +145,7 @@ impl Measure for Measures {
         }
     }
 
-    /// Of several engines, the largest number.
+    /// The maximum across engines.
     fn number<'m>(
         word: &str,
         each: &(impl Iterator<Item = &'m Self> + Clone),

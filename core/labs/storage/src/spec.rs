@@ -1,4 +1,5 @@
-//! How an engine is set up: `lsm levelled, memtable 64kB, fanout 4`, or `btree, page 4kB, cache 1MB`.
+//! Options of the `engine` statement, such as `lsm levelled, memtable 64kB` or `btree, page 4kB,
+//! cache 1MB`.
 
 use super::load::Load;
 use alloc::format;
@@ -9,13 +10,11 @@ use shardlab_storage::disk::Setting;
 use shardlab_storage::disk::btree;
 use shardlab_storage::disk::lsm::{self, Compaction};
 
-/// The kinds of engines.
 pub const KINDS: &[Entry] = &[
     ("lsm", "a log-structured merge tree: sorted runs that are merged later"),
     ("btree", "a B-tree of pages that are changed in their places"),
 ];
 
-/// How an LSM merges its runs.
 pub const COMPACTIONS: &[Entry] = &[
     (
         "levelled",
@@ -27,12 +26,9 @@ pub const COMPACTIONS: &[Entry] = &[
     ),
 ];
 
-/// What the text says of an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// How it is set up.
     pub engine: Setting,
-    /// What its workers do.
     pub load: Load,
 }
 
@@ -47,11 +43,10 @@ const LSM: lsm::Setting = lsm::Setting {
 
 const BTREE: btree::Setting = btree::Setting { page: 4_000, cache: 256_000, log: 1_000_000 };
 
-/// No memory of an engine is larger.
 const MEMORY_MAX: u64 = 1_000_000_000;
 
 impl Spec {
-    /// Reads the kind of engine.
+    /// Parses the engine kind and compaction style.
     pub fn read(reader: &mut Reader<'_, '_>) -> Read<Self> {
         let load = Load::default();
         let Some(token) = reader.take() else {
@@ -81,7 +76,7 @@ impl Spec {
         Ok(Self { engine, load })
     }
 
-    /// Reads an option of the engine or of the load.
+    /// Parses one engine or workload option.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         if self.load.option(reader)? {
             return Ok(());
@@ -126,7 +121,6 @@ impl Spec {
         Ok(())
     }
 
-    /// What it is called: by its kind, and by how it merges.
     #[must_use]
     pub fn title(&self) -> &'static str {
         match self.engine {

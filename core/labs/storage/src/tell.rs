@@ -1,4 +1,4 @@
-//! What happens in a storage engine, in words.
+//! Human-readable descriptions of timers and trace events.
 
 use super::message::Did;
 use super::{Message, Note, Request, Timer};
@@ -9,13 +9,11 @@ use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_storage::disk::{Answer, Work};
 
-/// What a message says.
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     match *message {}
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -26,7 +24,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match *request {}
@@ -73,7 +70,6 @@ fn work(work: Work) -> (&'static str, String) {
     }
 }
 
-/// What an engine lets be seen.
 #[must_use]
 pub fn note(note: &Note, _: &NodeTable) -> Told {
     match note {
@@ -102,7 +98,7 @@ pub fn note(note: &Note, _: &NodeTable) -> Told {
     }
 }
 
-/// The word of the language for what an engine lets be seen, and the node that it is about.
+/// The `when` keyword that an event triggers, and the node it concerns.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     let word = match note {
@@ -118,7 +114,6 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some((word, node))
 }
 
-/// Whether it is a mark on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

@@ -1,16 +1,13 @@
-//! The words that storage engines bring into the language.
+//! Scenario keywords of this lab, with their help texts.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
 pub const STATEMENTS: &[Entry] =
     &[("engine", "a storage engine on one machine, and workers that write and read")];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] =
     &[("engine", "engine   a: lsm levelled, 10000 keys, 8 workers, reads 50%")];
 
-/// What such a statement can be told.
 pub const OPTIONS: &[Entry] = &[
     ("memtable", "an LSM writes a sorted run once so much has come: memtable 64kB"),
     (
@@ -35,7 +32,7 @@ pub const OPTIONS: &[Entry] = &[
     ("think", "how long a worker thinks between two operations: think 100us"),
 ];
 
-/// What `when` can wait for.
+/// Triggers for `when`.
 pub const EVENTS: &[Entry] = &[
     ("stalled", "writes have to wait for the engine"),
     ("flushed", "a memtable was written to the disk"),
@@ -43,7 +40,6 @@ pub const EVENTS: &[Entry] = &[
     ("checkpointed", "the changed pages of a B-tree are in their places"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("write-amplification", "bytes that went to the disk for each byte that workers wrote"),
     ("read-amplification", "blocks or pages that a read looked into, on average"),
@@ -59,19 +55,15 @@ pub const METRICS: &[Entry] = &[
     ("wrong-reads", "reads that missed what had been acknowledged before they began"),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &["stalled-time", "write-p99", "slowest-write"];
 
-/// Measures of clients' operations that are counted of workers, too.
+/// Generic client metrics that this lab also reports.
 pub const OF_CLIENTS: &[&str] = &["throughput", "latency", "p50", "p99", "read-p99"];
 
-/// What was acknowledged is there after a crash.
 pub const SAFE: &str = "crash-safe";
 
-/// Reads give what was written last.
 pub const RIGHT: &str = "right-reads";
 
-/// Laws by name.
 pub const LAWS: &[Entry] = &[
     (SAFE, "what was acknowledged is on the disk after a crash"),
     (
@@ -80,5 +72,4 @@ pub const LAWS: &[Entry] = &[
     ),
 ];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect right-reads";

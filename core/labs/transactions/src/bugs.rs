@@ -1,17 +1,15 @@
-//! Known mistakes of databases that a scenario can switch on, so that the judge can be seen to catch them.
+//! Planted bugs that a scenario can enable to show that the checker catches them.
 
 use shardlab_isolation as isolation;
 
-/// One mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// A mistake of the engine.
     Engine(isolation::Bug),
-    /// A session is told that its transaction is committed before that is on the disk.
+    /// A commit is acknowledged before it is durable.
     EarlyCommit,
 }
 
-/// All of them, with the word that the language has for each and what it does.
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::Engine(isolation::Bug::BlindDeletes),
@@ -75,7 +73,6 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     ),
 ];
 
-/// The mistakes of the engine among these.
 #[must_use]
 pub fn of_engine(bugs: &[Bug]) -> isolation::Bugs {
     let own = bugs.iter().filter_map(|bug| match bug {

@@ -1,4 +1,4 @@
-//! A database, from the text into the world: one machine, and the steps that it is told.
+//! Parses a `database` declaration and builds its nodes.
 
 use super::bugs::{self, Bug};
 use super::clients;
@@ -98,7 +98,7 @@ impl Setup for Spec {
             return reader
                 .refuse(String::from("On which rows do the clients work? Such as: 100 rows = 10"));
         }
-        // No keys are placed here.
+        // The database is not sharded, so the strategy is unused.
         Ok((spec.clone(), Head { nodes: spec.replicas, ..Head::of(Strategy::Directory) }))
     }
 

@@ -1,36 +1,31 @@
-//! What clients that work by themselves came to: how much got done, how long it took, and how much was for nothing.
+//! Throughput, latency and wasted work of a generated workload.
 
 use super::message::{End, Met, Note, Tried};
 use shardlab_base::number::{Number, part};
 use shardlab_base::{Span, Time};
 use shardlab_runtime::metric::{Common, Histogram};
 
-/// The numbers of such clients.
 #[derive(Clone, Debug, Default)]
 pub struct Busy {
-    /// Transactions that the database has committed for them.
     pub committed: u64,
-    /// Tries that it refused.
+    /// Attempts aborted by the database.
     pub refused: u64,
-    /// The last client that was refused for a conflict, and that conflict.
+    /// The latest conflict and the client that it aborted.
     pub conflict: (u32, Met),
-    /// Tries that were given up before their commit, for want of an answer.
+    /// Attempts abandoned before commit.
     pub silent: u64,
-    /// Commits whose outcome the client never learned: they are no aborts.
+    /// Commits whose outcome the client never learned. Not counted as aborts.
     unknown: u64,
-    /// Reads that SSI has tracked: before the database was opened last, and since.
+    /// Reads tracked by SSI before and since the database last opened.
     tracked: (u64, u64),
-    /// Tries after the first one of a transaction.
     retries: u64,
-    /// Statements that were asked for, and those of them that were for nothing.
     steps: u64,
     wasted: u64,
-    /// From the begin of a transaction to the answer that it is committed.
+    /// Time from the first attempt to the commit acknowledgement.
     latency: Histogram,
 }
 
 impl Busy {
-    /// Reads a note.
     pub fn fold(&mut self, at: Time, note: &Note, common: &mut Common) {
         let Tried { client, took, steps, again, end, why } = match note {
             Note::Opened(_) => {
@@ -72,7 +67,6 @@ impl Busy {
         stretch.bad += 1;
     }
 
-    /// True if there are such clients.
     #[must_use]
     pub fn is_there(&self) -> bool {
         self.committed > 0 || self.tries() > 0
@@ -83,7 +77,7 @@ impl Busy {
     }
 }
 
-/// The number of that name of all these; nothing if no client works by itself, or no transaction was committed.
+/// Aggregates a metric over clusters. `None` without attempts, or for a latency without commits.
 pub fn number<'m>(
     word: &str,
     each: &(impl Iterator<Item = &'m Busy> + Clone),

@@ -1,4 +1,4 @@
-//! Which messages of a database are caused by reads: those of clients are about transactions, and none of them counts.
+//! Attributes no message to key-value reads: all client traffic is transactional.
 
 use super::{Message, Note, Process};
 use shardlab_runtime::lab::{Errand, Reads};

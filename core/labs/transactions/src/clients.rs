@@ -1,13 +1,7 @@
-//! Clients that work on a database by themselves: each does one transaction after the other, statement by statement, over
-//! the network, and tries again when the database refuses it.
+//! Closed-loop workload clients. Each runs one transaction at a time, one statement per round trip.
 //!
-//! ```text
-//! begin ─▶ statement ─▶ answer ─▶ … ─▶ commit ─▶ committed: the next one
-//!   ▲                     │
-//!   └── a pause by chance ┴─ refused, or nobody answers
-//! ```
-//!
-//! A pause is drawn between nothing and a bound that doubles with each try, so that those who met do not meet again.
+//! An aborted or timed-out attempt is retried after exponential backoff with full jitter, so that
+//! conflicting clients are unlikely to collide again.
 
 use super::Process;
 use super::load::{Deal, INSERTS_MAX, Load};
@@ -22,79 +16,63 @@ use shardlab_isolation::Change;
 use shardlab_runtime::client::Verb;
 use shardlab_runtime::client::workload::Keys;
 
-/// What clients are told at first.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The machines that hold the database.
     pub databases: Rc<[NodeId]>,
-    /// What they do.
     pub load: Load,
-    /// The rows.
     pub rows: Rc<[Arc<str>]>,
 }
 
-/// Who hears nothing for so long gives a try up.
 const TIMEOUT: Span = Span::seconds(1);
-/// Who hears that nobody leads tries again after so long.
+/// Retry delay while no leader is known.
 const PAUSE: Span = Span::millis(50);
-/// All begin within so long.
 const START: u64 = 2_000;
-/// An amount that is moved is less than this.
+/// Exclusive upper bound of a transfer amount.
 const AMOUNTS: u64 = 10;
-/// A scan reads at most so many rows.
 const SCAN_MAX: u64 = 100;
 
-/// One client.
 #[derive(Clone, Debug, Default)]
 struct Client {
-    /// The number of its try, which only grows.
+    /// Attempt ID, increasing across transactions.
     turn: u32,
-    /// How many statements of this try were answered.
+    /// Statements answered in this attempt.
     step: u32,
-    /// How often it has tried the transaction before.
     tries: u32,
-    /// When it began with the transaction.
+    /// Start of the first attempt.
     began: Time,
-    /// The rows that it is about.
     rows: [usize; 2],
     deal: Deal,
-    /// How much it moves, or how many rows it scans.
+    /// Transfer amount or scan length.
     amount: i64,
-    /// What it has read.
     seen: [i64; 2],
-    /// It waits for an answer.
     waits: bool,
 }
 
 impl Client {
-    /// True if its last statement was the commit.
     fn commits(&self) -> bool {
         self.step + 1 == self.deal.steps()
     }
 }
 
-/// All clients of a database.
 #[derive(Clone, Debug)]
 pub struct Clients {
     config: Rc<Config>,
     keys: Keys,
     all: Vec<Client>,
-    /// The place of the machine that they ask.
+    /// Index of the presumed leader in `databases`.
     to: usize,
-    /// When one has answered last.
     heard: Time,
-    /// How many names of new rows they have used.
+    /// Number of row names consumed by inserts.
     inserted: usize,
 }
 
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Clients {
-    /// Starts.
     pub(super) fn boot(config: &Rc<Config>, turn: Out<'_, '_>) -> Self {
         let Load { clients, choice, .. } = config.load;
         let keys = Keys::new("", config.rows.len() as u32, choice);
-        // Numbers of tries go on where those of an earlier start have ended.
+        // Derive attempt IDs from the clock so that they keep increasing across restarts.
         let first = (turn.now.0 >> 8) as u32;
         for client in 0..clients {
             let after = Span(turn.rng.below(START));
@@ -104,19 +82,18 @@ impl Clients {
         Self { config: config.clone(), keys, all, to: 0, heard: turn.now, inserted: 0 }
     }
 
-    /// How many clients wait for an answer.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.all.iter().filter(|client| client.waits).count()
     }
 
-    /// An alarm of a client.
     pub(super) fn ring(&mut self, timer: Timer, turn: Out<'_, '_>) {
         match timer {
             Timer::Next(number) => self.begin(number, turn),
             Timer::Again(number) => self.send(number, turn),
             Timer::Timeout(number) => {
-                // Who answers nobody may be off; else only this message was lost, or waits for a row.
+                // Switch nodes only if no client got a response. A single timeout may be a lost
+                // message or a lock wait.
                 if turn.now.since(self.heard) >= TIMEOUT {
                     self.to = (self.to + 1) % self.config.databases.len().max(1);
                 }
@@ -126,7 +103,7 @@ impl Clients {
         }
     }
 
-    /// Draws a transaction, and begins with it.
+    /// Starts a random transaction.
     fn begin(&mut self, number: u32, turn: Out<'_, '_>) {
         let Load { deal, other, .. } = self.config.load;
         let deal = other.filter(|(_, share)| turn.rng.chance(*share)).map_or(deal, |(it, _)| it);
@@ -146,12 +123,12 @@ impl Clients {
         self.send(number, turn);
     }
 
-    /// Asks for the next statement.
+    /// Sends the client's next statement.
     fn send(&mut self, number: u32, turn: Out<'_, '_>) {
         let Some(client) = self.all.get_mut(number as usize) else { return };
         let (rows, locks) = (&self.config.rows, self.config.load.locks);
         if (client.deal, client.step) == (Deal::Insert, 0) {
-            // Each try takes another name, as the last one may have been taken.
+            // Use a fresh name for each attempt, as the previous one may exist by now.
             (client.deal, client.rows[0]) = match self.inserted < INSERTS_MAX {
                 true => (Deal::Insert, rows.len() + self.inserted),
                 false => (Deal::Add, 0),
@@ -173,7 +150,7 @@ impl Clients {
             (Deal::Increment, 1) => write(0, Change::To(client.seen[0] + 1)),
             (Deal::Transfer, 1) => read(1),
             (Deal::Transfer, 2) => write(0, Change::To(client.seen[0] - client.amount)),
-            // With a single row, the money comes back to where it was taken.
+            // A transfer from a row to itself restores the balance.
             (Deal::Transfer, 3) if client.rows[0] == client.rows[1] => {
                 write(1, Change::To(client.seen[0]))
             }
@@ -189,7 +166,6 @@ impl Clients {
         }
     }
 
-    /// An answer.
     pub(super) fn hear(&mut self, heard: &Heard, turn: Out<'_, '_>) {
         let Heard { client: number, turn: tried, step, said, ref why } = *heard;
         let Some(client) = self.all.get_mut(number as usize) else { return };
@@ -212,13 +188,15 @@ impl Clients {
         }
     }
 
-    /// Another machine leads, so this transaction is no more. Who has asked for a commit may have done so twice.
+    /// A leader change loses the transaction. A redirected commit has an unknown outcome, since a
+    /// duplicate may have succeeded.
     fn elsewhere(&mut self, number: u32, leader: Option<NodeId>, turn: Out<'_, '_>) {
         let databases = &self.config.databases;
         let place = leader.and_then(|it| databases.iter().position(|at| *at == it));
         self.to = place.unwrap_or((self.to + 1) % databases.len().max(1));
         if self.all[number as usize].step == 0 {
-            // Nothing was begun, so nothing is refused. Where nobody leads yet, an election takes a while.
+            // No transaction has begun, so this is not an abort. Without a leader, wait for the
+            // election.
             return turn
                 .arm(Timer::Again(number), if place.is_some() { Span::ZERO } else { PAUSE });
         }
@@ -229,7 +207,7 @@ impl Clients {
         }
     }
 
-    /// A try has ended.
+    /// Ends an attempt and schedules a retry or the next transaction.
     fn end(&mut self, number: u32, end: End, why: Met, turn: Out<'_, '_>) {
         let Some(client) = self.all.get_mut(number as usize) else { return };
         turn.disarm(Timer::Timeout(number));
@@ -238,7 +216,7 @@ impl Clients {
         let (steps, again) = (client.step + 1, client.tries > 0);
         let end = if end == End::Silent && client.commits() { End::Unknown } else { end };
         turn.note(Note::Tried(Tried { client: number, took, steps, again, end, why }.into()));
-        // Who has asked for a commit and hears nothing does not know: to do it again might do it twice.
+        // Never retry a commit with an unknown outcome: it could apply twice.
         if matches!(end, End::Committed | End::Unknown) {
             turn.arm(Timer::Next(number), Span::ZERO);
             return;

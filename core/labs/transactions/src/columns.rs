@@ -1,4 +1,4 @@
-//! Sessions that are written side by side, as in the report of an incident.
+//! Parses a schedule written with one column per session.
 //!
 //! ```text
 //! x = 10
@@ -7,14 +7,15 @@
 //!              | write x = 11
 //! ```
 //!
-//! Bars or tabs part the columns. A first line without them has the rows; a line of names may follow.
+//! Bars or tabs separate columns. An optional first line without separators gives the initial rows;
+//! a line of session names may follow.
 
 use super::words::ORDERS;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The rows, and the steps one a line, from left to right and from top to bottom.
+/// Returns the initial rows, and the steps in reading order, one per line.
 #[must_use]
 pub fn read(text: &str) -> (&str, String) {
     let is_step = |cell: &str| ORDERS.iter().any(|(word, _)| cell.split(' ').next() == Some(word));

@@ -1,4 +1,5 @@
-//! A database: sessions, the names of rows, and the engine. What clients ask it in messages is served in `serve`.
+//! A database node: maps scripted sessions and named rows onto the isolation engine. Workload
+//! requests are handled in `serve`.
 
 use super::level::Book;
 use super::load::INSERTS_MAX;
@@ -19,56 +20,50 @@ use shardlab_isolation::{
 };
 use shardlab_isolation::{ReadOnly, Timestamp, Touch, TransactionId};
 
-/// Somebody at a terminal.
 #[derive(Clone, Debug)]
 struct Session {
     name: Arc<str>,
     transaction: Option<TransactionId>,
-    /// Its last transaction, which has ended.
     last: Option<TransactionId>,
-    /// Its first transaction since its last commit: later ones count as retries of that.
+    /// The first transaction since the last commit. Retries inherit its age.
     first_try: Option<TransactionId>,
-    /// The step that waits.
     waits: Option<Step>,
-    /// What it was told to do since.
+    /// Steps submitted while blocked.
     line: VecDeque<Step>,
-    /// The database was off since it connected.
+    /// The database restarted since the session connected.
     gone: bool,
 }
 
-/// A database.
 #[derive(Clone, Debug)]
 pub struct Database {
     book: Book,
     pub(super) level: Level,
     pub(super) engine: Engine,
-    /// The names of rows: a row's key is the place of its name.
+    /// Indexed by key.
     names: Vec<Arc<str>>,
-    /// The names of savepoints, each in the place that is its label.
+    /// Indexed by savepoint label.
     points: Vec<Arc<str>>,
     sessions: Vec<Session>,
-    /// The sessions of transactions.
+    /// The session of each transaction.
     owners: BTreeMap<TransactionId, Arc<str>>,
-    /// Clients that ask over the network, by their node and their number there.
+    /// Workload clients by node and client ID.
     pub(super) served: BTreeMap<(NodeId, u32), Served>,
-    /// The clients of the transactions that the engine still knows.
+    /// The workload client of each transaction that the engine still tracks.
     pub(super) askers: BTreeMap<TransactionId, u32>,
-    /// What happened since the last commit of a client was told, if clients work on it.
+    /// Accesses since the last reported workload commit. `None` without a workload.
     pub(super) story: Option<Story>,
-    /// The mistake: commits are told before they are on the disk.
+    /// Planted bug: acknowledge commits before they are durable.
     pub(super) early: bool,
-    /// It writes even what has changed nothing when it commits.
+    /// Write a commit record even for read-only transactions.
     pub(super) confirms: bool,
-    /// It has run before, so that sessions it does not know may be connected to what it was.
+    /// Unknown sessions may have been connected before the restart.
     ran: bool,
-    /// Timestamps come from a hybrid logical clock.
     hybrid: bool,
 }
 
 pub(super) type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Database {
-    /// Opens a database with what is on the disk.
     pub(super) fn boot(setting: &Setting, held: &Held, turn: Out<'_, '_>) -> Self {
         let kept = held.rows.iter().map(|(name, value)| (name.clone(), *value));
         let rows: Vec<(Arc<str>, i64)> =
@@ -78,7 +73,7 @@ impl Database {
         engine.make(setting.bugs);
         engine.handle(setting.deadlocks);
         if setting.hybrid && held.ran {
-            // Only the newest versions were on the disk: nobody can read at an earlier time.
+            // Only the newest versions were persisted, so earlier snapshots are unavailable.
             engine.observe(Timestamp::at_wall(turn.wall.0));
             engine.collect();
         }
@@ -123,7 +118,7 @@ impl Database {
         rows.filter_map(|(key, value)| Some((self.names.get(usize::try_from(key).ok()?)?, value)))
     }
 
-    /// The sessions, each with what it waits for if it does.
+    /// Each session's name, whether it is in a transaction, and its blocked step.
     pub fn sessions(&self) -> impl Iterator<Item = (&Arc<str>, bool, Option<&Step>)> {
         self.sessions.iter().map(|it| (&it.name, it.transaction.is_some(), it.waits.as_ref()))
     }
@@ -133,7 +128,7 @@ impl Database {
         name.cloned().unwrap_or_default()
     }
 
-    /// The key of a row; nothing if there are too many names.
+    /// The key of a row name, allocated if new. `None` at the row limit.
     pub(super) fn key(&mut self, name: &Arc<str>) -> Option<Key> {
         if let Some(at) = self.names.iter().position(|known| known == name) {
             return Some(at as Key);
@@ -155,7 +150,7 @@ impl Database {
                 names => {
                     let mut keys = KeySet::default();
                     for name in names {
-                        // A set of keys has room for those that have names of their own.
+                        // A `KeySet` holds only the first `MAX_NAMED_ROWS` keys.
                         let key = self.key(name).filter(|key| *key < NAMED_MAX as Key)?;
                         keys = keys.and(key);
                     }
@@ -165,7 +160,7 @@ impl Database {
         })
     }
 
-    /// What the engine is asked in a step; nothing if there are too many names.
+    /// Translates a step for the engine. `None` for transaction control or at the row limit.
     fn statement(&mut self, step: &Step) -> Option<Statement> {
         Some(match step {
             Step::Read(rows, None) => Statement::Read(self.filter(rows)?),
@@ -183,7 +178,6 @@ impl Database {
         })
     }
 
-    /// What a step does with a savepoint, if that is what it does.
     fn point(&mut self, step: &Step) -> Option<Point> {
         let (name, point): (_, fn(Label) -> Point) = match step {
             Step::Savepoint(name) => (name, Point::Set),
@@ -209,7 +203,6 @@ impl Database {
         self.sessions.len() - 1
     }
 
-    /// The session of a transaction.
     pub(super) fn of(&self, id: TransactionId) -> Arc<str> {
         self.owners.get(&id).cloned().unwrap_or_else(|| "a client".into())
     }
@@ -240,14 +233,13 @@ impl Database {
         Ok(level)
     }
 
-    /// Lets a hybrid clock see the wall clock.
     pub(super) fn tick(&mut self, turn: Out<'_, '_>) {
         if self.hybrid {
             self.engine.observe(Timestamp::at_wall(turn.wall.0));
         }
     }
 
-    /// Makes a new transaction that of a session.
+    /// Makes `id` the session's current transaction.
     fn adopt(&mut self, at: usize, id: TransactionId) -> TransactionId {
         self.engine.keep_age(id, *self.sessions[at].first_try.get_or_insert(id));
         self.owners.insert(id, self.sessions[at].name.clone());
@@ -255,13 +247,13 @@ impl Database {
         id
     }
 
-    /// Somebody connects who has never been connected before.
+    /// Registers a session that is known to be new.
     pub(super) fn greet(&mut self, name: &Arc<str>) {
         let at = self.session(name);
         self.sessions[at].gone = false;
     }
 
-    /// A session is told to do something. Who waits does it later.
+    /// Queues a step, which runs as soon as its session is unblocked.
     pub(super) fn ask(&mut self, deed: &Deed, turn: Out<'_, '_>) {
         self.tick(turn);
         let at = self.session(&deed.session);
@@ -269,7 +261,7 @@ impl Database {
         self.go_on(turn);
     }
 
-    /// Whoever waited for a transaction that has ended goes on, and sessions do what they were told meanwhile.
+    /// Resumes unblocked statements and runs queued steps until none can proceed.
     pub(super) fn go_on(&mut self, turn: Out<'_, '_>) {
         loop {
             while let Some((id, came)) = self.engine.go_on() {
@@ -380,7 +372,7 @@ impl Database {
         }
     }
 
-    /// Lets it be seen what a step came to, once all that was committed so far is on the disk.
+    /// Emits a step's result once all commits so far are durable.
     fn tell(&mut self, at: usize, step: (Step, Came, Option<Level>), turn: Out<'_, '_>) {
         let (step, came, begins) = step;
         let (mut seen, mut wrote, mut back) = (None, Vec::new(), Vec::new());
@@ -430,7 +422,7 @@ impl Database {
         let kept: Vec<_> =
             written.into_iter().map(|(key, value)| (self.name(key), value)).collect();
         if self.story.is_some() {
-            // Beside clients, versions are not told, but what the session has left is.
+            // With a workload, individual versions are not reported, only the committed values.
             let left = |(name, value): &(Arc<str>, _)| (name.clone(), *value);
             let left = kept.iter().map(left);
             wrote.extend(left.map(|(row, value)| Written { row, version: 0, value }));

@@ -1,5 +1,4 @@
-//! What a person is told beside the answers: why a transaction was refused, who holds which lock, and which two statements
-//! make a dependency.
+//! Explanations for the UI: abort causes, locks, version visibility and dependency edges.
 
 use super::database::Database;
 use super::fact::{DatabaseFact, StepFact, VersionFact};
@@ -17,21 +16,17 @@ use serde::Serialize;
 use shardlab_base::number::many;
 use shardlab_isolation::{Filter, Holding, Key, Mode, On, Statement, TransactionId};
 
-/// A lock that a session holds or waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LockFact {
-    /// The session.
     pub session: Arc<str>,
     /// A row, or a gap.
     pub on: String,
     /// `shared`, `update` or `exclusive`.
     pub mode: &'static str,
-    /// False while it waits.
     pub granted: bool,
 }
 
 impl Database {
-    /// A statement as a session would write it.
     fn text(&self, statement: Statement) -> String {
         if let Statement::Read(Filter::Range(first, count)) = statement {
             return format!("read {} from {}", many(count, "row"), self.name(first));
@@ -56,7 +51,7 @@ impl Database {
         step.text()
     }
 
-    /// The conflict for which a transaction was just refused.
+    /// The conflict that just aborted a transaction.
     pub(super) fn met(&mut self, id: TransactionId) -> Option<Met> {
         let clash = self.engine.clash(id)?;
         let (own, theirs) = (self.text(clash.own), self.text(clash.theirs));
@@ -67,7 +62,6 @@ impl Database {
         Some(Met { text, cycle })
     }
 
-    /// All locks.
     pub(super) fn locks(&self) -> Vec<LockFact> {
         let fact = |Holding { by, on, mode, granted }| {
             let on = match on {
@@ -88,8 +82,8 @@ impl Database {
     }
 }
 
-/// The dependencies among committed transactions, one for each ordered pair, and whether it is part of an anomaly. Of rows that
-/// a search did not find, only those that are part of one count.
+/// The dependency graph of committed transactions: one edge per ordered pair, and whether it is
+/// part of an anomaly. Predicate anti-dependencies appear only in anomalies.
 #[must_use]
 pub fn dependencies(fact: &DatabaseFact) -> Vec<(Link, bool)> {
     let mut all: Vec<(Link, bool)> = Vec::new();
@@ -140,7 +134,7 @@ pub fn dependencies(fact: &DatabaseFact) -> Vec<(Link, bool)> {
     all
 }
 
-/// Which version of each row a step has read, and why it took no newer one.
+/// Explains which version of each row a step read, and why newer ones were invisible.
 #[must_use]
 pub fn sources(fact: &DatabaseFact, place: usize) -> Vec<String> {
     let Some(step) = fact.steps.get(place) else { return Vec::new() };
@@ -179,10 +173,10 @@ pub fn sources(fact: &DatabaseFact, place: usize) -> Vec<String> {
     step.read.iter().map(source).collect()
 }
 
-/// One end of a dependency: the place of a step, and the value of the version that it read or wrote; none for no row.
+/// One end of a dependency: a step index and the value read or written (`None` for an absent row).
 pub type Witness = (usize, Option<i64>);
 
-/// The two statements and versions that make a dependency, that of its first transaction first.
+/// The steps behind a dependency edge: source, then target.
 #[must_use]
 pub fn witnesses(fact: &DatabaseFact, link: &Link) -> Option<[Witness; 2]> {
     let row = fact.rows.iter().position(|row| *row.name == link.key)?;

@@ -1,5 +1,4 @@
-//! What a screen may know of a database: its transactions and versions up to the moment, and several databases side by
-//! side.
+//! View models of a database's transactions and row versions. Positions in time are step indexes.
 
 use super::Process;
 use super::database::Database;
@@ -25,7 +24,7 @@ fn listed<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
     if rows.is_empty() { String::from("no row") } else { rows.join(", ") }
 }
 
-/// What a node says about itself: labels with their values.
+/// A node's state as label-value pairs.
 #[must_use]
 pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let mut lines = Vec::new();
@@ -63,7 +62,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     lines
 }
 
-/// What the disk of a node that is off holds, in words.
+/// Describes the durable state of a node that is down.
 #[must_use]
 pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
     match config {
@@ -73,52 +72,43 @@ pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
     }
 }
 
-/// A database, as far as it has come.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DatabaseFact {
-    /// Its name in the text.
     pub name: String,
-    /// Whose rules hold, and the level: `mysql repeatable-read`.
+    /// Product and level keywords: `mysql repeatable-read`.
     pub rules: (&'static str, &'static str),
-    /// The sessions, in the order in which they came.
+    /// In order of first appearance.
     pub sessions: Vec<Arc<str>>,
-    /// The steps, in the order in which they were tried.
+    /// In order of first execution.
     pub steps: Vec<StepFact>,
-    /// The transactions.
     pub transactions: Vec<SpanFact>,
-    /// The rows, in the order in which they came.
     pub rows: Vec<ChainFact>,
-    /// What the judge found, the worst first.
+    /// Anomalies, most severe first.
     pub findings: Vec<Finding>,
-    /// True if some order of the committed transactions explains what all of them saw.
     pub is_serializable: bool,
-    /// The weakest levels that the committed transactions did not have.
+    /// The weakest isolation levels that the history violates.
     pub not: Vec<&'static str>,
-    /// Why the last client was refused that met another one.
+    /// The latest conflict that aborted a workload client.
     pub conflict: Option<String>,
-    /// How many clients work on it by themselves, and how many transactions they have committed.
+    /// Numbers of workload clients and of their commits.
     pub clients: Option<(u32, u64)>,
-    /// The machines that hold it, if they are several.
+    /// Empty if the database is not replicated.
     pub machines: Vec<MachineFact>,
-    /// The locks of its sessions.
     pub locks: Vec<LockFact>,
-    /// The session with the oldest snapshot, and the first step whose commit that does not see. Versions that were replaced before
-    /// this step can be collected.
+    /// The session with the oldest snapshot, and the first step whose commit it cannot see.
+    /// Versions superseded before that step can be garbage-collected.
     pub watermark: Option<(Arc<str>, u32)>,
 }
 
-/// One of several machines that hold the same database.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MachineFact {
-    /// Its name.
     pub name: String,
-    /// What it is to the others; nothing if it is off.
+    /// `None` if the node is down.
     pub role: Option<Role>,
-    /// How many entries of their log it has taken in.
+    /// Index of the last applied log entry.
     pub applied: u64,
 }
 
-/// The machines of a database that lies on several.
 fn machines(site: Site<'_, Process>) -> Vec<MachineFact> {
     let of = |node: NodeId| {
         let is_replica = matches!(site.config(node), Some(Config::Replica(_)));
@@ -135,77 +125,61 @@ fn machines(site: Site<'_, Process>) -> Vec<MachineFact> {
     site.nodes().filter_map(of).collect()
 }
 
-/// A transaction, from step to step.
+/// A transaction's extent, in step indexes.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SpanFact {
-    /// The place of its session.
     pub session: usize,
-    /// How it is called: by its session, with a number from the second one on.
+    /// The session name, numbered from its second transaction on.
     pub name: String,
-    /// The step with which it began.
     pub from: u32,
-    /// The step with which it ended.
     pub until: Option<u32>,
-    /// What has become of it.
     pub fate: Fate,
 }
 
-/// One step.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct StepFact {
-    /// The place of its session.
+    /// Index into `DatabaseView::sessions`.
     pub session: usize,
-    /// The place of its transaction, if it was in one.
+    /// Index into `DatabaseView::transactions`.
     pub transaction: Option<usize>,
-    /// When it was tried.
     pub at: Time,
-    /// The event that tells what came of it.
+    /// Sequence number of the event that reported the result.
     pub seq: u32,
-    /// What was to be done.
     pub step: Step,
-    /// What came of it so far.
     pub came: Came,
-    /// Whom it waited for.
     pub waited: Vec<Arc<str>>,
-    /// The step with which it went on, if it waited.
+    /// The step at which this one completed; `None` while blocked.
     pub until: Option<u32>,
-    /// The versions of rows that it read, by the places of the rows, and of the versions there.
+    /// Versions returned, as (row index, version index).
     pub read: Vec<(usize, usize)>,
-    /// The versions that it wrote.
     pub wrote: Vec<(usize, usize)>,
-    /// The versions that it looked at, whether they fitted or not.
+    /// Versions examined, whether or not they matched the predicate.
     pub saw: Vec<(usize, usize)>,
-    /// Which two statements met on which row, if it was refused for that.
     pub met: Met,
 }
 
-/// The versions of a row.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ChainFact {
-    /// Its name.
     pub name: Arc<str>,
-    /// The versions, the first one first.
+    /// Oldest first.
     pub versions: Vec<VersionFact>,
 }
 
-/// One version of a row.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct VersionFact {
-    /// What it holds; nothing if the row was deleted.
+    /// `None` for a deletion.
     pub value: Option<i64>,
-    /// The place of the transaction that wrote it; nothing if it was there at the start.
+    /// Transaction index; `None` for an initial version.
     pub by: Option<usize>,
-    /// The step that wrote it.
+    /// The step that wrote the version.
     pub from: u32,
-    /// The step with which it was committed or taken back.
+    /// The step at which the version was committed or rolled back.
     pub settled: Option<u32>,
-    /// The step with which another version was committed in its place.
+    /// The step at which a newer version was committed.
     pub until: Option<u32>,
-    /// What has become of it.
     pub fate: Fate,
 }
 
-/// A database at a moment.
 #[must_use]
 pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
     let (spec, counts) = (view.spec.kind.get::<Process>()?, view.counts()?);
@@ -280,10 +254,9 @@ fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> 
     Some((database.of(holder), first.unwrap_or(history.steps.len() as u32)))
 }
 
-/// The versions of a history, row by row.
 struct Chains {
     rows: Vec<ChainFact>,
-    /// Where each version of the history stands.
+    /// (row index, version index) for each of `History::versions`.
     places: Vec<(usize, usize)>,
 }
 
@@ -316,7 +289,7 @@ impl Chains {
         Self { rows, places }
     }
 
-    /// The versions that a step has answered with.
+    /// The versions that a step returned.
     fn read(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
         let (Some(by), Some(seen)) = (done.transaction, &done.outcome.seen) else {
             return Vec::new();
@@ -341,18 +314,15 @@ impl Chains {
     }
 }
 
-/// One step in several databases.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LineFact {
-    /// The session.
     pub session: Arc<str>,
-    /// What was to be done.
     pub step: Step,
-    /// Its place among the steps of each database; nothing where it was not tried.
+    /// The step's index in each database; `None` where it did not run.
     pub cells: Vec<Option<usize>>,
 }
 
-/// The steps of several databases side by side: the same steps stand in one line.
+/// Aligns the steps of several databases so that equal steps share a line.
 #[must_use]
 pub fn side_by_side(databases: &[DatabaseFact]) -> Vec<LineFact> {
     let mut lines: Vec<LineFact> = Vec::new();

@@ -1,7 +1,8 @@
-//! The table of Hermitage, computed: which level of which product prevents which anomaly.
+//! Computes the Hermitage table: which isolation level of which product prevents which anomaly.
 //!
-//! The questions and the published answers are those of Martin Kleppmann's Hermitage (CC BY 4.0). Its files vary the steps from
-//! product to product; here all products get the same ones. `cargo lab isolation` replays the files themselves.
+//! The tests and published results are from Martin Kleppmann's Hermitage (CC BY 4.0). The original
+//! varies the steps by product; here all products run the same ones. `cargo lab isolation` replays
+//! the original files.
 
 use super::fact::DatabaseFact;
 use super::level;
@@ -14,7 +15,7 @@ use shardlab_isolation::Level;
 pub const ANOMALIES: [&str; 10] =
     ["G0", "G1a", "G1b", "G1c", "OTV", "PMP", "P4", "G-single", "G2-item", "G2"];
 
-/// The interleavings that try to bring each about, the plainest first.
+/// Interleavings that provoke each anomaly, simplest first.
 const CASES: [(&str, &str); 14] = [
     (
         "G0",
@@ -65,7 +66,7 @@ const CASES: [(&str, &str); 14] = [
     ),
 ];
 
-/// A scenario that plays these steps, one a line, on these rows at a level.
+/// Builds a scenario from initial rows and newline-separated steps.
 #[must_use]
 pub fn scenario(level: Level, rows: &str, steps: &str) -> String {
     let ((book, level), end) = (level::name(level), steps.lines().count() + 1);
@@ -78,16 +79,14 @@ pub fn scenario(level: Level, rows: &str, steps: &str) -> String {
 /// Whether a level prevents an anomaly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prevented {
-    /// No interleaving has it.
     Always,
-    /// The plainest has not, but others have.
+    /// Prevented in the simplest interleaving, but not in all.
     Sometimes,
-    /// The plainest has it.
+    /// Occurs in the simplest interleaving.
     Never,
 }
 
 impl Prevented {
-    /// As Hermitage marks it.
     #[must_use]
     pub fn sign(self) -> &'static str {
         match self {
@@ -98,14 +97,11 @@ impl Prevented {
     }
 }
 
-/// One cell of the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cell {
-    /// What the runs have shown.
     pub mark: Prevented,
-    /// The published mark, if there is one.
     pub published: Option<&'static str>,
-    /// The scenario that shows it.
+    /// The scenario that demonstrates the result.
     pub text: String,
 }
 
@@ -129,7 +125,7 @@ pub fn cell(
     shown.map(|(mark, text)| Cell { mark, published: published(level, column), text })
 }
 
-/// What Hermitage says; its "prevented for read-only transactions" is `some` here.
+/// The published result. "Prevented for read-only transactions" maps to `some`.
 #[must_use]
 pub fn published(level: Level, column: usize) -> Option<&'static str> {
     use Level as L;
@@ -175,7 +171,8 @@ pub fn reason(level: Level, anomaly: &str) -> Option<&'static str> {
     (level == Level::OracleSerializable && anomaly == "G2").then_some("Oracle has refused a write of a row that nobody had changed, probably because it tracks changes by the block; there are no blocks here")
 }
 
-/// True if somebody saw a transaction, and later missed what else that had written.
+/// Observed transaction vanishes (OTV): a reader saw one write of a transaction and later missed
+/// another.
 fn vanishes(fact: &DatabaseFact) -> bool {
     let reads = |at: usize| fact.steps.iter().filter(move |step| step.transaction == Some(at));
     (0..fact.transactions.len()).any(|reader| {
@@ -192,7 +189,6 @@ fn vanishes(fact: &DatabaseFact) -> bool {
     })
 }
 
-/// Whether an anomaly has happened in a database.
 #[must_use]
 pub fn happened(fact: &DatabaseFact, anomaly: &str) -> bool {
     let found = |names: &[&str]| fact.findings.iter().any(|it| names.contains(&it.name));

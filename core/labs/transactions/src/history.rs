@@ -1,4 +1,5 @@
-//! What happened in a database, as far as it was told: transactions with their steps, rows with their versions.
+//! A database's history, rebuilt from trace events. Transactions, steps and versions refer to each
+//! other by index.
 
 use super::message::{Back, Came, Note, Outcome, Written};
 use alloc::collections::BTreeMap;
@@ -9,97 +10,80 @@ use serde::Serialize;
 use shardlab_base::Time;
 use shardlab_isolation::{Level, VersionId};
 
-/// What has become of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Fate {
-    /// It goes on.
     Open,
-    /// It was committed.
     Committed,
-    /// Nothing of it was kept.
     Aborted,
 }
 
-/// One transaction.
 #[derive(Clone, Debug)]
 pub struct Transaction {
-    /// The session.
     pub session: Arc<str>,
-    /// The how manieth of its session it is, from one.
+    /// One-based position among the session's transactions.
     pub turn: u32,
-    /// Its number since the database was opened, and how often that was.
+    /// Epoch and engine transaction ID.
     number: (u32, u32),
-    /// Its level.
     pub level: Level,
-    /// The place of the step with which it began.
+    /// Index of the first step.
     pub from: u32,
-    /// The place of the last step that was tried when it ended.
+    /// Index of the latest step when the transaction ended.
     pub until: Option<u32>,
-    /// What has become of it.
     pub fate: Fate,
 }
 
-/// One step of a session.
 #[derive(Clone, Debug)]
 pub struct Done {
-    /// The place of its transaction; nothing if it was in none.
     pub transaction: Option<u32>,
-    /// When it was tried first.
+    /// Time of the first execution.
     pub at: Time,
-    /// The place of the last step that was tried when it was through; nothing while it waits.
+    /// Index of the latest step when this one completed; `None` while blocked.
     pub until: Option<u32>,
-    /// Whom it waited for, one after the other.
     pub waited: Vec<Arc<str>>,
-    /// The number of the event that tells it.
+    /// Sequence number of the event that reported the outcome.
     pub seq: u32,
-    /// What came of it, with all that it saw and wrote.
     pub outcome: Rc<Outcome>,
 }
 
-/// One version of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Version {
-    /// The row.
     pub row: Arc<str>,
-    /// How often the database had been opened, and the number of the version since: once for each time.
+    /// The engine's version ID in each epoch in which the version existed.
     numbers: Vec<(u32, VersionId)>,
-    /// What it holds; nothing if the row was deleted.
+    /// `None` for a deletion.
     pub value: Option<i64>,
-    /// The place of the transaction that wrote it; nothing if it was there at the start.
+    /// Transaction index; `None` for an initial version.
     pub by: Option<u32>,
-    /// The place of the last step that was tried when it was written.
+    /// Index of the latest step when the version was written.
     pub from: u32,
-    /// The place of the step with which its transaction took it back alone, and went on.
+    /// The step that undid the version by rolling back to a savepoint.
     pub back: Option<u32>,
 }
 
-/// All that was told.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// The transactions, in the order in which they began.
+    /// In begin order.
     pub transactions: Vec<Transaction>,
-    /// The steps, in the order in which they were tried.
+    /// In order of first execution.
     pub steps: Vec<Done>,
-    /// The versions of all rows, in the order in which they were written.
+    /// In write order, across all rows.
     pub versions: Vec<Version>,
-    /// Rows that did not hold what was committed when the database was opened again.
+    /// Rows whose committed value did not survive recovery.
     pub lost: Vec<Arc<str>>,
-    /// Rows that had been deleted when the database was opened for that time, by the places of their last versions.
+    /// Epoch and version index of each row that was already deleted when that epoch began.
     gone: Vec<(u32, usize)>,
-    /// How often the database was opened.
     pub opened: u32,
-    /// Which of these times counts now. Transactions and versions are numbered anew in each such epoch.
+    /// Each opening of the database starts an epoch, in which transaction and version IDs restart.
     epoch: u32,
-    /// What all committed rows hold together.
+    /// Sum of all committed rows.
     pub total: i64,
-    /// What they would hold if nothing that clients have committed had got lost.
+    /// The value of `total` if no update had been lost.
     pub meant: i64,
-    /// Clients have added something.
     adds: bool,
 }
 
 impl History {
-    /// Reads a note; true if a transaction has ended by it.
+    /// Returns true if the event may have ended a transaction.
     pub fn read(&mut self, at: Time, seq: u32, note: &Note) -> bool {
         match note {
             Note::Opened(rows) => self.open(rows),
@@ -127,7 +111,7 @@ impl History {
         }
     }
 
-    /// What clients do by themselves is too much to keep: of each row the version that is there holds what they left.
+    /// Updates the latest versions in place: workload commits are too many to keep.
     fn keep(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
         for (row, value) in rows {
             if let Some(last) = self.committed(row) {
@@ -145,7 +129,7 @@ impl History {
         }
     }
 
-    /// A session took back what it did since a savepoint, with the step that was told last.
+    /// Marks the versions undone by the latest step's rollback to a savepoint.
     fn take_back(&mut self, back: &Back) {
         let now = self.last();
         for version in &mut self.versions {
@@ -158,7 +142,6 @@ impl History {
         }
     }
 
-    /// What all committed rows hold together.
     fn sum(&self) -> i64 {
         let mut rows: BTreeMap<&str, i64> = BTreeMap::new();
         for version in &self.versions {
@@ -170,7 +153,7 @@ impl History {
         rows.values().sum()
     }
 
-    /// The database is open, for the first time or again: what was open then is lost.
+    /// Starts an epoch and aborts all open transactions.
     fn open(&mut self, rows: &[Written]) -> bool {
         self.opened += 1;
         self.epoch = self.opened;
@@ -184,7 +167,7 @@ impl History {
         }
         self.compare(rows);
         for row in rows {
-            // A row that is read back is the version that it was.
+            // A recovered row keeps its version.
             let last = self.committed(&row.row).filter(|at| self.versions[*at].value == row.value);
             match last {
                 Some(last) => self.versions[last].numbers.push((self.epoch, row.version)),
@@ -202,13 +185,12 @@ impl History {
         if self.opened == 1 {
             self.meant = self.total;
         } else if self.adds {
-            // What somebody has added may be on the disk though he was never told so.
+            // An increment may be durable even though it was never acknowledged.
             self.meant += (self.total - before).max(0);
         }
         true
     }
 
-    /// Notes as lost the committed rows that are not among these.
     pub(super) fn compare(&mut self, rows: &[Written]) {
         for at in 0..self.versions.len() {
             let Version { row, value, .. } = &self.versions[at];
@@ -219,7 +201,8 @@ impl History {
         }
     }
 
-    /// A leader that is deposed already opens the database, with older versions; gives its epoch.
+    /// Records that an already deposed leader opened the database with stale versions. Returns its
+    /// epoch.
     pub(super) fn open_deposed(&mut self, rows: &[Written]) -> u32 {
         self.opened += 1;
         for row in rows {
@@ -232,14 +215,15 @@ impl History {
         self.opened
     }
 
-    /// A deposed leader answers a session. The session has seen that answer, though its transaction can never commit.
+    /// Records a deposed leader's response. The session observed it, though its transaction can
+    /// never commit.
     pub(super) fn step_deposed(
         &mut self,
         (at, seq): (Time, u32),
         epoch: u32,
         outcome: &Rc<Outcome>,
     ) {
-        // The next leader has found such a commit in the log, and is asked again for a step that waits.
+        // The next leader reports commits from its log and receives blocked steps again.
         if matches!(outcome.came, Came::Ended(true) | Came::Waits(_)) {
             return;
         }
@@ -256,12 +240,12 @@ impl History {
         }
     }
 
-    /// The transaction that has that number in the engine that is open.
+    /// Looks up an engine transaction ID in the current epoch.
     pub(super) fn numbered(&self, number: u32) -> Option<&Transaction> {
         self.transactions.iter().rfind(|it| it.number == (self.epoch, number))
     }
 
-    /// The place of the last version of a row that was committed.
+    /// Index of the row's latest committed version.
     #[must_use]
     pub fn committed(&self, row: &str) -> Option<usize> {
         let is_kept = |by: u32| self.transactions[by as usize].fate == Fate::Committed;
@@ -277,13 +261,12 @@ impl History {
         self.versions.push(Version { row, numbers, value, by, from, back: None });
     }
 
-    /// The place of the last step that was tried.
     fn last(&self) -> u32 {
         self.steps.len().saturating_sub(1) as u32
     }
 
     fn step(&mut self, at: Time, seq: u32, outcome: &Rc<Outcome>) -> bool {
-        // A step that waited goes on where it stands; others are new.
+        // A resumed step updates its existing record.
         let is_here = |of: u32| self.transactions[of as usize].number.0 == self.epoch;
         let waits = |step: &Done| {
             step.until.is_none()
@@ -304,7 +287,7 @@ impl History {
         let of = self.transactions.iter().rposition(|it| Some(it.number) == number);
         let transaction = of.map(|of| of as u32);
         for written in &outcome.wrote {
-            // What was kept apart until the end stands behind what others have committed meanwhile.
+            // A write buffered until commit is ordered after those committed in the meantime.
             let own =
                 |it: &Version| it.by == transaction && it.row == written.row && it.back.is_none();
             match self.versions.iter().rposition(own) {
@@ -348,14 +331,14 @@ impl History {
         }
     }
 
-    /// The places of versions that a transaction saw without a number: of rows that were deleted before the database was
-    /// opened. It has no version of them.
+    /// Indexes of deletions from before the transaction's epoch. The transaction observes them, but
+    /// the engine has no version for them.
     pub fn unseen(&self, transaction: u32) -> impl Iterator<Item = usize> + '_ {
         let of = self.transactions.get(transaction as usize).map(|it| it.number.0);
         self.gone.iter().filter(move |(opened, _)| Some(*opened) == of).map(|(_, at)| *at)
     }
 
-    /// The place of the version that a transaction saw under a number.
+    /// Resolves an engine version ID in the transaction's epoch.
     #[must_use]
     pub fn seen(&self, transaction: u32, number: VersionId) -> Option<usize> {
         let (opened, _) = self.transactions.get(transaction as usize)?.number;

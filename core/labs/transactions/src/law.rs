@@ -1,4 +1,5 @@
-//! The laws of a database: levels of isolation, judged by what its transactions saw, not by what it calls its own.
+//! Isolation and durability invariants, checked against the observed history regardless of the
+//! configured level.
 
 use super::history::Fate;
 use super::measure::Measures;
@@ -12,7 +13,7 @@ use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Known;
 pub use shardlab_runtime::lab::Unwatched as Laws;
 
-/// A level of isolation, by its place among the words of laws.
+/// An index into `keywords::INVARIANTS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Law(usize);
 

@@ -1,4 +1,4 @@
-//! The levels of isolation that a text can name, by the products whose rules keep them.
+//! The isolation levels that a scenario can name, by database product.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -6,33 +6,33 @@ use shardlab_base::text::Entry;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_isolation::Level;
 
-/// Whose rules hold in a database.
+/// The product whose concurrency control is emulated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Book {
-    /// Snapshots, and nobody waits for a reader.
+    /// MVCC; readers never block writers.
     #[default]
     Postgres,
-    /// Locks alone.
+    /// Textbook two-phase locking.
     Locking,
     /// Snapshots for reads, locks for writes.
     MySql,
-    /// Locks, or snapshots if one says so.
+    /// Locking, with optional snapshot levels.
     SqlServer,
-    /// Snapshots, and locks for writes.
+    /// MVCC with write locks.
     Oracle,
-    /// The same, on many machines.
+    /// Distributed MVCC with write locks.
     TiDb,
-    /// Nobody waits: the last look is at the end.
+    /// Optimistic concurrency control, validated at commit.
     FoundationDb,
-    /// Transactions have places in time, on many machines.
+    /// Multiversion timestamp ordering.
     CockroachDb,
-    /// Snapshots, on many machines, and who comes second gives up.
+    /// Distributed MVCC; the later of two conflicting transactions aborts.
     YugabyteDb,
-    /// Snapshots, and the second writer of a row gives up at every level.
+    /// MVCC; the second writer of a row aborts at every level.
     Memgraph,
 }
 
-/// The words behind `like`.
+/// The keywords accepted after `like`.
 pub const BOOKS: &[(Book, Entry)] = &[
     (Book::Postgres, ("postgres", "the rules of PostgreSQL, which hold if nothing is said")),
     (Book::Locking, ("locking", "locks alone, as in the textbook")),
@@ -55,7 +55,7 @@ const OPTIMISTIC: Entry =
     ("optimistic", "nobody waits, and the first who commits a change of a row wins");
 const EACH: Entry = ("read-committed-snapshot", "a snapshot for each read, instead of locks");
 
-/// The levels of each book, the weakest first.
+/// Each product's levels, weakest first.
 pub const LEVELS: &[(Book, Level, Entry)] = &[
     (Book::Postgres, Level::ReadCommitted, READ_COMMITTED),
     (Book::Postgres, Level::RepeatableRead, REPEATABLE_READ),
@@ -91,18 +91,15 @@ pub const LEVELS: &[(Book, Level, Entry)] = &[
     (Book::Memgraph, Level::MemgraphSnapshot, SNAPSHOT),
 ];
 
-/// The words for levels, each once.
 pub const WORDS: &[Entry] =
     &[READ_UNCOMMITTED, READ_COMMITTED, EACH, REPEATABLE_READ, SNAPSHOT, OPTIMISTIC, SERIALIZABLE];
 
 impl Book {
-    /// Its word.
     #[must_use]
     pub fn word(self) -> &'static str {
         BOOKS.iter().find(|(book, _)| *book == self).map_or("", |(_, (word, _))| word)
     }
 
-    /// The level that holds if a text names none.
     #[must_use]
     pub fn usual(self) -> Level {
         match self {
@@ -119,7 +116,6 @@ impl Book {
         }
     }
 
-    /// Its level of that name.
     #[must_use]
     pub fn level(self, word: &str) -> Option<Level> {
         let own = |(book, _, (known, _)): &&(Self, Level, Entry)| *book == self && *known == word;
@@ -127,14 +123,14 @@ impl Book {
     }
 }
 
-/// The word of a level, and whose it is.
+/// The product and keyword of a level.
 #[must_use]
 pub fn name(level: Level) -> (Book, &'static str) {
     let known = LEVELS.iter().find(|(_, known, _)| *known == level);
     known.map_or((Book::Postgres, ""), |(book, _, (word, _))| (*book, word))
 }
 
-/// Reads the word of a level, which may be written apart: `repeatable read`.
+/// Parses a level keyword. Spaces may replace hyphens: `repeatable read`.
 pub fn read(reader: &mut Reader<'_, '_>) -> Read<&'static str> {
     let next: Vec<&str> =
         reader.line().tokens.iter().skip(reader.place()).take(3).map(|it| it.raw).collect();

@@ -1,28 +1,22 @@
-//! A database on one machine, and the sessions of people who work on it, step by step.
+//! The transaction isolation lab: scripted sessions and generated workloads on the
+//! `shardlab_isolation` engine.
 //!
-//! ```text
-//! t1: read x ─▶ session ─▶ engine (`txn`) ─▶ done, waits, or failed ─▶ told with every version that it saw
-//!                  ▲                              │
-//!                  └── steps that came meanwhile ─┘ who waited goes on when the other one has ended
-//! ```
+//! Each scenario step is one statement of a session. A step without a time runs one second after
+//! the previous one, so line order defines the interleaving. A blocked session queues its later
+//! steps.
 //!
-//! A step of the text is a statement of a session; one that has no time of its own comes a second after the step above, so
-//! the lines of a text are the order in which things happen. A session that waits does its next steps once it goes on, as
-//! somebody at a terminal would.
+//! Commits are atomic, and durable before they are acknowledged. A crash aborts open transactions.
+//! With replication (`replica`), each commit is a Raft log entry.
 //!
-//! What is committed is on the disk before anybody is told of it, all of a transaction or nothing. A database that falls
-//! forgets what was open.
+//! Every step reports the versions that it read and wrote. `shardlab_check::isolation` determines
+//! which levels that history satisfies, regardless of the configured one.
 //!
-//! Measures keep the transactions and the versions, and have them judged (`check/isolation`) by what each of them saw.
-//! So a law is a level, whatever the database calls its own.
+//! Workload clients compare the cost of levels under contention. Their history is too large to
+//! keep, so it is checked in a sliding window (`online_checker`), and the sum of all rows reveals
+//! lost updates.
 //!
-//! Clients may work on a database by themselves, over the network, so that levels can be compared by what they cost on few
-//! rows. That is too much to show version by version: their transactions are judged one by one as they commit (`watch`), and
-//! the sum of all rows tells whether something was lost.
-//!
-//! A database may lie on several machines (`replica`): what is committed is an entry of their log.
-//!
-//! **Invariant:** sessions see only what the engine answers; all parties of a text are asked the same steps.
+//! **Invariant:** sessions observe only the engine's responses, and all clusters of a scenario
+//! receive the same steps.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! What clients of a database do by themselves: `32 clients increment for update, zipf 0.99, backoff 1ms..50ms`.
+//! Workload options: `32 clients increment for update, zipf 0.99, backoff 1ms..50ms`.
 
 use alloc::format;
 use alloc::string::String;
@@ -8,33 +8,29 @@ use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{Read, Reader, range};
 use shardlab_runtime::client::workload::Choice;
 
-/// A database has at most so many clients.
 pub const CLIENTS_MAX: u64 = 500;
-/// They add at most so many rows; after that they update instead.
+/// Beyond this limit, inserts become updates.
 pub const INSERTS_MAX: usize = 1_500;
 
-/// What a transaction does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Deal {
-    /// It reads a row, and writes one more than it has read.
+    /// Client-side read-modify-write of one row.
     #[default]
     Increment,
-    /// It has the database add one to a row.
+    /// Server-side increment of one row.
     Add,
-    /// It reads two rows, and moves an amount from one to the other.
+    /// Reads two rows and moves an amount between them.
     Transfer,
-    /// It reads a row.
     Read,
-    /// It reads up to a hundred rows in a row.
+    /// Reads up to 100 consecutive rows.
     Scan,
-    /// It asks for the least value of all rows.
+    /// Finds the minimum value of all rows.
     Least,
-    /// It adds a row.
     Insert,
 }
 
 impl Deal {
-    /// How many statements it has, with the commit.
+    /// Includes the commit.
     #[must_use]
     pub fn steps(self) -> u32 {
         match self {
@@ -49,7 +45,6 @@ const INCREMENT: Entry = ("increment", "read a row, and write one more than was 
 const ADD: Entry = ("add", "have the database add one to a row, without reading it before");
 const TRANSFER: Entry = ("transfer", "read two rows, and move an amount from one to the other");
 
-/// What transactions of clients can do.
 pub const DEALS: &[Entry] = &[
     INCREMENT,
     ADD,
@@ -58,27 +53,22 @@ pub const DEALS: &[Entry] = &[
     ("ycsb", "a workload of YCSB, a to f, each operation as a transaction; a if none is named"),
 ];
 
-/// What clients do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// How many they are.
     pub clients: u32,
-    /// What each of their transactions does.
     pub deal: Deal,
-    /// What a share of them does instead, in millionths.
+    /// A second transaction kind and its share, in millionths.
     pub other: Option<(Deal, u32)>,
-    /// They lock what they read.
     pub locks: bool,
-    /// Which rows.
     pub choice: Choice,
-    /// The exponent that the text names, in thousandths.
+    /// The exponent given in the scenario, in thousandths.
     pub zipf: Option<u32>,
-    /// Who was refused pauses up to so long at first, and up to so long in the end.
+    /// Initial and maximum bound of the retry delay.
     pub backoff: (Span, Span),
 }
 
 impl Load {
-    /// Reads what stands behind the number of clients.
+    /// Parses the text after `N clients`.
     pub fn read(clients: u32, reader: &mut Reader<'_, '_>) -> Read<Self> {
         let Some(token) = reader.take() else {
             return reader.refuse(format!("What do they do? Such as: {clients} clients increment"));
@@ -114,7 +104,7 @@ impl Load {
         Ok(Self { clients, deal, other, locks, choice, zipf: None, backoff })
     }
 
-    /// Reads `zipf 0.99` or `backoff 1ms..50ms`; false if neither comes next.
+    /// Parses `zipf 0.99` or `backoff 1ms..50ms`. Returns false if neither follows.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
         if reader.accept("zipf") {
             let exponent = reader.amount("an exponent, such as 0.99", Unit::Plain)? / 1_000;

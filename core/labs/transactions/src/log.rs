@@ -1,4 +1,4 @@
-//! What the log of a replicated database is about: each transaction that was committed is one entry.
+//! The Raft state machine of a replicated database. Each committed transaction is one log entry.
 
 use super::message::Outcome;
 use alloc::collections::BTreeMap;
@@ -9,30 +9,25 @@ use shardlab_base::hash::Fold;
 use shardlab_raft::app::App;
 use shardlab_raft::{Index, entry::Payload};
 
-/// What a transaction has left: its rows, each with what it holds now.
+/// The final value of each written row; `None` for a deletion.
 pub type Left = Vec<(Arc<str>, Option<i64>)>;
 
-/// A transaction that is committed once this stands in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Commit {
-    /// Its rows.
     pub rows: Left,
-    /// If it is that of a session: what is told of it, and the number of the step there.
+    /// For a scripted session, the outcome and sequence number of its commit step.
     pub told: Option<(Rc<Outcome>, u32)>,
 }
 
-/// What all transactions have led to.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
-    /// The rows.
     pub rows: BTreeMap<Arc<str>, i64>,
-    /// The last step of each session that has committed something: who asks again is told the same.
+    /// Sequence number of each session's last commit step, to recognize retransmissions.
     pub steps: BTreeMap<Arc<str>, u32>,
-    /// Somebody has opened the database before.
+    /// The initial rows have been written.
     pub ran: bool,
 }
 
-/// The rows of a database as what a log is about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rows;
 

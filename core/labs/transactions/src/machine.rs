@@ -1,4 +1,4 @@
-//! The machines of a database as one: the database itself, or the clients that work on it by themselves.
+//! The lab's `Machine`: a database node or a client node.
 
 use super::clients::{self, Clients};
 use super::database::Database;
@@ -18,82 +18,66 @@ use shardlab_isolation::{self as isolation, Level};
 use shardlab_raft as raft;
 use shardlab_runtime::client::{Noted, Reply};
 
-/// What runs on a node.
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// It holds rows, and does what sessions and clients ask.
+    /// An unreplicated database.
     Database(Box<Database>),
-    /// They ask on and on.
     Clients(Box<Clients>),
-    /// It holds the same rows as others, and has the database open while it leads them.
     Replica(Box<Replica>),
-    /// People sit there who work on a database of several machines.
+    /// The scripted sessions of a replicated database.
     Terminals(Box<Terminals>),
 }
 
-/// What a machine is told at first.
 #[derive(Clone, Debug)]
 pub enum Config {
-    /// For a database.
     Database(Rc<Setting>),
-    /// For clients.
     Clients(Rc<clients::Config>),
-    /// For one of several machines with the same database.
     Replica(Rc<replica::Config>),
-    /// For people at work on those.
     Terminals(Rc<[NodeId]>),
 }
 
-/// How a database is set up.
 #[derive(Clone, Debug)]
 pub struct Setting {
-    /// Whose rules hold.
     pub book: Book,
-    /// The level of a transaction that names none.
+    /// The default isolation level.
     pub level: Level,
-    /// Mistakes of its engine.
     pub bugs: isolation::Bugs,
-    /// The mistake: commits are told before they are on the disk.
+    /// Planted bug: acknowledge commits before they are durable.
     pub early: bool,
-    /// The rows that a new database has.
+    /// Initial rows.
     pub rows: Rc<[(Arc<str>, i64)]>,
-    /// Clients work on it by themselves: too much happens to keep all that transactions see.
+    /// With a workload, accesses go to the online checker instead of the full history.
     pub is_busy: bool,
-    /// Who has only read commits through the log, too: the machine might lead no more.
+    /// Commit read-only transactions through the log too, in case the leader has been deposed.
     pub confirms: bool,
-    /// How it deals with deadlocks.
     pub deadlocks: isolation::Deadlocks,
-    /// Timestamps come from a hybrid logical clock.
     pub hybrid: bool,
 }
 
-/// What is on the disk.
 #[derive(Clone, Debug, Default)]
 pub struct Held {
-    /// The committed rows.
+    /// Committed rows of an unreplicated database.
     pub rows: BTreeMap<Arc<str>, i64>,
-    /// It has run before, or its disk was wiped: it is no new database.
+    /// Set by the first write or a wipe, so that the initial rows are not loaded again.
     pub ran: bool,
-    /// What a machine keeps that shares a log with others. It has no rows beside that.
+    /// Raft state of a replica, which leaves `rows` empty.
     pub log: raft::Durable<Rows>,
 }
 
-/// What a transaction leaves on the disk.
+/// Row values written atomically; `None` for a deletion.
 #[derive(Clone, Debug)]
 pub struct Kept(pub(super) Vec<(Arc<str>, Option<i64>)>);
 
-/// What goes to a disk.
 #[derive(Clone, Debug)]
 pub enum Write {
-    /// A database that is alone keeps rows.
     Rows(Kept),
-    /// Others keep a log.
     Log(raft::Write<Rows>),
 }
 
-/// Runs a turn of a database that is alone, and saves all its commits as one write.
+/// Runs one step of an unreplicated database and saves all its commits in a single write.
 ///
-/// What follows a save waits for it, and so would a second save: a later turn could overtake that, and be overwritten by it.
+/// A second save would wait for the first. A later step could overtake it and then be overwritten
+/// by it.
 fn in_one_write(turn: &mut Turn<'_, Process>, run: impl FnOnce(&mut Turn<'_, Process>)) {
     let mut effects = Vec::new();
     let mut inner = Turn::new(turn.id, turn.now, &mut *turn.rng, &mut effects);
@@ -186,7 +170,7 @@ impl Machine for Process {
         }
     }
 
-    /// A transaction's rows are one record: a torn one does not count.
+    /// A commit is a single record, discarded if torn.
     fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
             Write::Rows(_) => None,
@@ -203,7 +187,7 @@ impl Machine for Process {
     }
 
     fn disk_bytes(held: &Held) -> u64 {
-        // A database that is alone has no log.
+        // An unreplicated database has no log.
         let log = held.log.replica.map_or(0, |_| held.log.bytes());
         log + held.rows.keys().map(|name| name.len() as u64 + 8).sum::<u64>()
     }

@@ -1,4 +1,4 @@
-//! What is counted of a database: its history, and what the judge says of it.
+//! A database's metrics, history and isolation verdict.
 
 use super::Note;
 use super::busy::{self, Busy};
@@ -17,39 +17,33 @@ use shardlab_raft::{self as raft, Index, Term};
 use shardlab_runtime::lab::{Measure, Tried};
 use shardlab_runtime::metric::Common;
 
-/// The numbers of one database.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// What happened.
     pub history: History,
-    /// What came of clients that work by themselves.
     pub busy: Busy,
-    /// What clients' transactions saw, for the judge.
     pub watch: Watch,
-    /// What the judge says of it so far.
     pub verdict: Rc<Verdict>,
-    /// The levels that the transactions did not have, each with the event that showed it.
+    /// Violated invariants, each with the event that revealed the violation.
     pub broken: Vec<(&'static str, u32)>,
     last: Option<u32>,
-    /// The machine that has opened the database last.
+    /// The node that last opened the database.
     pub(super) opener: Option<NodeId>,
-    /// The term in which it did.
+    /// The Raft term in which `primary` opened the database.
     term: Term,
-    /// Of each machine its term, and the epoch of the history in which it has opened the database last.
+    /// Each node's term, and the history epoch in which it last opened the database.
     machines: BTreeMap<NodeId, (Term, u32)>,
-    /// The machine that had it open has fallen, and none has opened it since.
+    /// The primary crashed and no node has opened the database since.
     pub(super) is_down: bool,
-    /// Up to here it was told what stands in the log.
+    /// Commits up to this log index have been reported.
     told: Index,
 }
 
 impl Measures {
-    /// A machine has stopped.
     pub(super) fn fell(&mut self, node: NodeId) {
         self.is_down |= self.opener == Some(node);
     }
 
-    /// No disk holds anything any more. Replicas without their logs elect no leader, so no note would ever tell.
+    /// Records total data loss. Replicas without logs elect no leader, so no event would reveal it.
     pub(super) fn lose_all(&mut self) {
         self.history.compare(&[]);
         self.note_loss(self.last.unwrap_or(0));
@@ -61,7 +55,7 @@ impl Measures {
         }
     }
 
-    /// How often a thing that a word stands for has happened, to one session or to all.
+    /// A counter for one session, or for the whole database.
     fn count(&self, word: &str, session: Option<&str>) -> Option<u64> {
         let meant = |name: &str| session.is_none_or(|session| session == name);
         let ended = |fate: Fate| {
@@ -75,7 +69,7 @@ impl Measures {
             "commits" => ended(Fate::Committed) + of_clients(committed),
             "aborts" => ended(Fate::Aborted) + of_clients(refused + silent),
             "refusals" => {
-                // What is asked of a transaction that has failed already ends nothing.
+                // Statements of an already aborted transaction do not count again.
                 let again = |came: &Came| matches!(came, Came::Failed(Trouble::Aborted));
                 let ends = |it: &Outcome| it.ends && !again(&it.came);
                 steps().filter(|step| ends(&step.outcome)).count() as u64 + of_clients(refused)
@@ -85,7 +79,7 @@ impl Measures {
         })
     }
 
-    /// What a session saw last of a row, by `session.row`.
+    /// The value that a session last read from a row; `name` is `session.row`.
     fn seen(&self, name: &str) -> Option<i64> {
         let (session, row) = name.split_once('.')?;
         let own = self.history.steps.iter().rev().filter(|it| *it.outcome.session == *session);
@@ -97,7 +91,6 @@ impl Measures {
     }
 }
 
-/// A whole number of either sign.
 fn number(value: i64) -> Number {
     Number { millionths: value.saturating_mul(1_000_000), ..Number::count(0) }
 }
@@ -110,7 +103,7 @@ impl Measure for Measures {
         let (term, epoch) = self.machines.entry(node).or_default();
         let is_opener = self.opener == Some(node);
         match note {
-            // A leader that stood still may open the database after its successor has.
+            // A paused leader may open the database after its successor has.
             Note::Opened(rows) if *term < self.term => {
                 *epoch = self.history.open_deposed(rows);
                 return;
@@ -123,13 +116,13 @@ impl Measure for Measures {
                 *term = *new;
                 self.opener.take_if(|_| is_opener);
             }
-            // In the same breath it tells all that has waited for this.
+            // The leader reports everything that waited for these entries in the same step.
             Note::Raft(raft::Note::Committed { upto, .. }) if is_opener => {
                 self.told = self.told.max(*upto);
             }
             Note::Found(index, _) if *index <= self.told => return,
             Note::Found(index, _) => self.told = *index,
-            // Of several machines one that led before may say late what the next one has read in the log.
+            // A deposed leader may belatedly report what its successor already found in the log.
             Note::Kept(_) | Note::TookBack(_) if !is_opener => return,
             Note::Did(outcome) if !is_opener => {
                 return self.history.step_deposed((at, seq), *epoch, outcome);

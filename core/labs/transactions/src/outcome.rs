@@ -1,4 +1,4 @@
-//! What became of an interleaving in a database, without how it came to that, so that many can be counted by it.
+//! Summarizes interleavings so that they can be grouped by outcome.
 
 use super::fact::DatabaseFact;
 use super::history::Fate;
@@ -8,19 +8,16 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What became of an interleaving.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Outcome {
-    /// What no order of the transactions explains: `write skew on x, y`.
+    /// For example, `write skew on x, y`.
     pub anomalies: Vec<String>,
-    /// The transactions of which nothing was kept, though their sessions wanted to commit.
+    /// Transactions aborted by the database rather than by their session.
     pub refused: Vec<String>,
-    /// The transactions that nobody has ended.
     pub open: Vec<String>,
 }
 
 impl Outcome {
-    /// That of a database at the end of a run.
     #[must_use]
     pub fn of(fact: &DatabaseFact) -> Self {
         let gave_up = |at: usize| {
@@ -37,13 +34,12 @@ impl Outcome {
         Self { anomalies, refused: of(Fate::Aborted), open: of(Fate::Open) }
     }
 
-    /// True if all was committed, and an order of the transactions explains it.
+    /// Whether there are no anomalies, forced aborts or open transactions.
     #[must_use]
     pub fn is_plain(&self) -> bool {
         *self == Self::default()
     }
 
-    /// In words.
     #[must_use]
     pub fn text(&self) -> String {
         if self.is_plain() {
@@ -59,15 +55,13 @@ impl Outcome {
     }
 }
 
-/// How often each outcome came, and the number of the first interleaving that had it.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    /// The most frequent first.
+    /// Outcome, count and the first interleaving that produced it; most frequent first.
     pub lines: Vec<(Outcome, u64, u64)>,
 }
 
 impl Tally {
-    /// Counts the outcome of an interleaving.
     pub fn add(&mut self, outcome: Outcome, number: u64) {
         match self.lines.iter_mut().find(|(known, ..)| *known == outcome) {
             Some((_, count, _)) => *count += 1,

@@ -1,17 +1,13 @@
-//! One of several machines that hold the same database.
+//! A Raft replica of the database.
 //!
-//! Whoever leads them has the database open, and works as a database on one machine does. Only where that writes to its disk,
-//! this one appends to the log, and what was to be told after the write is told once a majority has the entry.
+//! Only the leader runs the engine. Its disk writes become log entries, and the effects that follow
+//! a write are deferred until the entry commits.
 //!
-//! ```text
-//! engine ─▶ save, fence, tell ─▶ entry ─▶ a majority has it ─▶ told
-//! ```
+//! A deposed leader drops its open transactions, as in a crash. The next leader opens the database
+//! from the applied state and reports the commits that it finds in the log, so an outcome stays in
+//! doubt no longer than an election takes.
 //!
-//! Who does not lead any more forgets what was open, as if the power had gone. The next leader opens the database with what the
-//! log has led to. What it finds there of the last one's commits was perhaps never told: it tells it, so that nobody is left
-//! in doubt for longer than an election takes.
-//!
-//! **Invariant:** nothing is told that rests on an entry which might still be lost, not even a read.
+//! **Invariant:** no response, not even to a read, depends on an uncommitted log entry.
 
 use super::database::Database;
 use super::log::{Commit, Rows, Table};
@@ -28,38 +24,30 @@ use shardlab_base::machine::{Effect, Input, Turn};
 use shardlab_raft::{self as raft, EntryId, Index, Role, Term};
 use shardlab_runtime::client::Noted;
 
-/// What a replica is told at first.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// How its Raft node is set up.
     pub raft: Rc<raft::Config>,
-    /// How the database is set up.
     pub setting: Rc<Setting>,
 }
 
-/// A log that has grown to so many bytes becomes a snapshot.
 const LOG_BYTES: u64 = 256 << 10;
 
-/// One of the machines.
 #[derive(Clone, Debug)]
 pub struct Replica {
     setting: Rc<Setting>,
     log: raft::Replica<Rows>,
     open: Option<Open>,
-    /// The term of the last entry that was applied.
     latest: Term,
 }
 
-/// The database, while its machine leads.
 #[derive(Clone, Debug)]
 struct Open {
     term: Term,
     database: Database,
-    /// The last entry that it has appended.
     last: Index,
-    /// What is told once an entry is committed.
+    /// Effects to emit once the given index commits.
     held: VecDeque<(Index, Effect<Process>)>,
-    /// The step of each session that came last, and whether it was answered.
+    /// Each session's latest step: sender, sequence number and whether it was acknowledged.
     steps: BTreeMap<Arc<str>, (NodeId, u32, bool)>,
 }
 
@@ -95,7 +83,6 @@ impl Embeds<raft::Node<Rows>> for crate::Process {
 }
 
 impl Replica {
-    /// Starts from what survived.
     pub(super) fn boot(config: &Config, held: &Held, turn: Out<'_, '_>) -> Self {
         let node = turn.within(|inner| raft::Node::start(&config.raft, &held.log, inner));
         let log = raft::Replica::new(node, Rc::<Table>::default(), ());
@@ -105,31 +92,28 @@ impl Replica {
         replica
     }
 
-    /// Its Raft node.
     #[must_use]
     pub fn raft(&self) -> &raft::Node<Rows> {
         self.log.node()
     }
 
-    /// What its log has led to.
     #[must_use]
     pub fn table(&self) -> &Table {
         self.log.state()
     }
 
-    /// How many entries of its log are in there.
+    /// Index of the last applied log entry.
     #[must_use]
     pub fn applied(&self) -> u64 {
         self.log.applied().0
     }
 
-    /// The database, while it is open here.
+    /// `None` unless this node is the serving leader.
     #[must_use]
     pub fn database(&self) -> Option<&Database> {
         self.open.as_ref().map(|open| &open.database)
     }
 
-    /// Takes one input.
     pub(super) fn step(&mut self, input: Input<Process>, turn: Out<'_, '_>) {
         self.log.node_mut().hold();
         match input {
@@ -143,14 +127,13 @@ impl Replica {
             Input::Timer(Timer::Raft(timer)) => {
                 turn.within(|inner| self.log.node_mut().ring(timer, inner));
             }
-            // What the disk holds is unknown now; a start finds it out.
+            // The disk state is now unknown; only recovery can determine it.
             Input::WriteFailed(_) => return turn.halt(),
             Input::Message { .. } | Input::Timer(_) | Input::Request { .. } => {}
         }
         self.settle(turn);
     }
 
-    /// Whom to ask instead, if that is known.
     fn leader(&self, own: NodeId) -> Option<NodeId> {
         self.raft().leader().filter(|leader| *leader != own)
     }
@@ -165,7 +148,6 @@ impl Replica {
         self.work(turn, |database, turn| database.serve(from, asked, turn));
     }
 
-    /// A session does its next step.
     fn take_step(&mut self, from: NodeId, typed: &Typed, turn: Out<'_, '_>) {
         let Typed { session, number, step } = typed;
         let known = self.log.state().steps.get(session).is_some_and(|last| last >= number);
@@ -178,7 +160,7 @@ impl Replica {
             return turn.send(from, Message::Answered(session.clone(), *number));
         }
         if came.is_some() {
-            // It waits for somebody, or for the log.
+            // The step is waiting for a lock or for replication.
             turn.send(from, Message::Elsewhere(Some(turn.id)));
         } else {
             open.steps.insert(session.clone(), (from, *number, false));
@@ -192,7 +174,7 @@ impl Replica {
         }
     }
 
-    /// Lets the database do something: what it wants on its disk goes into the log, and what it tells after that waits.
+    /// Runs the database, proposing its writes to Raft and deferring the effects that follow them.
     fn work(&mut self, turn: Out<'_, '_>, run: impl FnOnce(&mut Database, Out<'_, '_>)) {
         let Some(mut open) = self.open.take() else { return };
         let mut effects = Vec::new();
@@ -208,7 +190,8 @@ impl Replica {
                     let commit = Rc::new(Commit { rows, told });
                     let proposed = turn
                         .within(|inner| self.log.node_mut().propose(Vec::from([commit]), inner));
-                    // What the engine holds for committed will not be: it is opened anew.
+                    // The engine has a commit that the log rejected. Drop the engine so that it is
+                    // reopened.
                     let Ok(EntryId { index, .. }) = proposed else { return };
                     (open.last, waits) = (index, true);
                 }
@@ -227,7 +210,8 @@ impl Replica {
         self.open = Some(open);
     }
 
-    /// Takes what is committed, tells what has waited for it, and opens or closes the database.
+    /// Applies committed entries, emits deferred effects, and opens or closes the database on a
+    /// leader change.
     fn settle(&mut self, turn: Out<'_, '_>) {
         self.log.restore();
         while let Some((mark, commit)) = self.log.apply() {
@@ -251,7 +235,8 @@ impl Replica {
         turn.within(|inner| self.log.node_mut().release(inner));
     }
 
-    /// Opens the database: all that was ever committed is in the table.
+    /// Requires an applied entry of the current term, so that the table contains every earlier
+    /// commit.
     fn begin(&mut self, turn: Out<'_, '_>) {
         let Table { rows, ran, .. } = &**self.log.state();
         let held = Held { rows: rows.clone(), ran: *ran, ..Held::default() };
@@ -274,14 +259,14 @@ impl Replica {
 }
 
 impl Open {
-    /// What an effect tells of a session that has committed, and the number of that step.
+    /// The outcome and step sequence number, if the effect reports a session's commit.
     fn committed(&self, effect: &Effect<Process>) -> Option<(Rc<Outcome>, u32)> {
         let Effect::Note(Noted::Own(Note::Did(outcome))) = effect else { return None };
         let (_, number, _) = self.steps.get(&outcome.session)?;
         (outcome.came == Came::Ended(true)).then(|| (outcome.clone(), *number))
     }
 
-    /// Does what a database wants to be done. An answer that was given is given again to who did not get it.
+    /// Emits an effect, and remembers acknowledgements so that they can be repeated.
     fn say(&mut self, effect: Effect<Process>, turn: Out<'_, '_>) {
         if let Effect::Send { message: Message::Answered(session, number), .. } = &effect
             && let Some((_, last, is_answered)) = self.steps.get_mut(session)
@@ -291,7 +276,7 @@ impl Open {
         say(effect, turn);
     }
 
-    /// The answer to a session whose step is through.
+    /// The acknowledgement to send if the effect reports a completed step.
     fn answer(&self, effect: &Effect<Process>) -> Option<Effect<Process>> {
         let Effect::Note(Noted::Own(Note::Did(outcome))) = effect else { return None };
         if matches!(outcome.came, Came::Waits(_)) {
@@ -303,7 +288,7 @@ impl Open {
     }
 }
 
-/// Does what a database wants to be done. It sends and notes, and nothing else.
+/// Forwards messages and trace events, the only effects left once writes are handled.
 pub(super) fn say(effect: Effect<Process>, turn: Out<'_, '_>) {
     match effect {
         Effect::Send { to, message } => turn.send(to, message),

@@ -1,4 +1,4 @@
-//! What clients ask a database over the network, statement by statement.
+//! Handles requests from workload clients.
 
 use super::database::{Database, Out};
 use super::machine::{Kept, Write};
@@ -8,30 +8,27 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_isolation::{Answer, Busy, Failure, Filter, Statement, Step, TransactionId};
 
-/// How far the database is with a client.
 #[derive(Clone, Debug)]
 pub(super) struct Served {
-    /// Its try, and the statement of it that came last.
+    /// Attempt ID and statement index.
     last: (u32, u32),
-    /// Its transaction, if that is open.
     pub(super) id: Option<TransactionId>,
-    /// Its first transaction since its last commit: later ones are retries of that.
+    /// The first transaction since the last commit. Retries inherit its age.
     first_try: Option<TransactionId>,
 }
 
 impl Database {
-    /// A client asks for something.
     pub(super) fn serve(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
         let Asked { client, turn: tried, step, ask } = asked;
         let who = (from, *client);
         let known = self.served.get(&who).map(|served| served.last);
         let late = |(last, _): (u32, u32)| (tried.wrapping_sub(last) as i32) < 0;
         if known.is_some_and(|last| late(last) || last.0 == *tried && last.1 >= *step) {
-            // It came twice, or after its client had given it up.
+            // A duplicate, or part of an abandoned attempt.
             return;
         }
         if *step == 0 {
-            // What the client has left open is over.
+            // A new attempt aborts the client's previous transaction.
             if let Some(open) = self.served.get(&who).and_then(|served| served.id) {
                 self.engine.abort(open);
                 self.ended(open, false);
@@ -45,7 +42,7 @@ impl Database {
         }
         self.tick(turn);
         let Some(served) = self.served.get_mut(&who).filter(|it| it.last.0 == *tried) else {
-            // This may be the second copy of a commit that was done before the database was opened.
+            // This may be a duplicate of a commit that succeeded before the database reopened.
             let end = if matches!(ask, Ask::Commit(_)) { End::Unknown } else { End::Refused };
             return self.say(who, (*tried, *step), Said::Ended(end), turn);
         };
@@ -71,7 +68,7 @@ impl Database {
         let came = match (ask, statement) {
             (Ask::Commit(_), _) => self.engine.commit(id),
             (_, Some(statement)) => self.engine.execute(id, statement),
-            // There is no room for a row of that name.
+            // The row limit is reached.
             (_, None) => Step::Failed(Failure::Busy),
         };
         match (ask, came) {
@@ -83,7 +80,7 @@ impl Database {
         self.go_on(turn);
     }
 
-    /// Tells a client what its statement came to, unless that waits.
+    /// Sends a statement's result, unless it is blocked.
     pub(super) fn answer(
         &mut self,
         who: (NodeId, u32),
@@ -111,7 +108,7 @@ impl Database {
         self.reply(who.0, Heard { client: who.1, turn: at.0, step: at.1, said, why }, turn);
     }
 
-    /// A transaction has ended: the judge is told with the next commit.
+    /// Logs the end of a transaction. The checker receives it with the next commit.
     fn ended(&mut self, id: TransactionId, is_kept: bool) {
         if let Some(story) = &mut self.story {
             story.accesses.extend(self.engine.accesses());
@@ -120,7 +117,7 @@ impl Database {
         }
     }
 
-    /// A client's transaction is committed: it is told so once that is on the disk.
+    /// Persists a committed transaction, then acknowledges it.
     fn commit(&mut self, who: (NodeId, u32), id: TransactionId, by: i64, turn: Out<'_, '_>) {
         let Some(served) = self.served.get_mut(&who) else { return };
         let at = served.last;
@@ -152,7 +149,7 @@ impl Database {
         self.reply(who.0, Heard { client: who.1, turn: at.0, step: at.1, said, why }, turn);
     }
 
-    /// Nobody is told anything that rests on what is not on the disk yet.
+    /// Waits for pending writes, so that no response depends on non-durable state.
     fn reply(&self, to: NodeId, heard: Heard, turn: Out<'_, '_>) {
         if !self.early {
             turn.fence();

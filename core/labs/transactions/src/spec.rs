@@ -1,4 +1,5 @@
-//! How a database is set up: `like mysql repeatable-read, x = 10, y = 20`, or `100 rows = 10, 32 clients transfer`.
+//! Database options: `like mysql repeatable-read, x = 10, y = 20`, or `100 rows = 10, 32 clients
+//! transfer`.
 
 use super::level::{self, BOOKS, Book};
 use super::load::{CLIENTS_MAX, Load};
@@ -13,30 +14,22 @@ use shardlab_base::text::reader::{Read, Reader, range};
 use shardlab_isolation::{Deadlocks, Level};
 use shardlab_raft as raft;
 
-/// A database has at most so many rows.
 pub const ROWS_MAX: usize = 500;
-/// So many of them at most have names of their own, as a person reads each of these.
+/// Limit on individually named rows, which are all displayed.
 pub const NAMED_MAX: usize = 64;
 
-/// It lies on at most so many machines.
 const REPLICAS_MAX: u64 = 9;
 
-/// What the text says of a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Whose rules hold.
     pub book: Book,
-    /// The level of a transaction that names none.
+    /// The default isolation level.
     pub level: Level,
-    /// The rows at the start.
+    /// Initial rows.
     pub rows: Vec<(Arc<str>, i64)>,
-    /// What clients do by themselves.
     pub load: Option<Load>,
-    /// So many machines hold it.
     pub replicas: u32,
-    /// How long each of them waits for one that leads.
     pub election: (Span, Span),
-    /// How it deals with deadlocks.
     pub deadlocks: Deadlocks,
     /// Timestamps come from a hybrid logical clock instead of an oracle.
     pub hybrid: bool,
@@ -59,7 +52,7 @@ impl Default for Spec {
 }
 
 impl Spec {
-    /// Reads whose rules hold, and a level of theirs; one of both is enough.
+    /// Parses `like PRODUCT`, a level, or both.
     fn rules(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         if reader.accept("like") {
             let Some(token) = reader.take() else {
@@ -87,7 +80,7 @@ impl Spec {
         Ok(())
     }
 
-    /// Reads `deadlocks wound-wait`, `timestamps hybrid`, or whose rules hold.
+    /// Parses `deadlocks wound-wait`, `timestamps hybrid`, or an isolation level.
     fn choice(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         if reader.accept("deadlocks") {
             self.deadlocks = match reader.word("detect, wound-wait or wait-die")? {
@@ -108,7 +101,6 @@ impl Spec {
         Ok(())
     }
 
-    /// Reads a level, or a row.
     pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         if reader.ahead().starts_with(|letter: char| letter.is_ascii_digit()) {
             return self.many(reader);
@@ -138,7 +130,6 @@ impl Spec {
         Ok(())
     }
 
-    /// Reads `300ms..600ms`.
     fn wait(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         let word = reader.word("how long a machine waits, such as 300ms..600ms")?;
         let span = |amount: Quantity| {
@@ -156,7 +147,7 @@ impl Spec {
         Ok(())
     }
 
-    /// Reads `100 rows = 10`, `32 clients increment` or `3 replicas`.
+    /// Parses `100 rows = 10`, `32 clients increment` or `3 replicas`.
     fn many(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
         if reader.peek_second().is_some_and(|token| matches!(token.raw, "replica" | "replicas")) {
             self.replicas = reader.count("a number of replicas", 1, REPLICAS_MAX)? as u32;
@@ -190,10 +181,8 @@ impl Spec {
     }
 }
 
-/// Words that cannot be the name of a row, as they mean something where names stand.
 const KEPT: [&str; 5] = ["all", "value", "where", "for", "nothing"];
 
-/// Reads the name of a row.
 pub fn name(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
     let name = reader.text("the name of a row, such as x")?;
     if KEPT.contains(&name) {
@@ -206,10 +195,9 @@ pub fn name(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
     Ok(name.into())
 }
 
-/// The largest value, either way: sums of a few of them fit.
+/// Limit on absolute values, so that sums cannot overflow.
 const VALUE_MAX: i64 = 1_000_000_000_000;
 
-/// Reads the value of a row.
 pub fn number(reader: &mut Reader<'_, '_>) -> Read<i64> {
     let word = reader.word("a whole number")?;
     match word.parse::<i64>() {

@@ -1,13 +1,19 @@
-//! What a session does in a step, and how a text says it.
+//! Session steps and their scenario syntax.
 //!
 //! ```text
-//! t1: read x y             t1: write x = 11                       t1: begin serializable
-//! t1: read all             t1: write x = x + 5                    t1: commit
-//! t1: read where value = 30          t1: write value = value + 10           t1: abort
-//! t1: read x for update nowait       t1: write value = 12 where value = 10
-//! t1: insert z = 30        t1: remove where value % 3 = 0
-//! t1: savepoint a          t1: rollback to a               t1: release a
-//! t1: begin read only      t1: begin serializable read only deferrable      t1: begin as of commit 2
+//! t1: begin serializable read only deferrable
+//! t1: begin as of commit 2
+//! t1: read x y
+//! t1: read all for update nowait
+//! t1: write x = x + 5
+//! t1: write value = 12 where value = 10
+//! t1: insert z = 30
+//! t1: remove where value % 3 = 0
+//! t1: savepoint a
+//! t1: rollback to a
+//! t1: release a
+//! t1: commit
+//! t1: abort
 //! ```
 
 use super::level;
@@ -22,16 +28,11 @@ use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_isolation::{Busy, Change};
 
-/// Which rows a step is about.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Rows {
-    /// All.
     All,
-    /// Those of these names.
     Named(Vec<Arc<str>>),
-    /// Those that hold that value.
     Value(i64),
-    /// Those whose value leaves no rest when it is divided by that number.
     Multiple(i64),
 }
 
@@ -40,42 +41,32 @@ tagged!(Rows { 0 All, 1 Named(a), 2 Value(a), 3 Multiple(a) });
 /// Which snapshot a read-only transaction asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Snapshot {
-    /// The usual one.
     Now,
-    /// A safe one, for which it may wait.
+    /// Waits for a safe snapshot, like PostgreSQL's DEFERRABLE.
     Deferrable,
-    /// That after so many commits since the database was opened, by an oracle's timestamps.
+    /// After this many commits since the database opened. Requires a timestamp oracle.
     AtCommit(u64),
-    /// That of a wall time in microseconds, by hybrid timestamps.
+    /// At a wall-clock time in microseconds. Requires hybrid timestamps.
     AtTime(u64),
 }
 
 tagged!(Snapshot { 0 Now, 1 Deferrable, 2 AtCommit(a), 3 AtTime(a) });
 
-/// What a session does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Step {
-    /// It begins a transaction, perhaps under a level of its own.
+    /// Optionally overrides the isolation level.
     Begin(Option<&'static str>),
-    /// It begins a read-only transaction.
+    /// Begins a read-only transaction.
     ReadOnly(Option<&'static str>, Snapshot),
-    /// It reads rows, and locks them if it says what to do about those that are locked.
+    /// With a wait policy, reads FOR UPDATE.
     Read(Rows, Option<Busy>),
-    /// It changes rows.
     Write(Rows, Change),
-    /// It adds a row.
     Insert(Arc<str>, i64),
-    /// It deletes rows.
     Remove(Rows),
-    /// It ends its transaction, and keeps what it did.
     Commit,
-    /// It ends its transaction, and takes back what it did.
     Abort,
-    /// It sets a savepoint.
     Savepoint(Arc<str>),
-    /// It takes back what it did since a savepoint.
     RollbackTo(Arc<str>),
-    /// It forgets a savepoint, and keeps what it did since.
     Release(Arc<str>),
 }
 
@@ -93,16 +84,13 @@ tagged!(Step {
     10 ReadOnly(a, b),
 });
 
-/// A step of a session.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Deed {
-    /// Whose.
     pub session: Arc<str>,
-    /// What.
     pub step: Step,
 }
 
-/// Reads a step behind its word.
+/// Parses the step that starts with the keyword `word`.
 pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Step> {
     Ok(match word {
         "begin" => begin(reader)?,
@@ -131,7 +119,7 @@ pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Step> {
     })
 }
 
-/// Reads a level, `read only`, and `deferrable` or `as of`; each may be left out.
+/// Parses a level, `read only`, and `deferrable` or `as of`, all optional.
 fn begin(reader: &mut Reader<'_, '_>) -> Read<Step> {
     let is_only = |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|it| it.raw == "only");
     let has_level = !matches!(reader.ahead(), "" | "as" | "deferrable") && !is_only(reader);
@@ -151,7 +139,6 @@ fn begin(reader: &mut Reader<'_, '_>) -> Read<Step> {
     Ok(Step::ReadOnly(level, snapshot))
 }
 
-/// Reads the name of a savepoint.
 fn point(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
     let name = reader.text("the name of a savepoint, such as a")?;
     if name.is_empty() || name.len() > 24 {
@@ -168,7 +155,7 @@ fn equals(reader: &mut Reader<'_, '_>, such: &str) -> Read<()> {
     reader.refuse(format!("Here should be =, such as: {such}"))
 }
 
-/// Reads which rows: `x y`, `x, y`, `all`, `where value = 30`, `where value % 3 = 0`.
+/// Parses `x y`, `x, y`, `all`, `where value = 30` or `where value % 3 = 0`.
 fn rows(reader: &mut Reader<'_, '_>) -> Read<Rows> {
     if reader.accept("all") {
         return Ok(Rows::All);
@@ -204,7 +191,6 @@ fn condition(reader: &mut Reader<'_, '_>) -> Read<Rows> {
     Ok(Rows::Value(number(reader)?))
 }
 
-/// Reads `for update`, and what to do about rows that somebody else has locked.
 fn lock(reader: &mut Reader<'_, '_>) -> Read<Option<Busy>> {
     if !reader.accept("for") {
         return Ok(None);
@@ -220,7 +206,7 @@ fn lock(reader: &mut Reader<'_, '_>) -> Read<Option<Busy>> {
     Ok(Some(if reader.accept("nowait") { Busy::NoWait } else { Busy::Wait }))
 }
 
-/// Reads `x = 11`, `x = x + 5`, `value = value + 10` or `value = 12 where value = 10`.
+/// Parses `x = 11`, `x = x + 5`, `value = value + 10` or `value = 12 where value = 10`.
 fn write(reader: &mut Reader<'_, '_>) -> Read<Step> {
     const SUCH: &str = "write x = 11, or write x = x + 5";
     let all = reader.accept("value");
@@ -252,7 +238,7 @@ fn write(reader: &mut Reader<'_, '_>) -> Read<Step> {
 }
 
 impl Rows {
-    /// Which they are, in words.
+    /// The predicate in scenario syntax.
     #[must_use]
     pub fn text(&self) -> String {
         match self {
@@ -265,7 +251,7 @@ impl Rows {
 }
 
 impl Step {
-    /// The step as a text says it.
+    /// The step in scenario syntax.
     #[must_use]
     pub fn text(&self) -> String {
         match self {

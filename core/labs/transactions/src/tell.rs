@@ -1,4 +1,4 @@
-//! What happens in a database, in words.
+//! Formats the lab's messages, timers and trace events.
 
 use super::level;
 use super::message::{Ask, Asked, Came, End, Heard, Outcome, Said, Tried, Trouble, Written};
@@ -15,7 +15,6 @@ use shardlab_base::{NodeId, NodeTable};
 use shardlab_isolation::Change;
 use shardlab_raft as raft;
 
-/// What a message says.
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     match message {
@@ -64,7 +63,6 @@ fn ended(end: End) -> &'static str {
     }
 }
 
-/// What an alarm is for.
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
@@ -76,7 +74,6 @@ pub fn timer(timer: Timer) -> &'static str {
     }
 }
 
-/// What somebody outside wants.
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
@@ -92,7 +89,6 @@ fn listed(rows: &[Written]) -> String {
     rows.iter().map(row).collect::<Vec<_>>().join(", ")
 }
 
-/// Why a step failed, in a sentence without its end.
 #[must_use]
 pub fn trouble(trouble: &Trouble) -> String {
     match trouble {
@@ -120,7 +116,7 @@ pub fn trouble(trouble: &Trouble) -> String {
     }
 }
 
-/// What a step came to, in words that follow the name of its session.
+/// A verb phrase that follows the session's name.
 #[must_use]
 pub fn came(outcome: &Outcome) -> String {
     match &outcome.came {
@@ -171,7 +167,6 @@ fn kind(outcome: &Outcome) -> &'static str {
     }
 }
 
-/// What a database lets be seen.
 #[must_use]
 pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     match note {
@@ -224,7 +219,7 @@ pub fn note(note: &Note, nodes: &NodeTable) -> Told {
     }
 }
 
-/// The word of the language for what a database lets be seen, and the node that it is about.
+/// The `when` keyword that an event triggers, and the node concerned.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {
@@ -239,7 +234,7 @@ pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     }
 }
 
-/// Whether it is a mark on the timeline.
+/// Whether an event is marked on the timeline.
 #[must_use]
 pub fn mark(note: &Note) -> Mark {
     match note {

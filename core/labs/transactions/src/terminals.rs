@@ -1,5 +1,5 @@
-//! Where people sit who work on a replicated database, step by step. What they type goes to whoever leads; a step that is not
-//! answered is sent again, perhaps to another machine, and is done once.
+//! The client side of scripted sessions on a replicated database. Steps are retransmitted until the
+//! leader acknowledges them, and deduplicated by sequence number.
 
 use super::message::{Message, Timer, Typed};
 use super::step::Deed;
@@ -10,27 +10,23 @@ use alloc::sync::Arc;
 use shardlab_base::machine::Turn;
 use shardlab_base::{NodeId, Span};
 
-/// What is not answered for so long is sent again.
 const AGAIN: Span = Span::millis(250);
-/// Who hears that nobody leads asks again after so long.
+/// Retry delay while no leader is known.
 const PAUSE: Span = Span::millis(50);
 
-/// One of them.
 #[derive(Clone, Debug, Default)]
 struct Terminal {
-    /// The number of the step that is done, or comes next.
+    /// Sequence number of the latest step sent.
     number: u32,
-    /// What is still to be done, that one first.
+    /// Unacknowledged steps. Only the first is in flight.
     line: VecDeque<Step>,
 }
 
-/// All of them.
 #[derive(Clone, Debug)]
 pub struct Terminals {
     replicas: Rc<[NodeId]>,
-    /// The place of the machine that is asked.
+    /// Index of the presumed leader in `replicas`.
     to: usize,
-    /// That one has said something since it was asked.
     heard: bool,
     all: BTreeMap<Arc<str>, Terminal>,
 }
@@ -38,18 +34,15 @@ pub struct Terminals {
 type Out<'t, 'a> = &'t mut Turn<'a, Process>;
 
 impl Terminals {
-    /// Those of a database on these machines.
     pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
         Self { replicas, to: 0, heard: false, all: BTreeMap::new() }
     }
 
-    /// How many steps are not answered.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.all.values().map(|terminal| terminal.line.len()).sum()
     }
 
-    /// Somebody types something.
     pub(super) fn take(&mut self, deed: &Deed, turn: Out<'_, '_>) {
         let terminal = self.all.entry(deed.session.clone()).or_default();
         terminal.line.push_back(deed.step.clone());
@@ -60,7 +53,6 @@ impl Terminals {
         }
     }
 
-    /// Sends the step that is to be done in a session.
     fn send(&self, session: &Arc<str>, turn: Out<'_, '_>) {
         let Some(terminal) = self.all.get(session) else { return };
         if let (Some(to), Some(step)) = (self.replicas.get(self.to), terminal.line.front()) {
@@ -69,7 +61,7 @@ impl Terminals {
         }
     }
 
-    /// Sends again what was not answered; who has said nothing at all may be off.
+    /// Resends unacknowledged steps, to the next replica if the target has not responded.
     pub(super) fn again(&mut self, turn: Out<'_, '_>) {
         if self.waiting() > 0 {
             if !core::mem::take(&mut self.heard) {
@@ -80,7 +72,7 @@ impl Terminals {
         }
     }
 
-    /// A machine says who leads, if it knows: perhaps itself.
+    /// Handles a leader hint, which may name its sender.
     pub(super) fn elsewhere(&mut self, leader: Option<NodeId>, turn: Out<'_, '_>) {
         let place = leader.and_then(|it| self.replicas.iter().position(|known| *known == it));
         self.heard = place.is_some();
@@ -91,7 +83,6 @@ impl Terminals {
         turn.arm(Timer::Type, if self.heard { Span::ZERO } else { PAUSE });
     }
 
-    /// A step was answered.
     pub(super) fn answered(&mut self, session: &Arc<str>, number: u32, turn: Out<'_, '_>) {
         let Some(terminal) = self.all.get_mut(session).filter(|it| it.number == number) else {
             return;

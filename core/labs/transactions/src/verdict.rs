@@ -1,4 +1,4 @@
-//! Which isolation the committed transactions had, by all that they saw, and what speaks against more.
+//! Checks a history for Adya's phenomena (Adya, 1999) and gives the anomalies their common names.
 
 use super::history::{Fate, History};
 use super::step::{Rows, Step};
@@ -11,41 +11,39 @@ use serde::Serialize;
 use shardlab_check::isolation::{self, Anomaly, Dependence, Link, Look, Transactions, judge_exact};
 use shardlab_check::{ABSENT, OPEN, Symbol, Symbols};
 
-/// What no order of transactions explains, by the names that people have for it.
+/// Isolation anomalies, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Phenomenon {
-    /// Two transactions have replaced each other's writes.
+    /// G0: a cycle of write dependencies.
     DirtyWrite,
-    /// Somebody saw what was taken back.
+    /// G1a: a read of a rolled-back write.
     DirtyRead,
-    /// Somebody saw what its writer was not through with.
+    /// G1b: a read of a write that was not its transaction's final one.
     IntermediateRead,
-    /// Two transactions have seen each other's writes.
+    /// G1c: a cycle of read and write dependencies.
     CircularFlow,
-    /// Somebody wrote over what it had not seen.
+    /// P4: a transaction overwrote a version that it had not read.
     LostUpdate,
-    /// A row changed between two looks at it.
+    /// G-single on one row.
     FuzzyRead,
-    /// Somebody saw one part of a transaction and missed another.
+    /// G-single across rows: a reader saw only part of a transaction.
     ReadSkew,
-    /// Somebody missed a row that it had looked for, and saw something else of whom brought it.
+    /// G-single with a predicate anti-dependency.
     Phantom,
-    /// Two have seen two writes in different orders.
+    /// Two readers observed two writes in opposite orders.
     LongFork,
-    /// Each has read what the other one replaced.
+    /// G2-item: each transaction read what the other overwrote.
     WriteSkew,
-    /// A transaction that writes nothing saw a state that never was.
+    /// G2-item involving a read-only transaction.
     ReadOnly,
-    /// Each has looked for rows that the other one brought.
+    /// G2: write skew through predicate reads.
     PhantomSkew,
-    /// A row was not there for somebody, though nobody had taken it away.
+    /// A read missed a row that was never deleted.
     Vanished,
-    /// Something else, which the judge has no better name for.
     Other,
 }
 
 impl Phenomenon {
-    /// Its name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -67,22 +65,18 @@ impl Phenomenon {
     }
 }
 
-/// Something that was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// What it is.
     pub phenomenon: Phenomenon,
-    /// Its name in the literature: `G2-item`.
+    /// The formal name, such as `G2-item`.
     pub name: &'static str,
-    /// The rows that it is about.
     pub rows: Vec<String>,
-    /// Which transaction depends on which, by their places, so that they go in a circle; or the one dependency that is
-    /// not allowed.
+    /// The dependency cycle or the single forbidden edge, by transaction index.
     pub links: Vec<Link>,
 }
 
 impl Finding {
-    /// In a word, with its rows: `write skew on x, y`.
+    /// For example, `write skew on x, y`.
     #[must_use]
     pub fn text(&self) -> String {
         match self.rows.as_slice() {
@@ -92,18 +86,16 @@ impl Finding {
     }
 }
 
-/// What was found of a history, and the levels that it did not have.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// What was found, the worst first.
+    /// Most severe first.
     pub findings: Vec<Finding>,
-    /// The levels that the committed transactions did not have.
     pub missed: Vec<isolation::Level>,
-    /// A cycle that needs the order of a session, or of real time, in words. It does not speak against serializability.
+    /// Describes a cycle that needs session or real-time order, and so does not violate plain
+    /// serializability.
     pub late: Option<String>,
 }
 
-/// Judges a history as far as it is known.
 #[must_use]
 pub fn judge(history: &History) -> Verdict {
     let mut words = Symbols::default();
@@ -114,7 +106,7 @@ pub fn judge(history: &History) -> Verdict {
     };
     let all = (1..).zip(&history.transactions).map(|(place, it)| isolation::Transaction {
         client: words.take(&it.session),
-        // A transaction ends behind the last step that was tried by then.
+        // Doubling the step indexes places a transaction's end just after its last step.
         call: 2 * it.from,
         back: it.until.map_or(OPEN, |until| 2 * until + 1),
         fate: fate(it.fate),
@@ -166,7 +158,6 @@ pub fn judge(history: &History) -> Verdict {
     Verdict { findings: findings(&writes, anomalies), missed, late }
 }
 
-/// A cycle that needs real time, by the names of its sessions.
 fn against_time(history: &History, anomaly: &Anomaly) -> String {
     let name = |at: u32| history.transactions.get(at as usize).map_or("", |it| &*it.session);
     let told = anomaly.links.iter().map(|link| {
@@ -183,7 +174,6 @@ fn against_time(history: &History, anomaly: &Anomaly) -> String {
     format!("{}: {}", anomaly.name, told.collect::<Vec<_>>().join(", "))
 }
 
-/// The rows that a step looks for, if it looks.
 pub(super) fn looked_for(step: &Step) -> Option<Rows> {
     match step {
         Step::Read(rows, _) | Step::Write(rows, _) | Step::Remove(rows) => Some(rows.clone()),
@@ -198,7 +188,7 @@ pub(super) fn looked_for(step: &Step) -> Option<Rows> {
     }
 }
 
-/// Whether a row of that name and value fits.
+/// Evaluates a predicate on an interned row name and value.
 fn fitting(
     rows: Rows,
     meant: &BTreeMap<Symbol, (Arc<str>, i64)>,
@@ -215,11 +205,11 @@ fn fitting(
     }
 }
 
-/// What was found by its common names. A cycle that a lost update makes says no more than that.
+/// Names the anomalies, omitting a non-repeatable read that a lost update already explains.
 pub(super) fn findings(writes: &dyn Fn(u32) -> bool, anomalies: Vec<Anomaly>) -> Vec<Finding> {
     let mut findings: Vec<Finding> = Vec::new();
     for Anomaly { name, links, .. } in anomalies {
-        // These only narrow down another one, and show in the levels that are ruled out.
+        // These refine another anomaly and show only in the violated levels.
         if matches!(name, "G-cursor" | "G-monotonic" | "G-MSR" | "predicate-read-miss") {
             continue;
         }

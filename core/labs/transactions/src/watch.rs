@@ -1,14 +1,10 @@
-//! Clients' transactions, judged one by one as they commit.
+//! Sliding-window isolation checking of workload transactions.
 //!
-//! ```text
-//! a transaction commits ─▶ all that it saw is the newest, and so is what it wrote ─▶ it may stand behind all others
-//!                      └─▶ somebody was faster ─▶ judged, with those that committed last beside it
-//! ```
+//! The transaction that closes a dependency cycle must precede one that has already committed: it
+//! read a version that the other replaced, or wrote an earlier one. Only such transactions trigger
+//! a check, which covers the last `WINDOW_SIZE` transactions. Checking stops after `MAX_CHECKS`.
 //!
-//! Whoever closes a circle as the last one comes before somebody who has committed already: it has read what that one
-//! replaced, or wrote before it. Others need no look. Those that do are judged beside the [`BESIDE`] transactions that ended
-//! before them, at most [`JUDGED_MAX`] of a database. A circle over more transactions than that is missed, and so are
-//! rows that a session looked for and did not find.
+//! Cycles that exceed the window, and predicate anti-dependencies, are missed.
 
 use super::message::{Note, Story};
 use super::verdict::{Finding, Verdict, findings};
@@ -23,12 +19,9 @@ use shardlab_check::isolation::{
 use shardlab_check::{ABSENT, OPEN, Symbol, Symbols};
 use shardlab_isolation::{Key, Touch, TransactionId, VersionId};
 
-/// A transaction is judged beside so many that ended before it.
 pub const BESIDE: usize = 128;
-/// So many transactions of a database are judged at most.
 pub const JUDGED_MAX: u32 = 4_000;
 
-/// A transaction that has ended.
 #[derive(Debug)]
 struct Ended {
     is_kept: bool,
@@ -36,12 +29,12 @@ struct Ended {
 }
 
 impl Ended {
-    /// Whether it took a version back, and went on.
+    /// Whether a rollback to a savepoint undid the version.
     fn took_back(&self, version: VersionId) -> bool {
         self.touches.iter().any(|it| matches!(it, Touch::TookBack(_, own) if *own == version))
     }
 
-    /// The versions that it left of each key.
+    /// The final version written to each key.
     fn writes(&self) -> BTreeMap<Key, VersionId> {
         let mut writes = BTreeMap::new();
         for touch in &self.touches {
@@ -58,7 +51,7 @@ impl Ended {
         self.touches.iter().any(|it| matches!(it, Touch::Wrote(_, own, _) if *own == version))
     }
 
-    /// The versions of others that it saw, statement by statement.
+    /// Versions read from other transactions, grouped by statement.
     fn reads(&self) -> impl Iterator<Item = impl Iterator<Item = (Key, VersionId)>> {
         let looked = self.touches.iter().filter_map(|touch| match touch {
             Touch::Looked(_, seen) => Some(seen),
@@ -68,14 +61,13 @@ impl Ended {
     }
 }
 
-/// What clients' transactions of a database saw and wrote.
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
-    /// The names of rows, by their keys.
+    /// Row names, indexed by key.
     names: Rc<[Arc<str>]>,
     /// The newest committed version of each row.
     newest: BTreeMap<Key, VersionId>,
-    /// Versions that somebody has seen and committed on before their writer had ended.
+    /// Versions whose reader committed before their writer finished.
     early: BTreeSet<VersionId>,
     open: BTreeMap<TransactionId, Vec<Touch>>,
     recent: VecDeque<Rc<Ended>>,
@@ -85,11 +77,11 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Reads a note; true if something was found that was not known.
+    /// Returns true if the event reveals a new anomaly or violated level.
     pub(super) fn read(&mut self, note: &Note) -> bool {
         match note {
             Note::Opened(rows) => {
-                // What was open is lost, and versions are numbered anew.
+                // Open transactions are lost and version IDs restart.
                 self.names = rows.iter().map(|row| row.row.clone()).collect();
                 self.newest = (0..).zip(rows.iter()).map(|(key, it)| (key, it.version)).collect();
                 (self.early, self.open) = (BTreeSet::new(), BTreeMap::new());
@@ -103,13 +95,11 @@ impl Watch {
         }
     }
 
-    /// True if there was more to judge than it may.
     #[must_use]
     pub fn is_given_up(&self) -> bool {
         self.judged > JUDGED_MAX
     }
 
-    /// A verdict with what was found here.
     pub(super) fn and(&self, mut verdict: Verdict) -> Verdict {
         for finding in &self.findings {
             if !verdict.findings.iter().any(|known| known.phenomenon == finding.phenomenon) {
@@ -144,7 +134,8 @@ impl Watch {
         has_found
     }
 
-    /// Whether a transaction that ends comes before one that has ended already, or has shown it what it takes back.
+    /// Whether the transaction precedes one that already finished, or is involved in a dirty read.
+    /// Also updates `newest` and `dirty_reads`.
     fn meets(&mut self, ended: &Ended) -> bool {
         let mut is_met = ended.touches.iter().any(|touch| match touch {
             Touch::Wrote(_, version, _) => self.early.contains(version),
@@ -168,7 +159,7 @@ impl Watch {
         is_met
     }
 
-    /// Judges those that have ended last; true if it finds what was not known.
+    /// Returns true on a new anomaly or violated level.
     fn judge(&mut self) -> bool {
         let (mut words, names) = (Symbols::default(), &self.names);
         let name = |key: Key| usize::try_from(key).ok().and_then(|at| names.get(at));
@@ -195,7 +186,7 @@ impl Watch {
                 for (key, number) in statement {
                     let key = row(&mut words, key);
                     if known.insert(number) {
-                        // Its writer has ended long before.
+                        // The writer is outside the window.
                         let value = words.take("an older value");
                         versions.push(Version { by: None, key, number, value, is_kept: true });
                     }
@@ -226,7 +217,7 @@ impl Watch {
         let writes = |at: u32| versions.iter().any(|version| version.by == Some(at));
         for mut finding in findings(&writes, found.anomalies) {
             if !self.findings.iter().any(|known| known.phenomenon == finding.phenomenon) {
-                // Nobody is shown these transactions, so nothing can point at them.
+                // Workload transactions are not displayed, so edges cannot refer to them.
                 finding.links.clear();
                 self.findings.push(finding);
                 has_found = true;

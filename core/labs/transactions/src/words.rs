@@ -1,12 +1,11 @@
-//! The words that databases with sessions bring into the language.
+//! Scenario keywords of the transactions lab.
 
 use shardlab_base::text::Entry;
 
-/// Words that bring it into being.
+/// Keywords that declare a cluster.
 pub const STATEMENTS: &[Entry] =
     &[("database", "rows on one machine, and sessions that work on them in transactions")];
 
-/// What such a statement can be told.
 pub const OPTIONS: &[Entry] = &[
     ("rows", "so many rows, each with the same value: 100 rows = 10"),
     (
@@ -24,10 +23,8 @@ pub const OPTIONS: &[Entry] = &[
     ),
 ];
 
-/// Such statements.
 pub const EXAMPLES: &[Entry] = &[("database", "database a: repeatable-read, x = 10, y = 20")];
 
-/// What a session can do, each with a step.
 pub const ORDERS: &[Entry] = &[
     (
         "begin",
@@ -44,14 +41,13 @@ pub const ORDERS: &[Entry] = &[
     ("release", "a session forgets a savepoint and keeps what it did since: t1: release a"),
 ];
 
-/// What `when` can wait for.
+/// Events that `when` can wait for.
 pub const EVENTS: &[Entry] = &[
     ("blocked", "a session waits for the end of another one's transaction"),
     ("committed", "a transaction was committed"),
     ("aborted", "a transaction ended, and nothing of it was kept"),
 ];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("commits", "transactions that were committed, of all or of one session"),
     ("aborts", "transactions of which nothing was kept, of all or of one session"),
@@ -77,16 +73,14 @@ pub const METRICS: &[Entry] = &[
     ("seen", "what a session saw last of a row: seen(t1.x)"),
 ];
 
-/// Measures of clients' operations that are counted of clients, too, that do transactions by themselves.
+/// Generic client metrics that workloads also report.
 pub const OF_CLIENTS: &[&str] = &["throughput", "latency", "p50", "p99", "failed", "retries"];
 
-/// The law that is no level of isolation.
+/// The durability invariant. All others are isolation levels.
 pub const RECOVERED: &str = "recovered";
 
-/// The law that goes by real time.
 pub const STRICT: &str = "strict-serializable";
 
-/// Laws by name: levels of isolation that the committed transactions had.
 pub const LAWS: &[Entry] = &[
     ("read-uncommitted", "transactions replace each other's writes in one order"),
     ("read-committed", "nobody saw what was taken back, or was not through"),
@@ -106,5 +100,4 @@ pub const LAWS: &[Entry] = &[
     (STRICT, "beside that, a transaction comes after all that had committed before it began"),
 ];
 
-/// What one may expect at first.
 pub const CLAIM: &str = "expect serializable";

@@ -1,4 +1,4 @@
-//! One key out of many, with the reasons for it and with what would speak for another one.
+//! Ranks candidate shard keys and explains the recommendation.
 
 use alloc::format;
 use alloc::string::String;
@@ -6,46 +6,40 @@ use alloc::vec::Vec;
 
 use super::{Candidate, Wish, is_eligible};
 
-/// So much may the fullest node hold against the mean.
+/// Highest acceptable max/mean load.
 pub const BALANCED: f64 = 2.0;
 
-/// Fewer values than this many a node cannot be spread evenly, and soon not at all.
+/// Fewer distinct values per node cannot be spread evenly.
 const VALUES_A_NODE: usize = 4;
 
-/// A value that may grow more than this many times before it matters is not spoken of.
+/// Growth factors above this are not worth a caveat.
 const MUCH: f64 = 50.0;
 
 /// Keys whose busiest nodes differ by less than this share of the queries are equally good.
 const CLOSE: f64 = 0.02;
 
-/// What we would do.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Advice {
-    /// The answer in a sentence.
     pub head: String,
-    /// The candidates by their numbers, the best first.
+    /// Candidate indexes, best first.
     pub order: Vec<usize>,
-    /// Whether the best one is good, and not only less bad than the others.
+    /// False if the best candidate is merely the least bad.
     pub is_sound: bool,
-    /// What speaks for it.
     pub reasons: Vec<String>,
-    /// What it needs.
+    /// Actions needed to adopt the key.
     pub steps: Vec<String>,
-    /// What would overturn it.
+    /// Conditions that would change the recommendation.
     pub overturns: Vec<String>,
 }
 
-/// What is wrong with a candidate, the worst last.
+/// Ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Flaw {
     None,
-    /// One node would hold too much, unless a few large values get nodes of their own.
+    /// Skewed, but dedicated nodes for a few hot values would fix it.
     Large,
-    /// No query gives it.
     Unasked,
-    /// One node would hold too much.
     Uneven,
-    /// There are fewer values than nodes need.
     Few,
 }
 
@@ -66,8 +60,7 @@ impl Flaw {
         }
     }
 
-    /// Two nodes that are asked for one are no better than one that holds twice as much: of these two flaws neither
-    /// comes first.
+    /// Query fan-out and skew rank equally.
     fn grade(self) -> u8 {
         match self {
             Self::None | Self::Large => 0,
@@ -81,7 +74,6 @@ fn is_sound(candidate: &Candidate, wish: &Wish) -> bool {
     Flaw::of(candidate, wish).grade() == 0
 }
 
-/// What speaks against a candidate, in words.
 #[must_use]
 pub fn fault(candidate: &Candidate, wish: &Wish) -> Option<String> {
     Some(match Flaw::of(candidate, wish) {
@@ -111,7 +103,6 @@ fn one(candidate: &Candidate) -> bool {
     candidate.apart.as_ref().is_some_and(|apart| apart.large.len() == 1)
 }
 
-/// The values that need nodes of their own: `“a”, “b”`.
 fn large(candidate: &Candidate) -> Option<String> {
     let all = candidate.apart.as_ref()?.large.iter();
     Some(all.map(|it| format!("“{}”", it.value)).collect::<Vec<_>>().join(", "))
@@ -124,7 +115,6 @@ fn percent(share: f64) -> String {
     }
 }
 
-/// The name of a candidate.
 #[must_use]
 pub fn name(candidate: &Candidate, names: &[String]) -> String {
     let columns = candidate.key.columns.iter().filter_map(|column| names.get(*column));
@@ -132,15 +122,15 @@ pub fn name(candidate: &Candidate, names: &[String]) -> String {
     if candidate.key.by_range { format!("ranges of {columns}") } else { columns }
 }
 
-/// Chooses: among keys that can be spread evenly the one whose busiest node answers the fewest queries. Nothing if there
-/// are none.
+/// Recommends the evenly spread key whose busiest node serves the fewest queries. Returns `None`
+/// without candidates.
 #[must_use]
 pub fn advise(candidates: &[Candidate], names: &[String], wish: &Wish) -> Option<Advice> {
     let mut order: Vec<usize> = (0..candidates.len()).collect();
     order.sort_by(|one, other| {
         let [one, other] = [&candidates[*one], &candidates[*other]];
         let grade = |it: &Candidate| Flaw::of(it, wish).grade();
-        // Where values are too few, the least uneven comes first, and what is asked comes second.
+        // Among low-cardinality keys, balance outranks query locality.
         let unequal = if grade(one) == 2 { (one.balance, other.balance) } else { (0.0, 0.0) };
         let busiest = |it: &Candidate| (it.busiest / CLOSE + 0.5) as u32;
         let is_out = |it: &Candidate| !is_eligible(&it.key, &wish.queries);
@@ -150,7 +140,7 @@ pub fn advise(candidates: &[Candidate], names: &[String], wish: &Wish) -> Option
             .then(busiest(one).cmp(&busiest(other)))
             .then(one.asked.total_cmp(&other.asked))
             .then(one.key.columns.len().cmp(&other.key.columns.len()))
-            // Of keys that nothing else tells apart, one with more values bears more growth.
+            // Higher cardinality leaves more room to grow.
             .then(other.distinct.cmp(&one.distinct))
             .then(one.balance.total_cmp(&other.balance))
     });
@@ -181,7 +171,7 @@ fn head(best: &Candidate, names: &[String], wish: &Wish) -> String {
         Some(large) => format!("Shard by {key}, and give {large} {own}."),
         None => format!("Shard by {key}."),
     };
-    // What rests on a guess says so before anything else.
+    // Lead with the warning that the workload is a guess.
     match head.split_at_checked(1) {
         Some((first, rest)) if wish.guessed => {
             format!("If the queries are as guessed: {}{rest}", first.to_lowercase())
@@ -203,7 +193,7 @@ fn reasons(
     }
     reasons.push(match best.alone {
         _ if wish.queries.is_empty() => String::from("Nobody has said how the table is asked."),
-        // That is its flaw, and said.
+        // Already reported as the flaw.
         0.0 if Flaw::of(best, wish) == Flaw::Unasked => String::new(),
         0.0 => format!("No query gives it, so each asks all {} nodes.", wish.nodes),
         alone if alone > 0.999 => String::from("Every query is answered by one node."),
@@ -214,7 +204,7 @@ fn reasons(
         ),
     });
     reasons.retain(|reason| !reason.is_empty());
-    // The number that decides, beside that of the key that comes next.
+    // Compare the deciding metric with the runner-up's.
     let next = order.iter().skip(1).map(|at| &candidates[*at]).find(|it| is_sound(it, wish));
     if let Some(next) = next.filter(|_| is_sound(best, wish) && !wish.queries.is_empty()) {
         reasons.push(format!(
@@ -235,7 +225,7 @@ fn reasons(
         .push(format!("On {} nodes, max/mean load is {:.2}. {values}", wish.nodes, best.balance,));
     if wish.then != wish.nodes {
         let (from, to, moved) = (wish.nodes, wish.then, percent(best.moved));
-        // One large value moves whole or not at all, and its rows are most of the figure.
+        // A hot value moves as a whole and can dominate the moved share.
         let among = match best.top_moves && best.top.1 > best.moved / 2.0 {
             true => format!(", those of “{}” among them", best.top.0),
             false => String::new(),
@@ -248,7 +238,7 @@ fn reasons(
 fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<String> {
     let mut steps = Vec::new();
     if let Some(apart) = &best.apart {
-        // What splits the rows of one value has many values itself.
+        // A secondary column needs high cardinality to split a hot value.
         let second = candidates
             .iter()
             .filter(|it| {
@@ -300,7 +290,7 @@ fn overturns(
     let mut all = Vec::new();
     let best = &candidates[order[0]];
     if best.key.by_range {
-        // A table need not be in the order in which its rows came.
+        // The sample may not be in insertion order.
         let why = if best.rises {
             "as the column grows from row to row"
         } else {
@@ -310,7 +300,7 @@ fn overturns(
             "Every new row goes to the last node, {why}. If one node cannot take all writes, hash a column instead."
         ));
     }
-    // Only queries that give one key and not the other speak for one of them.
+    // Only queries routable by exactly one of two keys distinguish them.
     let only = |one: &Candidate, other: &Candidate| -> f64 {
         let speaks = |query: &&super::Query| query.finds(&one.key) && !query.finds(&other.key);
         wish.queries.iter().filter(speaks).map(|query| query.share).sum()
@@ -319,7 +309,7 @@ fn overturns(
     let rival = others.filter(|it| is_sound(it, wish)).find(|other| only(other, best) > 0.0);
     if let Some(rival) = rival {
         let (for_rival, for_best) = (only(rival, best), only(best, rival));
-        // What a query that gives a key spares the fullest node.
+        // Fraction of routed queries that bypass the fullest node.
         let spared = |it: &Candidate| 1.0 - it.balance / f64::from(wish.nodes.max(1));
         let then = (for_rival + for_best) * spared(best) / (spared(best) + spared(rival));
         let (rival, best) = (name(rival, names), name(best, names));

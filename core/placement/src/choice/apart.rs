@@ -1,4 +1,4 @@
-//! Values that have too many rows to share a node with others: what becomes of a key if they get nodes of their own.
+//! Evaluates moving hot values to dedicated nodes.
 
 use alloc::string::String;
 use alloc::vec;
@@ -7,33 +7,28 @@ use alloc::vec::Vec;
 use super::advice::BALANCED;
 use super::jump;
 
-/// More values than this are too many to look after one by one.
 const VALUES_MAX: usize = 3;
-/// One more value must make the fullest node so much emptier.
+/// Isolating another value must cut the peak load below this fraction.
 const WORTH: f64 = 0.9;
 
-/// A value that has nodes of its own.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Large {
-    /// The value.
     pub value: String,
-    /// Its share of all rows.
+    /// Fraction of all rows.
     pub share: f64,
-    /// How many nodes it takes.
     pub nodes: u32,
 }
 
-/// Large values on nodes of their own.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Apart {
-    /// These values, the largest first.
+    /// Largest first.
     pub large: Vec<Large>,
-    /// The rows of the fullest node against the mean then.
+    /// Max/mean load after isolation.
     pub balance: f64,
 }
 
-/// Sets the largest values apart, if one has more rows than a node's share or the key is uneven; nothing if that
-/// does not help. The rows come by the hash of their value, each with its number.
+/// Isolates the largest values if one exceeds the mean node load or the key is skewed. Returns
+/// `None` if that does not help. `rows` holds sorted (hash, row index) pairs.
 pub(super) fn apart(
     rows: &[(u64, u32)],
     nodes: u32,

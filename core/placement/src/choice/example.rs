@@ -1,4 +1,4 @@
-//! A table to try the choice on: the orders of many shops.
+//! Example input for the advisor: a multi-tenant orders table.
 
 use alloc::string::String;
 use core::fmt::Write as _;
@@ -10,7 +10,6 @@ const SHOPS: u64 = 400;
 const CUSTOMERS: u64 = 6_000;
 const COUNTRIES: [&str; 6] = ["DE", "FR", "IT", "NO", "PL", "SE"];
 
-/// How it is asked.
 pub const QUERIES: &str = "shop_id 60%, order_id 25%, customer_id 10%, created range 5%";
 
 /// The table as CSV. Some shops sell much more than others.
@@ -20,7 +19,7 @@ pub fn table() -> String {
     let mut text = String::from("order_id,shop_id,customer_id,country,created\n");
     let mut created = 1_767_225_600;
     for order in 1..=ROWS {
-        // Of a few numbers drawn by lot, the lowest one: low numbers come often, and none has a large share.
+        // The minimum of several draws gives mild skew without a dominant shop.
         let shop = (0..2 + order % 4).map(|_| rng.below(SHOPS)).min().unwrap_or_default();
         let customer = rng.below(CUSTOMERS);
         let country = COUNTRIES[(shop % 11 % 6) as usize];

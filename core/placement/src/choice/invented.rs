@@ -1,6 +1,5 @@
-//! Rows for somebody who has only the names of the columns: a header line or a `CREATE TABLE`.
-//!
-//! What a column holds is assumed from its name and its type, and each assumption is told.
+//! Generates rows from a CSV header or `CREATE TABLE`, guessing each column's distribution from its
+//! name and type.
 
 use alloc::format;
 use alloc::string::String;
@@ -15,12 +14,10 @@ const TENANTS: u64 = 400;
 const MANY: u64 = 6_000;
 const FEW: u64 = 6;
 
-/// A table that nobody has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invented {
-    /// Its rows.
     pub csv: Vec<u8>,
-    /// What is assumed, in a sentence.
+    /// The guessed distributions, as a sentence for the user.
     pub told: String,
 }
 
@@ -39,10 +36,10 @@ struct Column {
     is: String,
 }
 
-/// Invents the rows of a table with such columns.
+/// Generates a table with the columns in `text`.
 ///
 /// # Errors
-/// A sentence about what is missing.
+/// Fails with fewer than two columns.
 pub fn table(text: &str) -> Result<Invented, String> {
     let (columns, primary) = columns(text);
     let [first, _, ..] = &columns[..] else {
@@ -52,7 +49,7 @@ pub fn table(text: &str) -> Result<Invented, String> {
     };
     let unique = match &primary[..] {
         [one] => Some(one.clone()),
-        // Of a key of several columns, none is unique by itself.
+        // No column of a composite key is unique by itself.
         [_, ..] => None,
         [] if first.name.to_lowercase().ends_with("id") => Some(first.name.clone()),
         [] => columns.iter().map(|it| &it.name).find(|it| it.eq_ignore_ascii_case("id")).cloned(),
@@ -72,7 +69,7 @@ pub fn table(text: &str) -> Result<Invented, String> {
             Kind::Unique => format!("{row}"),
             Kind::Time => format!("{time}"),
             Kind::Few => format!("v{}", rng.below(FEW)),
-            // Of a few numbers drawn by lot, the lowest one: some tenants have more rows than others.
+            // The minimum of several draws skews tenant sizes.
             Kind::Tenant => {
                 let drawn = (0..2 + row % 4).map(|_| rng.below(TENANTS)).min();
                 format!("t{}", drawn.unwrap_or_default())
@@ -147,12 +144,11 @@ fn columns(text: &str) -> (Vec<Column>, Vec<String>) {
     (columns, primary)
 }
 
-/// A name without its quotation marks.
 fn bare(name: &str) -> String {
     String::from(name.trim_matches(|it: char| it.is_whitespace() || "\"`'[]".contains(it)))
 }
 
-/// What stands between the first parenthesis and the one that closes it.
+/// The contents of the first balanced pair of parentheses.
 fn inside(text: &str) -> &str {
     let Some((_, text)) = text.split_once('(') else { return text };
     let mut depth = 1;
@@ -163,7 +159,6 @@ fn inside(text: &str) -> &str {
     &text[..end.unwrap_or(text.len())]
 }
 
-/// The parts between commas, but for those in parentheses.
 fn parts<'t>(text: &'t str, ends: &'t [char]) -> impl Iterator<Item = &'t str> {
     let mut depth = 0;
     text.split(move |it| {

@@ -1,13 +1,9 @@
-//! Which column of a table should be its shard key: every column and every pair is placed, and the queries are asked.
+//! Shard key advisor: samples a table, measures each candidate key against a query mix, and ranks
+//! them.
 //!
-//! ```text
-//! rows ─▶ Sample ─▶ Candidate for each column and pair ─▶ Advice
-//!                    spread over the nodes, and asked by each Query
-//! ```
-//!
-//! Rows are placed by [`jump`], the most even of all ways: what it cannot spread, no way that hashes can. A column is
-//! hashed as `place jump` hashes it, so that the lab finds the same figures. A column of which a query gives a range is
-//! also tried in its own order, cut into equal parts.
+//! Rows are placed by jump hash, the most even hashing strategy, using the same hash as `place
+//! jump` so that the lab reproduces the metrics. Columns with range queries are also tried with
+//! equal-sized ranges.
 
 mod advice;
 mod apart;
@@ -28,81 +24,67 @@ use alloc::vec::Vec;
 use super::Spot;
 use super::jump::jump;
 
-/// The most nodes that rows are spread over.
 pub const NODES_MAX: u32 = 1_000;
 
-/// What decides where a row lies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Key {
     /// A column, or a pair of them.
     pub columns: Vec<usize>,
-    /// Rows lie in its order, and not by its hash.
+    /// Range partitioning instead of hashing.
     pub by_range: bool,
 }
 
 impl Key {
-    /// The hash of these columns.
     #[must_use]
     pub fn hashed(columns: &[usize]) -> Self {
         Self { columns: columns.to_vec(), by_range: false }
     }
 
-    /// Ranges of a column.
     #[must_use]
     pub fn ranges(column: usize) -> Self {
         Self { columns: vec![column], by_range: true }
     }
 }
 
-/// A key, with what was measured of it.
+/// A shard key and its metrics on the sample.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Candidate {
-    /// The key.
     pub key: Key,
-    /// How many different values there are among the rows that were looked at.
     pub distinct: usize,
-    /// Whether no two of these rows have the same value.
     pub is_unique: bool,
-    /// The value that most rows have, and their share.
+    /// The most frequent value and its share of rows.
     pub top: (String, f64),
-    /// The rows of the fullest node against the mean.
+    /// Max/mean rows per node.
     pub balance: f64,
-    /// Values that are too large to share a node, and what nodes of their own would make of it.
     pub apart: Option<Apart>,
-    /// How many times its rows the top value may have before its node is [`BALANCED`] no more; none if it never is.
+    /// Factor by which the top value can grow before its node exceeds `MAX_IMBALANCE`; `None` if
+    /// unlimited.
     pub room: Option<f64>,
-    /// The share of rows that change their node when their number becomes the other one.
+    /// Share of rows that move when resizing to `target_nodes`.
     pub moved: f64,
-    /// How many bytes those of them have that were looked at.
+    /// Size of the sampled rows that move.
     pub moved_bytes: u64,
-    /// Whether the top value is among them.
     pub top_moves: bool,
-    /// How many nodes a query asks, in the mean.
     pub asked: f64,
-    /// The share of queries that one node answers.
     pub alone: f64,
-    /// The share of queries that the fullest node answers, if each value is asked for as often as it has rows. This
-    /// weighs what is asked against the balance.
+    /// Share of queries served by the fullest node, assuming values are queried in proportion to
+    /// their rows. Combines locality and balance.
     pub busiest: f64,
-    /// Whether it grows from row to row.
     pub rises: bool,
 }
 
-/// What a key is wanted for.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Wish {
-    /// How many nodes there are.
     pub nodes: u32,
-    /// And how many there will be.
+    /// Node count after resizing.
     pub then: u32,
-    /// How the table is asked.
     pub queries: Vec<Query>,
-    /// Whether that is only a guess.
+    /// Whether `queries` was guessed from column names.
     pub guessed: bool,
 }
 
-/// Every column, the ranges that a query asks for, and the pairs that one gives whole, or every pair: of sixteen columns
-/// there are 120.
+/// Lists each column, each range-queried column, and each pair that a query fully specifies (or all
+/// pairs, up to 120).
 #[must_use]
 pub fn candidates(columns: usize, queries: &[Query], every_pair: bool) -> Vec<Key> {
     let columns = columns.min(COLUMNS_MAX);
@@ -116,21 +98,20 @@ pub fn candidates(columns: usize, queries: &[Query], every_pair: bool) -> Vec<Ke
     all
 }
 
-/// Whether a key may be advised. A pair that no query gives whole would send every query to every node, however evenly
-/// it spreads the rows.
+/// A pair that no query fully specifies is never recommended: every query would scatter.
 fn is_eligible(key: &Key, queries: &[Query]) -> bool {
     key.columns.len() == 1 || queries.iter().any(|query| query.finds(key))
 }
 
-/// Where a value lies among so many equal ranges, if so many of all rows come before its middle one, and whether it moves
-/// when their number becomes the other one: each node gives up what it has beyond its new part, or the last nodes go.
+/// Returns the equal-sized range containing `rank`, and whether that row moves on resize. Growing
+/// takes the tail of every range; shrinking removes the last nodes.
 fn in_ranges(before: usize, all: usize, nodes: u32, then: u32) -> (u32, bool) {
     let place = before as f64 / all as f64 * f64::from(nodes);
     let node = place as u32;
     (node, node >= then || place - f64::from(node) >= f64::from(nodes) / f64::from(then))
 }
 
-/// Measures one candidate; nothing if there are no rows.
+/// Returns `None` for an empty sample.
 #[must_use]
 pub fn measure(sample: &Sample, key: &Key, wish: &Wish) -> Option<Candidate> {
     let columns = &key.columns[..];
@@ -202,15 +183,14 @@ pub fn measure(sample: &Sample, key: &Key, wish: &Wish) -> Option<Candidate> {
     })
 }
 
-/// How many times its rows a value may have before its node holds too much: with `more` rows of it, the node has
-/// `held + more` of `total + more`.
+/// Solves `(node_load + extra) / (total + extra) = MAX_IMBALANCE / nodes` for the value's growth
+/// factor.
 fn room(held: f64, total: f64, rows: f64, nodes: u32) -> Option<f64> {
     let share = BALANCED / f64::from(nodes);
     let more = (share * total - held) / (1.0 - share);
     (share < 1.0).then_some(1.0 + more.max(0.0) / rows)
 }
 
-/// A value as it is shown; a long one is cut.
 fn shown(cell: &[u8]) -> String {
     const LONG: usize = 24;
     let text = String::from_utf8_lossy(cell);

@@ -1,4 +1,4 @@
-//! How a table is asked: which columns a query gives, and how often it comes.
+//! The query mix: which columns each query filters on, and how often it runs.
 
 use super::Key;
 use alloc::format;
@@ -6,20 +6,17 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A kind of query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Query {
-    /// The columns whose exact values it gives.
     pub given: Vec<usize>,
-    /// The columns of which it gives a range.
     pub ranged: Vec<usize>,
-    /// Its share of all queries.
+    /// Fraction of all queries.
     pub share: f64,
 }
 
 impl Query {
-    /// Whether it names the one node of a key: it must give all of the key. A range is taken to be so short that it lies
-    /// on one node, where rows lie in the order of its column.
+    /// Whether the query constrains every key column and so reaches one node. Ranges are assumed to
+    /// fit in one range partition.
     #[must_use]
     pub fn finds(&self, key: &Key) -> bool {
         let gives =
@@ -27,26 +24,24 @@ impl Query {
         key.columns.iter().all(gives)
     }
 
-    /// How many of so many nodes must answer it.
     #[must_use]
     pub fn asks(&self, key: &Key, nodes: u32) -> f64 {
         if self.finds(key) { 1.0 } else { f64::from(nodes) }
     }
 }
 
-/// Reads queries such as `tenant 70%, tenant + order 20%, created range 10%`. A range gives no exact value, so under a
-/// hash it names no node. Without a share, each comes equally often. If percentages add up to less than 100,
-/// the remaining queries ask every node.
+/// Parses a mix such as `tenant 70%, tenant + order 20%, created range 10%`. Shares default to
+/// equal. If percentages total less than 100, the remaining queries scatter to all nodes.
 ///
 /// # Errors
-/// A sentence about what is not understood.
+/// Fails on an unknown column or invalid share.
 pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
     let mut queries = Vec::new();
     let mut percentages = true;
     for part in text.split([',', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
         let (mut words, mut share) = (part, 1.0);
         percentages &= part.ends_with('%');
-        // A number behind a column is its share, with or without the sign.
+        // A trailing number is the share, with or without `%`.
         let bare = part.rsplit_once(char::is_whitespace).is_some_and(|(_, last)| {
             last.parse::<f64>().is_ok() && !names.iter().any(|name| name.eq_ignore_ascii_case(part))
         });
@@ -79,7 +74,7 @@ pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
         queries.push(Query { given, ranged: ranges, share });
     }
     let mut all: f64 = queries.iter().map(|query| query.share).sum();
-    // Three times 33 % mean all.
+    // Tolerate rounding, as in three times 33%.
     if percentages && !queries.is_empty() && all < 99.0 {
         queries.push(Query { given: Vec::new(), ranged: Vec::new(), share: 100.0 - all });
         all = 100.0;
@@ -90,8 +85,7 @@ pub fn queries(text: &str, names: &[String]) -> Result<Vec<Query>, String> {
     Ok(queries)
 }
 
-/// What is taken for granted until somebody says how the table is asked: by each column that looks like a name of
-/// something, equally often.
+/// Default mix: equally frequent lookups by each identifier-like column.
 #[must_use]
 pub fn usual(names: &[String]) -> String {
     let named = |name: &&String| {

@@ -1,4 +1,4 @@
-//! Rows of a table, each as likely as any other; all of them, if there are not too many.
+//! Reservoir sampling of a streamed CSV table.
 
 use alloc::format;
 use alloc::string::String;
@@ -7,13 +7,12 @@ use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_base::text::csv::Rows;
 
-/// So many rows are kept. A share among them is within a third of a per cent of the whole table's.
+/// Reservoir size. Sampled shares are accurate to about 0.3 percentage points.
 pub const KEPT_MAX: usize = 100_000;
 
-/// More columns than this are not looked at.
 pub const COLUMNS_MAX: usize = 16;
 
-/// One row: its place in the table, and its cells one behind the other.
+/// A row number and the concatenated cells.
 #[derive(Clone, Debug, Default)]
 struct Row {
     number: u64,
@@ -39,27 +38,25 @@ impl Row {
     }
 }
 
-/// What is known of a table that comes in pieces.
 #[derive(Clone, Debug)]
 pub struct Sample {
     reader: Rows,
     /// The names of its columns.
     pub names: Vec<String>,
     rows: Vec<Row>,
-    /// Rows that were read, kept or not.
     pub seen: u64,
     rng: Rng,
 }
 
 impl Sample {
-    /// A table that begins so. Its first row has the names of its columns, unless a cell of it is empty or a number.
+    /// Creates a sample for a table starting with `first`. The first row is a header unless a cell
+    /// is empty or numeric.
     #[must_use]
     pub fn new(first: &[u8]) -> Self {
         let (reader, rng) = (Rows::new(first), Rng::derive(0, 0));
         Self { reader, names: Vec::new(), rows: Vec::new(), seen: 0, rng }
     }
 
-    /// Reads the next piece of the table.
     pub fn read(&mut self, mut piece: &[u8], is_last: bool) {
         while let Some(cells) = self.reader.next(&mut piece, is_last) {
             if self.names.is_empty() {
@@ -72,7 +69,7 @@ impl Sample {
                 }
                 self.names = (1..=count).map(|at| format!("column {at}")).collect();
             }
-            // Each row takes the place of a kept one as rarely as it must for all to be equally likely.
+            // Algorithm R (Vitter, 1985).
             let place = if self.rows.len() < KEPT_MAX {
                 self.rows.push(Row::default());
                 self.rows.len() - 1
@@ -86,25 +83,23 @@ impl Sample {
         }
     }
 
-    /// How much of a row is under way: one that never ends has a quotation mark too many.
+    /// Size of the unfinished row. Unbounded growth indicates an unbalanced quote.
     #[must_use]
     pub fn underway(&self) -> usize {
         self.reader.underway()
     }
 
-    /// Whether every row was kept, so that all figures are exact.
+    /// Whether the sample holds every row, making the metrics exact.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.seen == self.rows.len() as u64
     }
 
-    /// How many rows are kept.
     #[must_use]
     pub fn kept(&self) -> usize {
         self.rows.len()
     }
 
-    /// How many bytes the cells of one of them have.
     pub(super) fn bytes(&self, row: u32) -> u64 {
         self.rows.get(row as usize).map_or(0, |row| row.text.len() as u64)
     }
@@ -117,7 +112,7 @@ impl Sample {
         self.rows.iter().map(|row| columns.iter().map(|column| row.cell(*column)))
     }
 
-    /// For each kept row how many have a smaller value in a column, and its own place. Numbers come before words.
+    /// Returns (rank in `column`, row index) pairs. Numbers sort before text.
     pub(super) fn ranks(&self, column: usize) -> Vec<(u64, u32)> {
         let value = |row: &'_ Row| number(row.cell(column)).unwrap_or(f64::INFINITY);
         let mut rows: Vec<(f64, u32)> = self.rows.iter().map(value).zip(0..).collect();
@@ -134,11 +129,11 @@ impl Sample {
         ranks
     }
 
-    /// Whether a column grows from row to row, as times and counted ids do: by range, all that is new would go to one
-    /// node.
+    /// Whether the column mostly increases, like timestamps or sequences, which makes the last
+    /// range a write hotspot.
     #[must_use]
     pub fn rises(&self, column: usize) -> bool {
-        // Of what comes in no order, hardly any is the largest so far; of times that come a little late, most are.
+        // Random data rarely sets a new maximum; slightly reordered timestamps mostly do.
         const MOST: f64 = 0.5;
         let mut order: Vec<&Row> = self.rows.iter().collect();
         order.sort_by_key(|row| row.number);

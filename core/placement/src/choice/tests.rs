@@ -1,10 +1,10 @@
-//! What is measured of a table, and what is advised.
+//! Tests of the shard key advisor.
 
 use super::*;
 use alloc::format;
 use alloc::string::String;
 
-/// Orders of a shop: a tenth of all rows are one tenant's, and a region has only three values.
+/// One tenant owns `hot` percent of the rows; `region` has three values.
 fn orders(rows: u64, hot: u64) -> Sample {
     let mut text = String::from("order,tenant,region\n");
     for row in 0..rows {
@@ -157,9 +157,9 @@ fn a_large_value_gets_nodes_and_the_others_are_even() {
         tenant.balance,
         apart.balance
     );
-    // The fullest node has so many rows, and is asked for them; the rest of the queries ask every node.
+    // The fullest node serves its share of routed queries plus all scattered ones.
     assert!((tenant.busiest - (0.8 * tenant.balance / 8.0 + 0.2)).abs() < 1e-9);
-    // Where all values are small there is nothing to set apart, and with one node no place for it.
+    // Isolation needs a hot value and more than one node.
     assert_eq!(measure(&sample, &Key::hashed(&[0]), &wish).expect("there are rows").apart, None);
     let wish = Wish { nodes: 1, ..wish };
     assert_eq!(measure(&sample, &Key::hashed(&[1]), &wish).expect("there are rows").apart, None);
@@ -184,7 +184,7 @@ fn a_value_grows_until_its_node_is_uneven() {
     };
     let times = room(&sample);
     assert!(times > 1.0);
-    // With so many rows more, the node holds just what it may.
+    // Growing by the headroom puts the node exactly at the limit.
     let mut text = String::from("order,tenant,region\n");
     let more = ((times - 1.0) * 2_000.0) as u64;
     for row in 0..50_000 + more {

@@ -1,34 +1,29 @@
-//! A balance where shards differ: each has a cost, may be barred from some hosts, and has replicas that are to lie in as many
-//! zones as can be.
+//! Greedy replica balancing with costs, host exclusions and zone diversity.
 //!
-//! The evenest one is as hard to find as the best packing of bins. This one first gives a host to what has none or may not stay,
-//! the heaviest first. Then it takes one replica at a time from a host that bears more than its share, as long as whoever gets
-//! it bears less afterwards than that one did before.
+//! The optimum is as hard as bin packing. Unassigned or misplaced replicas are placed first,
+//! heaviest first. Replicas then leave overloaded hosts as long as the target ends up less utilized
+//! than the source was.
 //!
-//! **Invariant:** no replica lies where it is barred or beside another one of its shard, and none comes nearer to them than it must.
+//! Invariant: no replica is on an excluded host or shares a host with another of its shard, and
+//! replicas share a zone only when they must.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// Who may hold replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Host {
-    /// How much it can bear, compared with others; nothing at all if zero.
+    /// Relative capacity; 0 drains the host.
     pub capacity: u32,
     /// Hosts of one zone fail together.
     pub zone: u32,
 }
 
-/// A replica of a shard. Hosts go by their places in the list of all.
+/// A shard replica. Hosts are identified by index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replica {
-    /// Of which shard.
     pub shard: u32,
-    /// Where it lies now.
     pub host: Option<usize>,
-    /// What it costs its host.
     pub cost: u32,
-    /// Where it may not lie.
     pub barred: Vec<usize>,
 }
 
@@ -42,7 +37,7 @@ struct Plan<'p> {
 }
 
 impl Plan<'_> {
-    /// How many other replicas of its shard one would have in its zone on a host; nothing if it cannot lie there.
+    /// Counts the shard's other replicas in the host's zone; `None` if the host is not allowed.
     fn crowd(&self, replica: usize, host: usize) -> Option<usize> {
         let own = &self.replicas[replica];
         let there =
@@ -58,13 +53,13 @@ impl Plan<'_> {
         Some(near)
     }
 
-    /// What a host bears with so much more, over what it can bear.
+    /// Load plus `extra`, over capacity, in 64.64 fixed point.
     fn strain(&self, host: usize, more: u32) -> u128 {
         let load = u128::from(self.loads[host] + u64::from(more));
         (load << 64) / u128::from(self.hosts[host].capacity.max(1))
     }
 
-    /// The best host for a replica, with how crowded it is there and its strain then.
+    /// The best other host, as (zone peers, utilization, host).
     fn best(&self, replica: usize) -> Option<(usize, u128, usize)> {
         let (cost, own) = (self.replicas[replica].cost, self.places[replica]);
         let rank = |host| Some((self.crowd(replica, host)?, self.strain(host, cost), host));
@@ -79,7 +74,7 @@ impl Plan<'_> {
         self.loads[host] += cost;
     }
 
-    /// Where one replica takes the place of its like, that one stays.
+    /// Keeps a replica in place if an equivalent one would move onto its host.
     fn save_moves(&mut self) {
         for all in self.shards.values() {
             for &at in all {
@@ -96,7 +91,8 @@ impl Plan<'_> {
         }
     }
 
-    /// The host to which a replica should go: because it has none, is too near to others, or its own bears too much.
+    /// A new host for a replica that is unassigned, can improve zone diversity or, if `for_load`,
+    /// is on an overloaded host.
     fn better(&self, replica: usize, for_load: bool) -> Option<usize> {
         let (crowd, strain, to) = self.best(replica)?;
         let Some(from) = self.places[replica] else { return Some(to) };
@@ -110,7 +106,7 @@ impl Plan<'_> {
     }
 }
 
-/// Where all replicas lie afterwards; nowhere, if no host may have one.
+/// Returns each replica's host; `None` if no host is allowed.
 #[must_use]
 pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
     let mut shards = BTreeMap::<u32, Vec<usize>>::new();

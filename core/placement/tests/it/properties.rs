@@ -36,7 +36,7 @@ fn owners(placement: &Placed, key: u64, count: usize) -> BTreeSet<NodeId> {
     placement.owners(spot(key), count).as_slice().iter().copied().collect()
 }
 
-/// Strategies under which a joining node only takes.
+/// Strategies that move keys only to a joining node.
 fn minimal() -> impl Strategy<Value = Way> {
     prop_oneof![
         (1..200_u32).prop_map(Way::ring),
@@ -48,7 +48,6 @@ fn minimal() -> impl Strategy<Value = Way> {
     ]
 }
 
-/// Every strategy that places any key.
 fn every() -> impl Strategy<Value = Way> {
     prop_oneof![
         minimal(),
@@ -81,7 +80,7 @@ proptest! {
             let (was, is) = (before.owner(spot(key)), after.owner(spot(key)));
             prop_assert!(was == is || is == Some(newcomer), "{way:?}: {was:?} became {is:?}");
         }
-        // The last one to come goes again, and everything is as it was; slots go to nodes that have room.
+        // Undoing the join restores all owners, except with slots.
         prop_assume!(!matches!(way, Way::Slots { .. }));
         after.leave(newcomer);
         for key in 0..KEYS {
@@ -309,7 +308,7 @@ proptest! {
     }
 }
 
-/// The sometimes-twin: a hash modulo does move keys between nodes that were there before.
+/// Negative control for `keys_move_only_to_the_joining_node`.
 #[test]
 fn a_modulo_moves_keys_between_old_nodes() {
     let names: Vec<(String, u32)> = (0..5).map(|n| (format!("n{n}"), 100)).collect();
@@ -322,7 +321,6 @@ fn a_modulo_moves_keys_between_old_nodes() {
     assert!(aside.count() > 100);
 }
 
-/// The order in which nodes are named does not matter where names decide.
 #[test]
 fn the_order_in_which_nodes_come_does_not_matter_where_names_decide() {
     let names: Vec<(String, u32)> = (0..9).map(|n| (format!("n{n}"), 60 + 20 * n)).collect();

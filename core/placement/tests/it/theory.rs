@@ -13,7 +13,7 @@ fn spot(key: u64) -> Spot<'static> {
     Spot { position: mix(key), key: &[] }
 }
 
-/// Nodes whose names begin with a letter of the layout, so that layouts differ.
+/// Prefixes node names with `layout` to get independent layouts.
 fn placed(strategy: &Strategy, layout: u32, weights: &[u32]) -> Placed {
     let names: Vec<String> = (0..weights.len()).map(|n| format!("{layout}/n{n}")).collect();
     let places: Vec<Place<'_>> = (0..)
@@ -42,7 +42,7 @@ fn joined(strategy: &Strategy, count: usize) -> (f64, bool) {
     (f64::from(moved) / KEYS as f64, aside)
 }
 
-/// The deviation over the mean, and the most over the mean.
+/// Coefficient of variation and max/mean ratio.
 fn evenness(values: &[f64]) -> (f64, f64) {
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     let variance = values.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>();
@@ -60,7 +60,6 @@ fn counts(placed: &Placed, count: usize) -> Vec<f64> {
     counts
 }
 
-/// The table so far.
 struct Table(String);
 
 impl Table {

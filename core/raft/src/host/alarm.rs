@@ -1,34 +1,32 @@
-//! The alarms of all groups, behind one alarm of the machine.
+//! Multiplexes the timers of all groups onto one host timer.
 
 use super::{App, GroupId, HostTurn, Timer};
 use crate::Timer as RaftTimer;
 use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_base::{Span, Time};
 
-/// When which alarm of which group is due, on the machine's monotonic clock.
+/// Deadlines are on the host's monotonic clock.
 #[derive(Clone, Debug)]
 pub(super) struct Alarms {
-    /// By [`key`]: the next one is the last, which is taken out without moving others.
+    /// Ordered by `key`: the earliest deadline is last, where removal is cheapest.
     due: BTreeSet<u128>,
     of: BTreeMap<GroupId, [Option<Time>; 4]>,
-    /// What the machine's alarm is set for.
     set: Option<Time>,
-    /// The time of this turn. An alarm that a fast clock rings a little early counts as in time.
+    /// Time of the current step, rounded up to the deadline if clock drift fired the timer early.
     now: Time,
-    /// Heartbeats are due at multiples of this.
     beat: Span,
 }
 
-/// The alarms that a group has, each at its place.
+/// Indexed by `slot`.
 const TIMERS: [RaftTimer; 4] =
     [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::Quorum, RaftTimer::Transfer];
 
-/// One number for an alarm: the sooner, the greater.
+/// Packs a timer into a sort key; earlier deadlines are greater.
 fn key(due: Time, group: GroupId, slot: usize) -> u128 {
     !(u128::from(due.0) << 64 | u128::from(group.0) << 32 | slot as u128)
 }
 
-/// An alarm's place among those of its group; a landed write is no alarm.
+/// `Stored` has no slot, because the outbox tracks write completions.
 fn slot(timer: RaftTimer) -> Option<usize> {
     match timer {
         RaftTimer::Election => Some(0),
@@ -50,35 +48,31 @@ impl Alarms {
         }
     }
 
-    /// A turn begins.
     pub(super) fn begin(&mut self, now: Time) {
         self.now = now;
     }
 
-    /// The turn of the machine's own alarm begins.
     pub(super) fn rang(&mut self) {
         self.now = self.now.max(self.set.take().unwrap_or_default());
     }
 
-    /// The time as alarms see it.
     pub(super) fn now(&self) -> Time {
         self.now
     }
 
-    /// The last multiple of the heartbeat interval up to a moment.
+    /// Rounds down to a multiple of the heartbeat interval.
     pub(super) fn beat_before(&self, moment: Time) -> Time {
         Time(moment.0 - moment.0 % self.beat.0)
     }
 
-    /// Sets an alarm of a group anew.
     pub(super) fn arm(&mut self, group: GroupId, timer: RaftTimer, after: Span) {
         let due = self.now + after;
         let due = match timer {
-            // Not before the next beat, and together with everybody else's.
+            // Align with other groups, but no earlier than the next tick.
             RaftTimer::Heartbeat => {
                 self.beat_before(due).max(self.beat_before(self.now) + self.beat)
             }
-            // Not early: followers that answer each beat must all have had their time.
+            // Round up, so that followers get the full interval to respond.
             RaftTimer::Quorum => {
                 let before = self.beat_before(due);
                 if before < due { before + self.beat } else { due }
@@ -103,20 +97,17 @@ impl Alarms {
         }
     }
 
-    /// Takes all alarms of a group back.
     pub(super) fn forget(&mut self, group: GroupId) {
         for timer in TIMERS {
             self.disarm(group, timer);
         }
     }
 
-    /// The alarm that is due first.
     fn soonest(&self) -> Option<(Time, GroupId, RaftTimer)> {
         let key = !*self.due.last()?;
         Some((Time((key >> 64) as u64), GroupId((key >> 32) as u32), TIMERS[key as usize % 4]))
     }
 
-    /// Takes the next alarm that is due out.
     pub(super) fn next(&mut self) -> Option<(GroupId, RaftTimer)> {
         let (due, group, timer) = self.soonest()?;
         if due > self.now {
@@ -127,7 +118,7 @@ impl Alarms {
         Some((group, timer))
     }
 
-    /// When the first alarm is due. One of a candidacy that has been put off meanwhile moves on.
+    /// The earliest deadline, after rescheduling election timers that leader contact has postponed.
     pub(super) fn first(&mut self, stands: impl Fn(GroupId) -> Option<Time>) -> Option<Time> {
         loop {
             let (due, group, timer) = self.soonest()?;
@@ -138,7 +129,6 @@ impl Alarms {
         }
     }
 
-    /// Sets the machine's alarm, if it is not set for that moment already.
     pub(super) fn set<A: App>(&mut self, due: Option<Time>, turn: &mut HostTurn<'_, A>) {
         if self.set == due {
             return;

@@ -1,4 +1,4 @@
-//! One disk for all groups of a machine.
+//! Persistent state shared by all groups of a host.
 
 use super::GroupId;
 use crate::entry::Payload;
@@ -8,32 +8,26 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
-/// What is left of a replica that was destroyed.
+/// Records a destroyed replica, so that its id is not reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Tombstone {
-    /// Which replica it was: nobody will be this one again.
     pub replica: ReplicaId,
 }
 
-/// What a group has on the disk.
 #[derive(Clone, Debug)]
 pub struct Kept<P: Payload> {
-    /// The members that it was created with, if it was not there from the beginning.
+    /// Initial membership of a group created at run time.
     pub members: Option<Rc<Membership>>,
-    /// What its node keeps.
     pub disk: RaftDurable<P>,
 }
 
-/// What survives a crash.
 #[derive(Clone, Debug)]
 pub struct Durable<P: Payload> {
-    /// Somebody has emptied the disk: what is not on it may have been there.
+    /// The disk was erased, so an absent group may have existed before.
     pub emptied: bool,
-    /// The name that the machine's owner gave the disk, if it did.
+    /// Assigned by the host's owner.
     pub name: Option<u64>,
-    /// The groups that have written something.
     pub groups: BTreeMap<GroupId, Kept<P>>,
-    /// The groups whose replica was destroyed.
     pub tombstones: BTreeMap<GroupId, Tombstone>,
 }
 
@@ -44,29 +38,27 @@ impl<P: Payload> Default for Durable<P> {
 }
 
 impl<P: Payload> Durable<P> {
-    /// A disk with nothing on it, which may have held something before.
+    /// A wiped disk.
     #[must_use]
     pub fn blank() -> Self {
         Self { emptied: true, ..Self::default() }
     }
 
-    /// What a group that has nothing on this disk begins with.
     #[must_use]
     pub fn fresh(&self) -> RaftDurable<P> {
         if self.emptied { RaftDurable::blank() } else { RaftDurable::default() }
     }
 
-    /// How many bytes are in use.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let groups: u64 = self.groups.values().map(|kept| kept.disk.bytes()).sum();
         groups + 8 * self.tombstones.len() as u64
     }
 
-    /// Damages something of one group; false if there was nothing to damage.
+    /// Corrupts a record of one group. Returns false if there is none.
     pub(super) fn damage(&mut self, rng: &mut Rng) -> bool {
         let at = rng.below(self.groups.len() as u64) as usize;
-        // From there on, the first that has something.
+        // Try each group, starting from a random one.
         let count = self.groups.len();
         let order: Vec<GroupId> = self.groups.keys().copied().collect();
         (0..count).any(|step| {
@@ -76,31 +68,24 @@ impl<P: Payload> Durable<P> {
     }
 }
 
-/// What a write does to one group.
 #[derive(Clone, Debug)]
 pub enum Change<P: Payload> {
-    /// Its node's own write.
     Raft(RaftWrite<P>),
-    /// It gets a replica, with these members at first.
     Create(Rc<Membership>, ReplicaId),
-    /// Its replica is destroyed.
     Destroy(Tombstone),
-    /// The disk has another name. It is about no group.
+    /// The accompanying group id is ignored.
     Name(u64),
 }
 
-/// All that a turn writes: the groups' changes, in order.
+/// An ordered batch of the groups' writes.
 #[derive(Clone, Debug)]
 pub struct Write<P: Payload> {
-    /// The changes.
     pub parts: Vec<(GroupId, Change<P>)>,
 }
 
-/// What a part of a write takes beside what it writes.
 const OVERHEAD: u64 = 4;
 
 impl<P: Payload> Write<P> {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let part = |(_, change): &(GroupId, Change<P>)| {
@@ -114,7 +99,6 @@ impl<P: Payload> Write<P> {
         self.parts.iter().map(part).sum()
     }
 
-    /// Applies it.
     pub fn settle(self, durable: &mut Durable<P>) {
         for (group, change) in self.parts {
             match change {
@@ -145,8 +129,8 @@ impl<P: Payload> Write<P> {
         }
     }
 
-    /// What is left of it when the power goes in the middle: parts are written one after the other, each
-    /// as its group would write it alone.
+    /// The part that survives a power failure mid-write: a prefix of the parts, the last possibly
+    /// torn.
     pub(super) fn torn(self, rng: &mut Rng) -> Option<Self> {
         let kept = rng.below(self.parts.len() as u64) as usize;
         let mut parts = self.parts;

@@ -1,7 +1,5 @@
-//! What a trace keeps of an envelope.
-//!
-//! A reader is told what an envelope is about and which groups speak in it. The envelopes themselves were two fifths of the
-//! memory of a run with a hundred groups.
+//! Compact envelope summaries for the trace. Whole envelopes would take about 40% of the memory of
+//! a run with 100 groups.
 
 use super::{Envelope, GroupId, Item};
 use crate::entry::Payload;
@@ -10,16 +8,15 @@ use alloc::boxed::Box;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Form;
 
-/// The label of an envelope.
 #[derive(Clone, Debug)]
 pub struct Label {
     subject: Option<Subject>,
     groups: Groups,
-    /// Stands for the whole content when traces are compared.
+    /// Represents the full contents in the trace hash.
     digest: u64,
 }
 
-/// Most envelopes have one item, and their labels need no allocation.
+/// Avoids allocating for the common single-item envelope.
 #[derive(Clone, Debug)]
 enum Groups {
     One(GroupId),
@@ -27,7 +24,7 @@ enum Groups {
 }
 
 impl<P: Payload> Envelope<P> {
-    /// That of the first Raft message in it, which stands for all.
+    /// Kind of the first Raft message.
     fn subject(&self) -> Option<Subject> {
         self.items.iter().find_map(|(_, item)| match item {
             Item::Raft(message) => Some(Subject::of(&message.body)),
@@ -35,7 +32,7 @@ impl<P: Payload> Envelope<P> {
         })
     }
 
-    /// How it is drawn. A stage asks in every frame, so no label is made for it.
+    /// How the UI draws the envelope. Called every frame, so it builds no summary.
     #[must_use]
     pub fn form(&self) -> Form {
         self.subject().map_or(Form::Pulse, Subject::form)
@@ -43,7 +40,7 @@ impl<P: Payload> Envelope<P> {
 }
 
 impl Label {
-    /// The label of an envelope that was sent by an event of that digest.
+    /// `digest` is that of the send event.
     #[inline]
     #[must_use]
     pub fn of<P: Payload>(envelope: &Envelope<P>, digest: u64) -> Self {
@@ -54,13 +51,11 @@ impl Label {
         Self { subject: envelope.subject(), groups, digest }
     }
 
-    /// A word for its kind.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         self.subject.map_or("alive", Subject::word)
     }
 
-    /// How it is drawn.
     #[must_use]
     pub fn form(&self) -> Form {
         self.subject.map_or(Form::Pulse, Subject::form)

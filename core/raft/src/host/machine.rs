@@ -1,4 +1,4 @@
-//! The host as a machine.
+//! `Machine` implementation for `Host`.
 
 use super::{
     App, Change, Config, Durable, Envelope, GroupId, Host, HostTurn, Item, Note, Reply, Request,
@@ -37,7 +37,7 @@ impl<A: App> Machine for Host<A> {
             Input::Timer(Timer::Release) => self.outbox.due = true,
             Input::Timer(Timer::Stored(number)) => self.on_stored(number, turn),
             Input::Request { id, request } => self.on_request(id, request, turn),
-            // What the disk holds is unknown now; a start finds it out.
+            // The disk state is unknown until recovery runs.
             Input::WriteFailed(_) => return turn.halt(),
         }
         self.end(turn);
@@ -73,7 +73,6 @@ impl<A: App> Machine for Host<A> {
 }
 
 impl<A: App> Host<A> {
-    /// Reads an envelope.
     fn open(&mut self, from: NodeId, envelope: &Envelope<A>, turn: &mut HostTurn<'_, A>) {
         self.hear(from, envelope.life, turn);
         for (group, item) in envelope.items.iter() {
@@ -118,7 +117,6 @@ impl<A: App> Host<A> {
         self.run(group, turn, |node, inner| node.receive(from, message, inner));
     }
 
-    /// A replica that this group's leader may count on does not exist any more.
     #[inline(never)]
     fn on_gone(
         &mut self,
@@ -176,7 +174,7 @@ impl<A: App> Host<A> {
         }
     }
 
-    /// The answer, unless it comes later.
+    /// Returns `None` for reads, which are answered asynchronously.
     fn on_group_request(
         &mut self,
         id: RequestId,

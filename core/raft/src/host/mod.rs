@@ -1,41 +1,25 @@
-//! Many Raft groups on one machine.
+//! Multi-Raft: many groups on one machine.
 //!
-//! The problem: a sharded store has thousands of Raft groups on a handful of machines. If each group
-//! saved, sent and woke up for itself, a machine would sync its disk thousands of times for what fits
-//! into one write, and heartbeats of idle groups would be most of the traffic.
+//! Run independently, thousands of groups would each sync the disk and send heartbeats. A `Host`
+//! batches their effects per step into one write, one timer, and up to two envelopes per peer: one
+//! sent immediately, one after the write is durable. Heartbeats are aligned to multiples of the
+//! interval so that they share envelopes, and idle groups send none (see `quiescence`).
 //!
-//! The idea: a [`Host`] runs the groups' [`Node`]s and does nothing of what they say at once. It
-//! collects it, and at the end of the turn:
+//! Batching is crash-safe: a torn batch leaves a prefix of the groups' writes, at most one of them
+//! torn, which each group could also experience alone.
 //!
-//! ```text
-//!   group 1 ─┐  sends ───────────▶ one envelope a peer        leaves now
-//!   group 2 ─┼▶ writes ──────────▶ one write, one sync
-//!   group 3 ─┘  promises ────────▶ one envelope a peer        leaves once that write has landed
-//!               alarms ──────────▶ one alarm, for the earliest
-//! ```
+//! Each group's RNG is derived from the host seed, the group id and the start time, so adding a
+//! group changes no other group's draws. Timing may still change, because groups share the disk and
+//! the network.
 //!
-//! Heartbeats are due at multiples of the heartbeat interval on the machine's own clock, so all groups
-//! that a machine leads beat in the same turn and share an envelope. An idle group falls quiet: it has no
-//! alarm and sends nothing, and its machines vouch for it (`quiet`).
+//! A destroyed replica leaves a tombstone, which tells the leader that its log is gone. If the
+//! group returns, it gets a new replica id (see `readmit`).
 //!
-//! **A merged write is safe by construction.** Each part belongs to one group and is that group's own
-//! write. Power that fails in the middle leaves some parts whole, at most one torn as its group's
-//! write alone can be torn, and nothing of the rest: for each group that is a crash it can have alone.
+//! CockroachDB's range quiescence and TiKV's region hibernation are similar. Instead of a shared
+//! liveness record, hosts here compare digests of their quiesced groups.
 //!
-//! **Chance.** The stream of a group is derived from the machine's, the group's number and the moment of
-//! the start, so another group on the machine changes no draw of this one, and no two starts draw alike.
-//! (Groups still share a disk and wires: where these have a bandwidth or a random delay, times differ.)
-//!
-//! **Replicas.** A replica that is destroyed leaves a tombstone. It tells a leader that still counts on
-//! the replica that its log is gone; and if the group comes back to this machine, it does so as another
-//! replica, which the leader must let in first (`readmit`).
-//!
-//! What differs from the products: CockroachDB merges heartbeats and lets ranges fall quiet by the
-//! liveness of nodes; TiKV lets regions hibernate; both decide by a record that all share. Here two
-//! machines compare a sum of what they believe to be quiet with every pulse.
-//!
-//! **Invariant:** a group behaves as its node would on a machine of its own, but for heartbeats that
-//! come up to one interval early and quorum checks up to one interval late.
+//! Invariant: a group behaves like a standalone node, except that heartbeats may be up to one
+//! interval early and quorum checks up to one interval late.
 
 mod alarm;
 mod disk;
@@ -71,27 +55,25 @@ use shardlab_base::hash::mix;
 use shardlab_base::machine::{Effect, RequestId, Turn};
 use shardlab_base::{NodeId, Rng, Span, Time};
 
-/// The number of a group, unique among all machines.
+/// Cluster-wide id of a Raft group.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct GroupId(pub u32);
 
-/// How a host is set up.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The groups that it is a member of from the beginning.
+    /// Initial groups and their members.
     pub groups: Vec<(GroupId, Rc<Membership>)>,
-    /// How the groups are set up, but for their members.
+    /// Shared by all groups; its `members` is ignored.
     pub raft: RaftConfig,
-    /// Where the chance of its groups comes from: it belongs to the run and the machine.
+    /// Seeds the groups' RNGs; specific to the run and the host.
     pub chance: u64,
-    /// How long the host collects writes and messages before it lets them go; zero for the end of each
-    /// turn.
+    /// How long to batch writes and messages; zero flushes after every step.
     pub linger: Span,
-    /// A group falls quiet after so many heartbeats with nothing to do; never if zero.
+    /// Idle heartbeats before a group quiesces; zero disables quiescence.
     pub quiet_after: u32,
-    /// The log of a group becomes a snapshot at so many bytes.
+    /// Log size that triggers compaction.
     pub log_bytes: u64,
 }
 
@@ -113,11 +95,10 @@ impl Default for Config {
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub struct Member<A: App> {
-    /// It is quiet.
     quiet: bool,
-    /// Tells it from earlier replicas of the group on this machine.
+    /// Distinguishes this replica from earlier ones of the same group on this host.
     birth: u32,
-    /// Heartbeats in a row with nothing to do, and the last entry at the last of them.
+    /// Consecutive idle heartbeats. `last` is the end of the log at the latest one.
     idle: u32,
     last: EntryId,
     replica: Replica<A>,
@@ -125,53 +106,47 @@ pub struct Member<A: App> {
 }
 
 impl<A: App> Member<A> {
-    /// Its Raft node.
     #[must_use]
     pub fn node(&self) -> &Node<A> {
         self.replica.node()
     }
 
-    /// What its log has led to.
     #[must_use]
     pub fn state(&self) -> &A::State {
         self.replica.state()
     }
 
-    /// True if it is quiet.
     #[must_use]
     pub fn is_quiet(&self) -> bool {
         self.quiet
     }
 }
 
-/// The machine.
+/// Runs the replicas of many Raft groups.
 #[derive(Clone, Debug)]
 pub struct Host<A: App> {
     config: Rc<Config>,
-    /// Tells this start of the host from any other.
+    /// Changes on every restart.
     life: u64,
     members: BTreeMap<GroupId, Box<Member<A>>>,
     tombstones: BTreeMap<GroupId, Tombstone>,
-    /// The disk was lost: a group that is not on it may have been there.
+    /// The disk was erased, so an absent group may have existed before.
     emptied: bool,
-    /// Replicas that were begun since the start.
     births: u32,
     alarms: Alarms,
     peers: Peers,
     outbox: Outbox<A>,
-    /// What the groups have applied in this turn, in order.
+    /// Outputs of the commands applied in this step, in order.
     applied: VecDeque<(GroupId, EntryId, A::Output)>,
-    /// The set-ups of its replicas. Groups on the same machines share one, which then stays in the processor's cache.
+    /// Groups with the same initial members share one config, for cache locality.
     setups: Vec<Rc<RaftConfig>>,
 }
 
-/// So many set-ups are kept for sharing.
 const SETUPS_MAX: usize = 64;
 
 type HostTurn<'a, A> = Turn<'a, Host<A>>;
 
 impl<A: App> Host<A> {
-    /// Starts all groups from what survived.
     fn start(config: &Rc<Config>, durable: &Durable<A>, turn: &mut HostTurn<'_, A>) -> Self {
         let life = Rng::derive(config.chance, turn.now.0).bits();
         let mut host = Self {
@@ -196,7 +171,7 @@ impl<A: App> Host<A> {
         for (group, kept) in durable.groups.iter() {
             let founders = config.groups.iter().find(|(founded, _)| founded == group);
             let members = kept.members.as_ref().or(founders.map(|(_, members)| members));
-            // Without members it is what a crash has left of a replica that was being created.
+            // A group without members is the remnant of a creation interrupted by a crash.
             if let Some(members) = members {
                 host.begin(*group, members.clone(), &kept.disk, turn);
             }
@@ -205,7 +180,6 @@ impl<A: App> Host<A> {
         host
     }
 
-    /// Starts the replica of a group.
     fn begin(
         &mut self,
         group: GroupId,
@@ -233,7 +207,6 @@ impl<A: App> Host<A> {
         self.run(group, turn, |_, _| {});
     }
 
-    /// The set-up of a replica whose group begins with these members.
     fn setup(&mut self, members: Rc<Membership>) -> Rc<RaftConfig> {
         if let Some(known) = self.setups.iter().find(|it| it.members == members) {
             return known.clone();
@@ -245,32 +218,27 @@ impl<A: App> Host<A> {
         setup
     }
 
-    /// The replica of a group.
     #[must_use]
     pub fn member(&self, group: GroupId) -> Option<&Member<A>> {
         self.members.get(&group).map(|member| &**member)
     }
 
-    /// True if a replica of a group was here, and was destroyed.
     #[must_use]
     pub fn has_destroyed(&self, group: GroupId) -> bool {
         self.tombstones.contains_key(&group)
     }
 
-    /// All replicas.
     pub fn members(&self) -> impl Iterator<Item = (GroupId, &Member<A>)> {
         self.members.iter().map(|(group, member)| (*group, &**member))
     }
 
-    /// What the next command came to that a group has applied in the last turn, and where it stood.
+    /// Pops the output of the next command applied in the last step.
     pub fn take_applied(&mut self) -> Option<(GroupId, EntryId, A::Output)> {
         self.applied.pop_front()
     }
 
-    // --- One group's part of a turn --------------------------------------------------------------
-
-    /// Lets the replica of a group do something, applies what is committed by it, and collects what it
-    /// says. Nothing happens if there is no such replica.
+    /// Runs `action` on a group's node, applies committed entries and collects the effects. Returns
+    /// `None` for an unknown group.
     fn run<T>(
         &mut self,
         group: GroupId,
@@ -282,7 +250,7 @@ impl<A: App> Host<A> {
             let (id, now) = (turn.id, turn.now);
             let mut take = collector((group, *birth), &mut self.outbox, &mut self.alarms, turn);
             let inner = &mut Turn::passing(id, now, rng, &mut take);
-            // One write for what is done and what comes of it.
+            // Batch the action's writes with any compaction that follows.
             replica.node_mut().hold();
             let result = act(replica.node_mut(), inner);
             if replica.node().has_committed() {
@@ -299,9 +267,6 @@ impl<A: App> Host<A> {
         Some(result)
     }
 
-    // --- Replicas that come and go ---------------------------------------------------------------
-
-    /// Makes a replica of a group, if there is none. `returns` if one may have been here that is forgotten.
     #[cold]
     fn create(
         &mut self,
@@ -315,7 +280,7 @@ impl<A: App> Host<A> {
         }
         let members = Rc::new(Membership::of(voters));
         let mut rng = Rng::derive(mix(self.life ^ u64::from(group.0)), turn.now.0);
-        // Who was here before has made promises that the new replica does not know of.
+        // A previous replica may have voted or acknowledged entries, so its id cannot be reused.
         let replica = match self.tombstones.remove(&group) {
             Some(tombstone) => super::readmit::another(tombstone.replica, &mut rng),
             None if returns => super::readmit::another(ReplicaId::FIRST, &mut rng),
@@ -327,7 +292,7 @@ impl<A: App> Host<A> {
         Reply::Noted
     }
 
-    /// Destroys the replica of a group; false if there is none.
+    /// Returns false for an unknown group.
     #[cold]
     fn destroy(&mut self, group: GroupId, turn: &mut HostTurn<'_, A>) -> bool {
         self.forget_quiet(group);
@@ -341,30 +306,27 @@ impl<A: App> Host<A> {
         true
     }
 
-    // --- Time ------------------------------------------------------------------------------------
-
-    /// Lets go of what the turn has collected, and sets the one alarm.
+    /// Arms the host timer and flushes the outbox, unless it lingers.
     fn end(&mut self, turn: &mut HostTurn<'_, A>) {
         self.add_pulses();
         let earliest = self.earliest();
-        // Before the write: an alarm behind it would be set only once it has landed.
+        // Arm first: effects emitted after a write wait for it to be durable.
         self.alarms.set(earliest, turn);
         if !self.outbox.holds_back(self.config.linger, turn) {
             self.outbox.release(self.life, turn);
         }
     }
 
-    /// When the host must wake up by itself.
     fn earliest(&mut self) -> Option<Time> {
         let members = &self.members;
-        // A follower that hears its leader puts its candidacy off without an alarm.
+        // Leader contact postpones an election without re-arming its timer.
         let stands = |group| members.get(&group).and_then(|member| member.node().stands_at());
         let alarm = self.alarms.first(stands);
         Time::earlier(alarm, self.peers.due(self.config.raft.election.0))
     }
 }
 
-/// Applies what a replica knows to be committed. Most steps of a replica are heartbeats, and have nothing to apply.
+/// Applies committed entries. Not inlined, because most steps are heartbeats with nothing to apply.
 #[inline(never)]
 fn apply<A: App>(
     group: GroupId,
@@ -379,7 +341,8 @@ fn apply<A: App>(
     }
 }
 
-/// Collects what the replica of that group and birth says. What it says after a write leaves after the merged one.
+/// Routes a node's effects to the outbox and the timer queue. Messages that follow a write wait for
+/// the batched write.
 fn collector<A: App>(
     (group, birth): (GroupId, u32),
     outbox: &mut Outbox<A>,
@@ -406,7 +369,7 @@ fn collector<A: App>(
         Effect::Disarm(timer) => alarms.disarm(group, timer),
         Effect::Note(note) if behind => outbox.note(Note::Raft(group, note)),
         Effect::Note(note) => turn.note(Note::Raft(group, note)),
-        // A node answers nobody by itself; its owner asks it. It reads its disk when it starts, and never later.
+        // Nodes emit neither: the owner polls for results, and the disk is read only at startup.
         Effect::Reply { .. } | Effect::Fetch { .. } => {}
         Effect::Halt => outbox.halts = true,
     }

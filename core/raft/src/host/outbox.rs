@@ -1,4 +1,4 @@
-//! What the groups of a machine say in a turn, merged.
+//! Batches the effects of a host's groups.
 
 use super::{App, Change, Envelope, GroupId, HostTurn, Item, Note, Pulse, Reply, Timer, Write};
 use alloc::collections::VecDeque;
@@ -8,7 +8,6 @@ use shardlab_base::machine::RequestId;
 use shardlab_base::{NodeId, Span};
 use smallvec::SmallVec;
 
-/// What goes to one peer.
 #[derive(Clone, Debug)]
 struct Letter<A: App> {
     to: NodeId,
@@ -16,16 +15,14 @@ struct Letter<A: App> {
     items: Vec<(GroupId, Item<A>)>,
 }
 
-/// Letters that leave together.
 #[derive(Clone, Debug, Default)]
 struct Letters<A: App> {
-    /// Those that are begun, in the order of their peers; then empty ones, kept for their room.
+    /// The first `active` are in use, sorted by peer. The rest are kept for their allocations.
     all: Vec<Letter<A>>,
     begun: usize,
 }
 
 impl<A: App> Letters<A> {
-    /// The letter to a peer.
     #[inline]
     fn to(&mut self, to: NodeId) -> &mut Letter<A> {
         let begun = &self.all[..self.begun];
@@ -41,13 +38,12 @@ impl<A: App> Letters<A> {
         &mut self.all[at]
     }
 
-    /// Sends each as one envelope.
     fn post(&mut self, life: u64, turn: &mut HostTurn<'_, A>) {
         for Letter { to, pulse, items } in &mut self.all[..core::mem::take(&mut self.begun)] {
             let items = match items.len() {
                 0 if pulse.is_none() => continue,
                 0 | 1 => items.pop().map_or_else(SmallVec::new, |one| SmallVec::from([one])),
-                // The letter keeps its room.
+                // `split_off` preserves the batch's capacity.
                 _ => SmallVec::from_vec(items.split_off(0)),
             };
             turn.send(*to, Rc::new(Envelope { life, pulse: pulse.take(), items }));
@@ -55,30 +51,25 @@ impl<A: App> Letters<A> {
     }
 }
 
-/// A node's own write of which group and birth, by the number that the node gave it.
+/// Group, replica generation and the node's write sequence number.
 type Landed = (GroupId, u32, u32);
 
-/// What is to be said at the end of a turn.
 #[derive(Clone, Debug)]
 pub(super) struct Outbox<A: App> {
-    /// What leaves at once.
     now: Letters<A>,
-    /// The groups' writes.
     writes: Vec<(GroupId, Change<A>)>,
-    /// What leaves once that has landed.
+    /// Sent once `writes` are durable.
     later: Letters<A>,
-    /// It rests on a write that is under way.
+    /// Deferred messages depend on a write that is already in flight.
     pub fence: bool,
     notes: VecDeque<Note<A>>,
     replies: VecDeque<(RequestId, Reply)>,
-    /// The nodes' own writes that have not landed, oldest first, each behind the number of its merged write.
+    /// Oldest first, each with the sequence number of its batch.
     under_way: VecDeque<(u32, Landed)>,
     count: u32,
-    /// The alarm that lets all this go is set.
     lingers: bool,
-    /// Its time has come.
     pub due: bool,
-    /// A node has stopped, and with it the process.
+    /// A node halted, which stops the whole process.
     pub halts: bool,
 }
 
@@ -101,14 +92,12 @@ impl<A: App> Default for Outbox<A> {
 }
 
 impl<A: App> Outbox<A> {
-    /// Something for a peer; `behind` if it leaves only once the writes of the turn have landed.
     #[inline]
     pub(super) fn send(&mut self, to: NodeId, group: GroupId, item: Item<A>, behind: bool) {
         let letters = if behind { &mut self.later } else { &mut self.now };
         letters.to(to).items.push((group, item));
     }
 
-    /// Vouches for quiet groups to a peer.
     pub(super) fn pulse(&mut self, to: NodeId, pulse: Pulse) {
         self.now.to(to).pulse = Some(pulse);
     }
@@ -117,7 +106,7 @@ impl<A: App> Outbox<A> {
         self.writes.push((group, change));
     }
 
-    /// With the writes of this turn the node's write of that number lands.
+    /// Records that a node's write completes with the current batch.
     pub(super) fn stored(&mut self, group: GroupId, birth: u32, number: u32) {
         self.under_way.push_back((self.count.wrapping_add(1), (group, birth, number)));
     }
@@ -130,7 +119,8 @@ impl<A: App> Outbox<A> {
         self.replies.push_back((id, reply));
     }
 
-    /// A replica is destroyed: what it would have promised, it cannot keep.
+    /// Drops a destroyed replica's pending votes and acknowledgements, which it can no longer
+    /// honor.
     pub(super) fn forget(&mut self, group: GroupId) {
         for letter in &mut self.later.all {
             letter.items.retain(|(of, _)| *of != group);
@@ -145,7 +135,7 @@ impl<A: App> Outbox<A> {
             && self.replies.is_empty()
     }
 
-    /// True if what was collected waits for more.
+    /// Returns whether to keep batching, arming the flush timer if needed.
     pub(super) fn holds_back(&mut self, linger: Span, turn: &mut HostTurn<'_, A>) -> bool {
         if linger == Span::ZERO || self.due || self.halts || self.is_empty() {
             self.lingers &= !self.due;
@@ -158,7 +148,6 @@ impl<A: App> Outbox<A> {
         true
     }
 
-    /// Says it all.
     pub(super) fn release(&mut self, life: u64, turn: &mut HostTurn<'_, A>) {
         if self.now.begun > 0 {
             self.now.post(life, turn);
@@ -185,7 +174,7 @@ impl<A: App> Outbox<A> {
         }
     }
 
-    /// The merged write of that number has landed, and with it all before it: the next of their parts.
+    /// Pops the next node write contained in a batch up to `seq`.
     pub(super) fn landed(&mut self, number: u32) -> Option<Landed> {
         let landed = self.under_way.pop_front_if(|(at, _)| at.wrapping_sub(number) as i32 <= 0);
         landed.map(|(_, landed)| landed)

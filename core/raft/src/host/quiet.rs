@@ -1,24 +1,20 @@
-//! Groups that have nothing to do cost nothing.
+//! Quiescence: idle groups have no timers and send no messages.
 //!
-//! A leader whose followers all hold and know everything says so (`Item::Quiet`) and takes its alarms
-//! back; a follower that holds exactly that log does the same. From then on their machines stand in for
-//! them: a host that shares quiet groups with another one sends it a *pulse* with each beat, however many
-//! groups these are, and any other envelope counts as well.
+//! A leader whose followers are caught up sends `Quiesce` and cancels its timers; followers with
+//! the same log do likewise. Their hosts then exchange one `LivenessHeartbeat` per interval,
+//! however many groups they share. Any other envelope also proves liveness.
 //!
-//! What wakes a group:
-//! * a request, or a message of its own. A leader that wakes sends a heartbeat, which wakes the others.
-//! * a machine that was not heard for the shortest election wait, or that has started anew: its groups
-//!   wake, and a follower goes on waiting from when it last heard the leader's machine. So a dead
-//!   leader is replaced no later than in a group that was never quiet.
-//! * a leader that is not quiet any more, or does not lead any more, although its machine is well. Its
-//!   heartbeat may have been lost, or there is nobody left to send one. So each pulse carries a sum over the
-//!   groups that its sender leads quietly. If it is not what the receiver expects, twice in a row, the
-//!   receiver says what it believes, group by group, and what is not so wakes.
+//! A group wakes on a request or a Raft message; a waking leader's heartbeat wakes its followers.
+//! It also wakes when a peer host restarts or is silent for the minimum election timeout. The
+//! election timer then resumes from the last contact, so failover is no slower than without
+//! quiescence.
 //!
-//! If a follower misses that its group falls quiet, it stands for election as it would if heartbeats were
-//! lost, and its question wakes the leader; pre-vote keeps the term.
+//! A leader may also wake or disappear unnoticed on a healthy host. Liveness heartbeats therefore
+//! carry a digest of the quiesced groups that the sender leads. After two consecutive mismatches
+//! the receiver checks each group.
 //!
-//! Quiet time is safe: a group that wakes behaves like a node that was late to hear its messages.
+//! A follower that misses `Quiesce` times out, and its pre-vote wakes the leader without changing
+//! the term. Quiescence is safe because it is indistinguishable from message delay.
 
 use super::{App, GroupId, Host, HostTurn, Item, Note, Pulse, Waking};
 use crate::entry::Payload;
@@ -30,17 +26,15 @@ use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 use shardlab_base::{NodeId, Span, Time};
 
-/// What a host knows of another one.
 #[derive(Clone, Debug, Default)]
 struct Peer {
-    /// Which start of it was heard last, and when.
     life: Option<u64>,
     heard: Time,
-    /// Quiet groups that this host leads and the peer follows: how many, and their sum.
+    /// Count and digest of the quiesced groups that this host leads and the peer follows.
     leads: (u32, u64),
-    /// Quiet groups that the peer leads and this host follows.
+    /// The same for groups that the peer leads.
     follows: (u32, u64),
-    /// The last pulse was not what was expected.
+    /// The peer's last digest differed from the expected one.
     odd: bool,
 }
 
@@ -50,16 +44,15 @@ impl Peer {
     }
 }
 
-/// The other hosts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Peers {
     of: BTreeMap<NodeId, Peer>,
-    /// When the next pulse is due, if there are quiet groups.
+    /// `None` if no quiesced group is shared with a peer.
     pulse: Option<Time>,
 }
 
 impl Peers {
-    /// When something must be done for the quiet groups.
+    /// The next liveness heartbeat or peer timeout.
     pub(super) fn due(&self, timeout: Span) -> Option<Time> {
         let related = self.of.values().filter(|peer| peer.is_related());
         related.fold(self.pulse, |due, peer| Time::earlier(due, Some(peer.heard + timeout)))
@@ -70,15 +63,12 @@ impl Peers {
     }
 }
 
-/// A group's share of a sum.
 fn share(group: GroupId, term: Term) -> u64 {
     mix(u64::from(group.0) << 32 | u64::from(term.0))
 }
 
 impl<A: App> Host<A> {
-    // --- Falling quiet ---------------------------------------------------------------------------
-
-    /// A leader's heartbeat is due: true if the group falls quiet instead.
+    /// Called when a leader's heartbeat is due. Returns true if the group quiesced instead.
     pub(super) fn falls_quiet(&mut self, group: GroupId, turn: &mut HostTurn<'_, A>) -> bool {
         let after = self.config.quiet_after;
         let timeout = self.config.raft.election.0;
@@ -104,7 +94,6 @@ impl<A: App> Host<A> {
         true
     }
 
-    /// The leader has fallen quiet.
     pub(super) fn on_quiet(
         &mut self,
         from: NodeId,
@@ -119,7 +108,7 @@ impl<A: App> Host<A> {
         if member.quiet || !agrees || !node.holds_exactly(last) || self.config.quiet_after == 0 {
             return;
         }
-        // The leader of this term says that it is committed.
+        // `Quiesce` from the current leader implies that `last` is committed.
         self.run(group, turn, |node, inner| node.commit_to(last.index, None, inner));
         self.rest(group, turn);
     }
@@ -132,7 +121,7 @@ impl<A: App> Host<A> {
         self.relate(group, true);
     }
 
-    /// Enters a quiet group with the peers that it relies on, or strikes it out.
+    /// Adds a group to its peers' counts and digests, or removes it.
     fn relate(&mut self, group: GroupId, on: bool) {
         let Some(member) = self.members.get(&group) else { return };
         let node = member.node();
@@ -153,16 +142,12 @@ impl<A: App> Host<A> {
         self.peers.pulse = some.then(|| self.peers.pulse.unwrap_or(next));
     }
 
-    /// The replica of a group is about to be destroyed.
     pub(super) fn forget_quiet(&mut self, group: GroupId) {
         if self.members.get(&group).is_some_and(|member| member.quiet) {
             self.relate(group, false);
         }
     }
 
-    // --- Waking ----------------------------------------------------------------------------------
-
-    /// Wakes a group, if it is quiet.
     pub(super) fn wake(&mut self, group: GroupId, why: Waking, turn: &mut HostTurn<'_, A>) {
         let Some(member) = self.members.get_mut(&group) else { return };
         if why == Waking::Asked {
@@ -179,7 +164,7 @@ impl<A: App> Host<A> {
         self.run(group, turn, |node, inner| node.rouse(heard, inner));
     }
 
-    /// Wakes the quiet groups that rely on a peer.
+    /// Wakes the quiesced groups that depend on `peer`.
     #[cold]
     fn lose(&mut self, peer: NodeId, turn: &mut HostTurn<'_, A>) {
         let relies = |node: &Node<A>| match node.role {
@@ -193,20 +178,17 @@ impl<A: App> Host<A> {
         }
     }
 
-    // --- Pulses ----------------------------------------------------------------------------------
-
-    /// An envelope has come from a peer.
     pub(super) fn hear(&mut self, from: NodeId, life: u64, turn: &mut HostTurn<'_, A>) {
         let mut peer = self.peers.of.entry(from).or_default();
         if peer.life.is_some_and(|known| known != life) {
-            // Before the time is set anew: what was heard of that life ends with it.
+            // Wake first, so that election timers resume from the last contact with the old
+            // incarnation.
             self.lose(from, turn);
             peer = self.peers.of.entry(from).or_default();
         }
         (peer.life, peer.heard) = (Some(life), turn.now);
     }
 
-    /// Looks for peers that were not heard for too long.
     pub(super) fn watch(&mut self, turn: &mut HostTurn<'_, A>) {
         let (now, timeout) = (self.alarms.now(), self.config.raft.election.0);
         let late = |peer: &Peer| peer.is_related() && now.since(peer.heard) >= timeout;
@@ -217,7 +199,6 @@ impl<A: App> Host<A> {
         }
     }
 
-    /// Vouches for quiet groups, if that is due.
     pub(super) fn add_pulses(&mut self) {
         let now = self.alarms.now();
         if self.peers.pulse.is_none_or(|due| due > now) {
@@ -229,11 +210,10 @@ impl<A: App> Host<A> {
         }
     }
 
-    /// A peer vouches for the groups that it leads quietly.
     pub(super) fn on_pulse(&mut self, from: NodeId, pulse: Pulse) {
         let peer = self.peers.of.entry(from).or_default();
         let odd = peer.follows.1 != pulse.leads;
-        // Once may be because of what is under way.
+        // A single mismatch may be caused by messages in flight.
         let ask = odd && peer.odd;
         peer.odd = odd && !ask;
         if !ask {
@@ -247,7 +227,6 @@ impl<A: App> Host<A> {
         }
     }
 
-    /// A peer relies on this host to lead a quiet group.
     #[cold]
     pub(super) fn on_believes(&mut self, from: NodeId, group: GroupId, term: Term) {
         let leads = |node: &Node<A>| node.role == Role::Leader && node.term == term;
@@ -257,7 +236,6 @@ impl<A: App> Host<A> {
         }
     }
 
-    /// The leader of a quiet group is not quiet, or does not lead.
     #[cold]
     pub(super) fn on_awake(
         &mut self,
@@ -274,7 +252,8 @@ impl<A: App> Host<A> {
 }
 
 impl<P: Payload> Node<P> {
-    /// Whether a message has no news for it while it is quiet: an answer that was under way when it fell so.
+    /// Whether `message` is a reply that was in flight when the group quiesced, and need not wake
+    /// it.
     pub(super) fn has_no_news(&self, from: NodeId, message: &Message<P>) -> bool {
         let answer = matches!(message.body, Body::HeartbeatReply { .. } | Body::Appended { .. });
         let known = self.progress().iter().find(|(peer, _)| *peer == from);
@@ -283,20 +262,18 @@ impl<P: Payload> Node<P> {
             && known.is_some_and(|(_, progress)| progress.replica == message.replica)
     }
 
-    /// Nothing waits for the disk, and nothing else is under way.
+    /// Whether no write or incoming snapshot is pending.
     fn is_settled(&self) -> bool {
         let disk = &self.disk;
         let written = disk.issued == disk.landed && !disk.dirty && disk.seal.is_none();
         written && self.incoming.is_none()
     }
 
-    /// A follower whose log ends with that entry. A read that it has asked the leader about keeps nobody
-    /// awake: the answer wakes it, and if the question was lost there is none.
+    /// A forwarded read does not prevent quiescence: its reply, if any, wakes the group.
     fn holds_exactly(&self, last: EntryId) -> bool {
         self.role == Role::Follower && self.is_settled() && self.log.last() == last
     }
 
-    /// A leader that has nothing to do, and whose followers all have everything.
     fn could_rest(&self) -> bool {
         let last = self.log.last().index;
         let members = self.members();
@@ -319,7 +296,7 @@ impl<P: Payload> Node<P> {
             && self.leading.progress.iter().all(has_all)
     }
 
-    /// Goes on after quiet time; a follower has heard of its leader's machine until then.
+    /// Restarts the timers. `last_contact` is when a follower last heard from the leader's host.
     fn rouse(&mut self, heard: Option<Time>, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Leader {
             for (_, progress) in &mut self.leading.progress {
@@ -338,5 +315,5 @@ impl<P: Payload> Node<P> {
     }
 }
 
-/// A leader may fall quiet while so many rounds of heartbeats are on their way.
+/// Heartbeat rounds that may be outstanding when a leader quiesces.
 const ROUNDS_OPEN: u64 = 8;

@@ -1,4 +1,4 @@
-//! Many groups in a world of their own.
+//! Multi-Raft tests in the simulator.
 
 use super::{App, Change, Config, Durable, GroupId, Host, Note, Request, Tombstone, Waking, Write};
 use crate::machine::{Reply as RaftReply, Request as RaftRequest};
@@ -32,9 +32,9 @@ struct Site {
 }
 
 impl Site {
-    /// Hosts with these groups, each of them on all hosts.
+    /// Every group has a replica on every host.
     fn new(seed: u64, hosts: u32, groups: u32, change: impl Fn(&mut Config)) -> Self {
-        // Wires and disks without chance: what a group sees does not depend on others' traffic.
+        // Constant latency keeps each group's timing independent of other traffic.
         let latency = Spread::Constant(Span::millis(1));
         let mut world =
             World::new(seed, LinkProfile { latency, bandwidth: 0, ..LinkProfile::default() });
@@ -85,7 +85,7 @@ impl Site {
         member.map_or_else(Vec::new, |member| member.state().clone())
     }
 
-    /// How many groups are quiet everywhere.
+    /// Number of groups quiesced on all hosts.
     fn quiet(&self, groups: u32) -> usize {
         let quiet = |group: &u32| {
             let mut hosts =
@@ -99,7 +99,6 @@ impl Site {
         self.out.iter().filter(|event| matches!(event.kind, Kind::Sent { .. })).count()
     }
 
-    /// The notes of a group, and when they were made.
     fn told(&self, group: u32) -> Vec<(Time, NodeId, RaftNote<Numbers>)> {
         let of = |event: &Event<Host<Numbers>>| match &event.kind {
             Kind::Noted(Note::Raft(GroupId(of), note)) if *of == group => {
@@ -129,8 +128,6 @@ fn every_group_finds_its_leader_and_commits_what_is_proposed() {
     }
 }
 
-/// A doubled append rests on a merged write of an earlier turn: its answer waits for that write, and no
-/// write of nothing is made for it.
 #[test]
 fn an_answer_that_rests_on_an_earlier_turn_waits_for_the_merged_write() {
     let mut site = Site::new(7, 3, 2, |_| {});
@@ -244,7 +241,7 @@ fn a_quiet_group_elects_within_the_usual_time_when_its_leaders_machine_dies() {
             .into_iter()
             .find(|(_, _, note)| matches!(note, RaftNote::Became { role: Role::Leader, .. }));
         let (at, ..) = led.expect("somebody leads");
-        // Two may stand at once and try again.
+        // Allow for split votes.
         assert!(at.since(died) <= Span(3 * longest.0), "seed {seed}: {:?}", at.since(died));
         for group in 0..10 {
             assert_eq!(site.leaders(group).len(), 1, "seed {seed}, group {group}");
@@ -288,7 +285,7 @@ fn a_quiet_leader_that_is_destroyed_is_replaced_and_comes_back_as_another_replic
     site.out.clear();
     site.world.request(first, Request::Destroy(GroupId(1)), &mut site.out);
     site.run(Span::seconds(2));
-    // Its machine is well and vouches for the others: only the sum tells.
+    // The host is healthy, so only the digest reveals the loss.
     let found = site
         .out
         .iter()
@@ -368,7 +365,7 @@ fn a_group_moves_to_another_machine_and_comes_back_as_another_replica() {
     site.world.request(NodeId(0), Request::Destroy(GroupId(0)), &mut site.out);
     site.run(Span::seconds(1));
     assert!(site.world.machine(NodeId(0)).is_some_and(|host| host.members().next().is_none()));
-    // A fall does not bring it back.
+    // The tombstone survives a restart.
     site.world.crash(NodeId(0), &mut site.out);
     site.world.start(NodeId(0), &mut site.out);
     site.run(Span::seconds(1));
@@ -394,7 +391,7 @@ fn a_machine_that_forgot_its_vote_in_a_group_that_joined_does_not_vote_again() {
     (0..3).for_each(|host| create(&mut site, host));
     site.run(Span::seconds(2));
     site.propose(7, 1);
-    // One that holds the entry is cut off, the other one loses its disk.
+    // Two replicas crash and the third loses its disk.
     let leader = site.leaders(7)[0];
     let others: Vec<u32> = (0..3).filter(|host| NodeId(*host) != leader).collect();
     site.run(Span::seconds(1));
@@ -409,14 +406,14 @@ fn a_machine_that_forgot_its_vote_in_a_group_that_joined_does_not_vote_again() {
         host.member(GroupId(7)).expect("it was created").node().replica() != crate::ReplicaId::FIRST
     };
     assert!(is_estranged(&site));
-    // Alone with it nobody can win, and once somebody is back who knows, it is let in.
+    // The wiped host cannot form a quorum; readmission needs both intact replicas.
     site.world.start(NodeId(others[0]), &mut site.out);
     site.run(Span::seconds(2));
     assert!(site.leaders(7).is_empty());
     site.world.start(leader, &mut site.out);
     site.run(Span::seconds(4));
     assert_eq!(site.state(NodeId(others[1]), 7), [1]);
-    // A group that is surely new counts on it from the beginning.
+    // A bootstrapped group needs no readmission.
     let request = Request::Found(GroupId(8), Vec::from([NodeId(others[1])]));
     site.world.request(NodeId(others[1]), request, &mut site.out);
     site.run(Span::seconds(1));
@@ -459,7 +456,7 @@ fn what_is_left_of_an_unfinished_replica_is_no_replica() {
     let mut turn = Turn::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);
     let host = Host::boot(&Rc::new(Config::default()), &durable, &mut turn);
     assert_eq!(host.members().count(), 0);
-    // Nor does it lie on a tombstone.
+    // Writes after a tombstone are ignored too.
     let mut durable = Durable::default();
     let replica = crate::ReplicaId(5);
     let gone = Change::Destroy(Tombstone { replica });

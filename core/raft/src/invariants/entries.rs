@@ -1,49 +1,42 @@
-//! Every entry that any node has ever held, by its mark: what it says, what stands before it, and
-//! who has seen it first.
+//! Bounded history of the entries seen in any log, for checking Log Matching.
 
 use crate::{EntryId, Index, Term};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// One entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Known {
     pub(super) mark: EntryId,
-    /// The term of the entry before it.
     pub(super) parent: Term,
     pub(super) digest: u64,
-    /// The event that brought it into a log for the first time.
+    /// The trace event that first appended the entry.
     pub(super) seq: u32,
 }
 
-/// Entries lie in the order of their places.
 fn key(mark: EntryId) -> (Index, Term) {
     (mark.index, mark.term)
 }
 
-/// Entries by place. Copies share the pages that neither has changed.
+/// Entries sorted by index, in copy-on-write pages.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entries {
     pages: VecDeque<Rc<Vec<Known>>>,
-    /// The number of the first page.
     first: u64,
 }
 
-/// Places on one page.
+/// Log indexes per page.
 const PAGE: u64 = 256;
 
-/// Pages that are remembered: the last 65,536 places. What a cluster does further back in its log
-/// than that is not checked any more.
+/// Only the last 65,536 indexes are checked.
 const PAGES_MAX: usize = 256;
-/// So many places.
 pub(super) const PLACES_MAX: u64 = PAGES_MAX as u64 * PAGE;
 
-/// Entries on one page: several leaders may have tried to fill the same places.
+/// Several leaders may write different entries at one index.
 const PAGE_ENTRIES_MAX: usize = 4 * PAGE as usize;
 
 impl Entries {
-    /// The first place that is remembered.
+    /// The first retained index.
     pub(super) fn floor(&self) -> Index {
         Index(self.first * PAGE)
     }
@@ -54,7 +47,7 @@ impl Entries {
         page.binary_search_by_key(&key(mark), |known| key(known.mark)).ok().map(|at| &page[at])
     }
 
-    /// Remembers an entry; true if that made older places be forgotten.
+    /// Returns true if older entries were evicted.
     pub(super) fn put(&mut self, known: Known) -> bool {
         let number = known.mark.index.0 / PAGE;
         if self.pages.is_empty() {
@@ -62,7 +55,7 @@ impl Entries {
         }
         let Some(page) = number.checked_sub(self.first) else { return false };
         if page >= 2 * PAGES_MAX as u64 {
-            // Far beyond all that is known: begin anew there.
+            // Far beyond the window: restart there instead of filling the gap.
             self.pages.clear();
             self.first = number;
             self.pages.push_back(Rc::new(alloc::vec![known]));

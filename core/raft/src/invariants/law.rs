@@ -1,36 +1,34 @@
-//! Raft's laws, what breaks one, and the places that a run should reach.
+//! Raft's invariants, violations and coverage counters.
 
 use alloc::string::String;
 use shardlab_base::{NodeId, Time};
 
-/// One law.
+/// The safety properties of Figure 3 of the paper, plus implementation invariants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Law {
-    /// In each term at most one node leads.
+    /// At most one leader per term.
     OneLeader = 0,
-    /// In each term a node votes once, whatever happens to it in between.
+    /// At most one vote per replica and term, even across restarts.
     OneVote = 1,
-    /// A leader only ever appends to its own log.
     LeaderAppends = 2,
-    /// The same place and term mean the same entry, and the same entries before it.
+    /// Logs that share an index and term are identical up to that index.
     LogMatching = 3,
     /// A leader holds every entry that was committed in the terms before its own.
     LeaderComplete = 4,
-    /// At no place do two nodes commit different entries.
+    /// No two nodes commit different entries at the same index.
     SameState = 5,
-    /// What a node knows to be committed stays in its log.
+    /// A node never truncates an entry that it knows is committed.
     CommittedStays = 6,
-    /// Term and commit index of a node that runs only grow.
+    /// A running node's term and commit index never decrease.
     NoWayBack = 7,
-    /// What a leader commits is on the disks of a majority.
+    /// An entry is durable on a quorum when the leader commits it.
     Stored = 8,
     /// Replicas that have applied the same entries hold the same state.
     SameDigest = 9,
 }
 
 impl Law {
-    /// Every law.
     pub const ALL: [Self; 10] = [
         Self::OneLeader,
         Self::OneVote,
@@ -44,7 +42,6 @@ impl Law {
         Self::SameDigest,
     ];
 
-    /// What it says, in words.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -61,8 +58,8 @@ impl Law {
         }
     }
 
-    /// What has to happen before the law can be broken, in words, and whether it has happened. A law
-    /// that was never put to the test does not hold: it says nothing.
+    /// Returns the explanation to show if the invariant held only vacuously, and whether the run
+    /// exercised it.
     #[must_use]
     pub fn exercised(self, seen: &Sometimes) -> (&'static str, bool) {
         match self {
@@ -84,68 +81,47 @@ impl Law {
     }
 }
 
-/// A law that was broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which.
     pub law: Law,
-    /// When.
     pub at: Time,
-    /// The event that broke it.
+    /// The violating trace event.
     pub seq: u32,
-    /// The earlier event that it does not go together with, if one is known.
+    /// The earlier trace event that it contradicts, if known.
     pub before: Option<u32>,
-    /// The node that did it.
     pub node: NodeId,
-    /// What happened.
     pub words: String,
 }
 
-/// How often what makes the laws worth watching has happened.
+/// Counts the events that exercise the invariants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sometimes {
-    /// Nodes that began to lead.
     pub leaders: u32,
-    /// Nodes that stood for election.
     pub candidates: u32,
-    /// Nodes that asked whether they would win.
     pub pre_candidates: u32,
-    /// Votes that were given to another node.
+    /// Excludes votes for oneself.
     pub votes: u32,
-    /// Leaders that heard no majority.
     pub quorums_lost: u32,
-    /// Times that entries came into a log.
     pub appends: u32,
-    /// Times that a log was cut off.
     pub truncations: u32,
-    /// Places that somebody has committed.
+    /// Distinct committed indexes.
     pub commits: u64,
-    /// Snapshots that were made.
     pub compactions: u32,
-    /// Snapshots that set out.
     pub snapshots_sent: u32,
-    /// Snapshots that arrived.
     pub installs: u32,
-    /// Memberships that came into force at a leader.
     pub memberships: u32,
-    /// Of these, joint ones.
     pub joint: u32,
-    /// Hand-overs of leadership that were begun.
     pub transfers: u32,
-    /// Nodes that came back with entries in their log.
+    /// Restarts with a non-empty log.
     pub restarts: u32,
-    /// Entries that came into a second log.
     pub shared: u64,
-    /// Leaders that began when something had been committed before.
     pub heirs: u32,
-    /// Times that a node committed what another had committed before.
+    /// Commits of an index that was already committed elsewhere.
     pub agreed: u64,
-    /// Commits of leaders that were held against the disks.
     pub stored: u64,
-    /// Times that the states of two replicas were compared.
     pub compared: u64,
-    /// Nodes that came back without all that they had acknowledged.
+    /// Nodes that lost acknowledged data.
     pub disks_lost: u32,
-    /// Of these, as their leaders saw it.
+    /// Data losses that a leader noticed.
     pub forgot: u32,
 }

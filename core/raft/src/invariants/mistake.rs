@@ -1,5 +1,5 @@
-//! Every mistake that can be switched on is caught by a law or by a read that is too old, and the
-//! very same script without it is clean.
+//! Each script violates an invariant or serves a stale read with its planted bug, and passes
+//! without it.
 
 use super::{Law, Laws};
 use crate::bug::Bugs;
@@ -9,7 +9,6 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 
-/// Which laws a run has broken, each once, in order.
 fn broken(net: &Net) -> Vec<Law> {
     let mut laws = Laws::new();
     let mut starts = net.starts.iter().peekable();
@@ -25,7 +24,6 @@ fn broken(net: &Net) -> Vec<Law> {
     found
 }
 
-/// Plays a script with the mistake and without.
 #[track_caller]
 fn caught(bug: Bug, law: Law, script: impl Fn(Bugs) -> Net) {
     assert_eq!(broken(&script(Bugs::default())), [], "the correct variant is clean");
@@ -47,7 +45,7 @@ fn newcomer(net: &mut Net, bugs: Bugs) -> u32 {
     node
 }
 
-/// Who stands may learn of the term first.
+/// The first attempt may only discover a higher term.
 fn try_to_elect(net: &mut Net, node: u32) {
     for _ in 0..2 {
         if net.role(node) != Role::Leader {
@@ -71,7 +69,7 @@ fn an_old_entry_that_is_committed_by_counting_is_lost() {
             net.places[node].durable.hard.term = Term(3);
             net.restart(node as u32);
         }
-        // n0 leads in term 4 and brings its old entry to n2, and nobody its own.
+        // n0 leads term 4 and replicates its old entry to n2, but not its no-op.
         net.wait_out(0);
         for node in [1, 2] {
             net.deliver(0, node);
@@ -91,7 +89,7 @@ fn an_old_entry_that_is_committed_by_counting_is_lost() {
         net.deliver(2, 0);
         net.tell(1, 0, 4, Body::Appended { upto: Index(2) });
         net.drop_all();
-        // n0 falls; n4 is elected by n2, n3 and itself, and brings its entry of term 3.
+        // n0 crashes; n4 wins with n2 and n3 and replicates its term 3 entry.
         net.crash(0);
         net.crash(1);
         net.elect(4);
@@ -240,7 +238,6 @@ fn learners_that_count_commit_what_the_voters_lack() {
     });
 }
 
-/// A read that the old leader answers is older than what was committed before it was asked.
 fn stale(net: &Net, node: u32, committed: u64) -> bool {
     assert_eq!(broken(net), [], "no law is broken, only the read is wrong");
     let reads = &net.places[node as usize].reads;
@@ -289,7 +286,7 @@ fn a_read_that_an_old_answer_confirms_is_too_old() {
         net.elect(1);
         net.propose(1, 2).expect("it leads");
         net.settle();
-        // The same caller asks again under the same name.
+        // The client reuses its token.
         net.read(0, 1, false);
         net.settle();
         stale(&net, 0, 2);
@@ -301,8 +298,7 @@ fn a_read_that_an_old_answer_confirms_is_too_old() {
 
 #[test]
 fn a_lease_under_a_clock_that_stands_still_is_too_old() {
-    // What leases assume: no clock runs faster than another by more than their margin. Here the old
-    // leader's clock has stood still while the others' went on.
+    // Leases assume bounded clock drift. Here the old leader's clock stops.
     let script = |stood_still: bool| {
         let mut net = Net::with(3, |config| config.lease = Some(Span::millis(100)));
         net.elect(0);

@@ -1,11 +1,11 @@
-//! Raft's own laws, watched through the notes of its nodes.
+//! Checks Raft's invariants against the nodes' trace events.
 //!
-//! A log is told apart by its last entry alone: that same place and term mean the same entry and the
-//! same entry before it is itself a law, and it is checked whenever an entry comes into a log. So a
-//! node's log is a few runs of terms here, and a node that comes back is known by its last entry.
+//! Log Matching is checked on every append, so a log is identified by its last entry. The checker
+//! stores each log as run-length encoded terms and reconstructs it from the last entry after a
+//! restart.
 //!
-//! Notes must be read in the order in which the nodes say them. What a lying or damaged disk loses is
-//! outside what Raft promises; the laws then say what came of it.
+//! Events must be observed in emission order. Lying or corrupt disks are outside Raft's fault
+//! model; the checker reports their consequences.
 
 mod entries;
 mod law;
@@ -25,26 +25,23 @@ use shardlab_base::{NodeId, Time};
 use state::States;
 use terms::Terms;
 
-/// What is known of one node.
 #[derive(Clone, Debug, Default)]
 struct Seen {
-    /// It has just started, and its next note says with which log.
+    /// The next event reports the recovered log.
     fresh: bool,
     leads: bool,
     term: Term,
     log: Terms,
     commit: (Index, u32),
-    /// Its last votes. A replica that comes after another one votes in a name of its own, so nobody
-    /// may vote twice in the same, whatever became of disks in between.
+    /// Recent votes. Kept across disk loss, because no replica id may ever vote twice in a term.
     votes: Vec<Ballot>,
-    /// Where its disk ended when it last wrote, and before it was emptied or damaged.
+    /// Last durable entry. `lost_up_to` is its highest value before a wipe or corruption.
     disk: EntryId,
     emptied: EntryId,
-    /// Its disk has called something safe that was not.
+    /// The disk lost writes that it had reported durable.
     lied: bool,
 }
 
-/// A vote: for whom, in which term, in the name of which replica, and the event.
 #[derive(Clone, Copy, Debug)]
 struct Ballot {
     to: NodeId,
@@ -53,62 +50,56 @@ struct Ballot {
     seq: u32,
 }
 
-/// Watches the laws through a run.
 #[derive(Clone, Debug, Default)]
 pub struct Laws {
     nodes: Vec<Seen>,
     leaders: Vec<(Term, NodeId, u32)>,
     entries: Entries,
-    /// The log of what anybody has committed.
+    /// The longest prefix committed by any node.
     committed: Terms,
-    /// From which place on entries were committed by a leader of which term, and the event.
+    /// For each term that committed entries: the first such index, the term and the trace event.
     led: Vec<(Index, Term, u32)>,
     sometimes: Sometimes,
     violations: Rc<Vec<Violation>>,
     count: u32,
-    /// The state after a place, as the first replica that came there showed it.
     states: States,
 }
 
-/// Violations of each law that are kept; the others are counted.
+/// Violations recorded per invariant; further ones are only counted.
 const VIOLATIONS_MAX: usize = 32;
-/// Leaders, and each node's votes, that are remembered.
+/// Limit on remembered leaders, and on votes per node.
 const TERMS_MAX: usize = 1_024;
-/// Nodes that are watched; the numbers of nodes are small.
+/// Nodes with higher ids are ignored.
 const NODES_MAX: usize = 4_096;
 
 impl Laws {
-    /// The laws before anything has happened.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The first laws that were broken, in order.
+    /// The earliest violations, in order.
     #[must_use]
     pub fn violations(&self) -> &[Violation] {
         &self.violations
     }
 
-    /// How often a law was broken.
     #[must_use]
     pub fn count(&self) -> u32 {
         self.count
     }
 
-    /// How often what makes the laws worth watching has happened.
     #[must_use]
     pub fn sometimes(&self) -> Sometimes {
         self.sometimes
     }
 
-    /// The last place that anybody has committed.
+    /// The highest index committed by any node.
     #[must_use]
     pub fn committed(&self) -> Index {
         self.committed.last()
     }
 
-    /// A node has started: its next note says with what.
     pub fn started(&mut self, node: NodeId) {
         if let Some(seen) = self.seen(node) {
             seen.fresh = true;
@@ -117,7 +108,6 @@ impl Laws {
         }
     }
 
-    /// A node's disk is empty: it is a new node now, which has promised nothing.
     pub fn wiped(&mut self, node: NodeId) {
         if let Some(seen) = self.seen(node) {
             let emptied = seen.emptied.max(seen.disk);
@@ -126,26 +116,25 @@ impl Laws {
         }
     }
 
-    /// A node's disk has lost what it had called safe: what it acknowledged is not held against anybody.
+    /// Excuses the node from later durability checks.
     pub fn lied(&mut self, node: NodeId) {
         if let Some(seen) = self.seen(node) {
             seen.lied = true;
         }
     }
 
-    /// A node's disk holds a log that ends there now.
     pub fn landed(&mut self, node: NodeId, last: EntryId) {
         if let Some(seen) = self.seen(node) {
             seen.disk = last;
         }
     }
 
-    /// Up to which place a disk holds what is committed.
+    /// The last index up to which `disk` holds the committed log.
     #[must_use]
     pub fn covered<P: Payload>(&self, disk: &Durable<P>) -> Index {
         let snapshot = disk.snapshot.as_ref().map_or(Index(0), |kept| kept.mark.index);
         let mut at = disk.log.last().index.min(self.committed.last());
-        // Behind the last place that both know to be the same, logs may differ.
+        // Skip a divergent suffix.
         while at > snapshot
             && disk
                 .log
@@ -157,9 +146,8 @@ impl Laws {
         at.max(snapshot)
     }
 
-    /// A leader commits up to an entry: a majority of the members must have it on their disks. `keeps`
-    /// tells whether the disk of a node has it, as the replica that the members list. A disk that was
-    /// emptied since then, or one that lies, is not held against the leader.
+    /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tests the
+    /// disk of the replica listed in `members`. Disks that lie or were wiped since are excused.
     pub fn on_disks(
         &mut self,
         at: Time,
@@ -177,7 +165,7 @@ impl Laws {
         let won = quorum::joint_tally(&members.voters, &members.outgoing, vote);
         let sound = |voter: NodeId| Some(keeps(voter));
         let shown = quorum::joint_tally(&members.voters, &members.outgoing, sound);
-        // What holds only because disks are taken at their word was not put to the test.
+        // A check that passes only through excused disks does not count as coverage.
         let excused = won == quorum::Tally::Won && shown != quorum::Tally::Won;
         self.sometimes.stored += u64::from(!excused);
         if won != quorum::Tally::Won {
@@ -190,7 +178,7 @@ impl Laws {
         }
     }
 
-    /// A replica has applied the log up to a place, and its state is that.
+    /// Compares a replica's state digest with the first one reported at `index`.
     pub fn applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
         match self.states.meet(index, (digest, node, seq)) {
             None => {}
@@ -228,7 +216,6 @@ impl Laws {
         }
     }
 
-    /// Reads a note of a node.
     pub fn read<P: Payload>(&mut self, at: Time, seq: u32, node: NodeId, note: &Note<P>) {
         if self.seen(node).is_none() {
             return;
@@ -290,7 +277,6 @@ impl Laws {
         }
     }
 
-    /// It is another replica from now on, which has promised nothing.
     fn on_disk_lost(&mut self, here: Here) {
         self.sometimes.disks_lost += 1;
         let seen = &mut self.nodes[here.node.index()];
@@ -306,9 +292,9 @@ impl Laws {
         }
     }
 
-    /// What was committed in earlier terms must be in the new leader's log, and what was in its own: then it is not
-    /// the first leader of that term, and has forgotten that it, or somebody else, was. A leader of an old term
-    /// that learns of its votes late may lack what newer ones have committed.
+    /// A new leader must hold all entries committed in terms up to its own (its own matters if a
+    /// lost disk lets a term repeat). A stale leader elected by delayed votes may lack those of
+    /// later terms.
     fn check_complete(&mut self, here: Here, term: Term) {
         let node = here.node;
         self.sometimes.heirs += u32::from(self.committed.last() > Index(0));
@@ -331,7 +317,7 @@ impl Laws {
         }
     }
 
-    /// The event by which a place was committed, or one soon after.
+    /// The first commit event of the term in which `index` was committed.
     fn committed_by(&self, index: Index) -> Option<u32> {
         let place = self.led.partition_point(|(from, ..)| *from <= index).checked_sub(1)?;
         Some(self.led[place].2)
@@ -355,7 +341,7 @@ impl Laws {
 
     // --- Logs ------------------------------------------------------------------------------------
 
-    /// The log that ends in an entry, as far as it is remembered.
+    /// The log ending at `last`, as far back as the history reaches.
     fn rebuilt(&self, last: EntryId) -> Terms {
         if last.index == Index(0) {
             return Terms::default();
@@ -388,7 +374,7 @@ impl Laws {
         }
         let log = &mut self.nodes[node.index()].log;
         log.truncate(after);
-        // What is too far back to be remembered is not held against anybody.
+        // Entries older than the history are not checked.
         let mut parent = log.at(after);
         for entry in entries {
             let log = &mut self.nodes[node.index()].log;
@@ -426,8 +412,8 @@ impl Laws {
         }
     }
 
-    /// Something is about to stand behind a place: what stands there now must not be committed, and
-    /// must not be a leader's.
+    /// Checks that discarding the entries after `after` affects neither committed entries nor a
+    /// leader's log.
     fn check_kept(&mut self, here: Here, after: Index) {
         let node = here.node;
         let seen = &self.nodes[node.index()];
@@ -503,7 +489,6 @@ impl Laws {
         self.extend_committed(here, term, upto);
     }
 
-    /// What a node commits beyond all others is committed from now on.
     fn extend_committed(&mut self, here: Here, term: Term, upto: Index) {
         let known = self.committed.last();
         let log = &self.nodes[here.node.index()].log;
@@ -512,11 +497,11 @@ impl Laws {
             return;
         }
         self.sometimes.commits = self.sometimes.commits.saturating_add(upto.0 - known.0);
-        // More at a time than is remembered comes only from numbers without sense.
+        // Bound the loop against absurd indexes.
         for index in known.0.max(upto.0.saturating_sub(PLACES_MAX)) + 1..=upto.0 {
             match log.at(Index(index)) {
                 Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
-                // Seen from the middle: all before it is unknown.
+                // The prefix is unknown.
                 Some(term) => self.committed = Terms::behind(EntryId::new(Index(index), term)),
                 None => {}
             }
@@ -527,7 +512,6 @@ impl Laws {
     }
 }
 
-/// The event that is being read.
 #[derive(Clone, Copy, Debug)]
 struct Here {
     at: Time,

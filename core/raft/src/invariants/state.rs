@@ -1,4 +1,4 @@
-//! The states that replicas showed, place by place, so that later ones can be compared.
+//! Bounded history of state digests by applied index.
 
 use crate::Index;
 use alloc::collections::VecDeque;
@@ -6,22 +6,21 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// A state, which replica showed it, and in which event.
+/// State digest, reporting node and trace event.
 type Shown = (u64, NodeId, u32);
 
-/// The last places at which a state was shown. Copies share the pages that neither has changed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct States {
-    /// Pages of places in order, oldest first.
+    /// Copy-on-write pages, sorted by index.
     pages: VecDeque<Rc<Vec<(Index, Shown)>>>,
 }
 
-/// Places on one page, and pages that are kept: a replica that is further behind is not compared.
+/// Replicas more than `PAGE_SIZE * MAX_PAGES` reports behind are not compared.
 const PAGE: usize = 128;
 const PAGES_MAX: usize = 64;
 
 impl States {
-    /// What another replica showed at a place; nothing if this is the first one there.
+    /// Returns the earlier report at `index`, or records this one if `index` is the highest so far.
     pub(super) fn meet(&mut self, index: Index, shown: Shown) -> Option<Shown> {
         let last = self.pages.back().and_then(|page| page.last()).map(|(last, _)| *last);
         if last.is_none_or(|last| last < index) {
@@ -36,7 +35,6 @@ impl States {
             }
             return None;
         }
-        // The page whose last place is not before this one.
         let page =
             self.pages.partition_point(|page| page.last().is_none_or(|(end, _)| *end < index));
         let page = self.pages.get(page)?;

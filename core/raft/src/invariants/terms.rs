@@ -1,9 +1,9 @@
-//! Which term stands at which place of a log, in a few words: places of one term follow each other.
+//! Run-length encoding of a log's terms.
 
 use crate::{EntryId, Index, Term};
 use alloc::vec::Vec;
 
-/// The terms of a log, as runs of places. What stands before the first run is not known.
+/// Each run is its first index and its term. Terms before the first run are unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Terms {
     runs: Vec<(Index, Term)>,
@@ -11,22 +11,21 @@ pub(super) struct Terms {
 }
 
 impl Terms {
-    /// A log of which only one place is known, its last.
+    /// A log of which only the last entry is known.
     pub(super) fn behind(mark: EntryId) -> Self {
         Self { runs: alloc::vec![(mark.index, mark.term)], last: mark.index }
     }
 
-    /// A log of which nothing is known but where it ends.
+    /// A log of which only the length is known.
     pub(super) fn unknown(last: Index) -> Self {
         Self { runs: Vec::new(), last }
     }
 
-    /// The last place.
     pub(super) fn last(&self) -> Index {
         self.last
     }
 
-    /// The term at a place, if it is known. Nothing stands at place zero, in no term.
+    /// `None` if unknown. Index zero has term zero.
     pub(super) fn at(&self, index: Index) -> Option<Term> {
         if index == Index(0) {
             return Some(Term(0));
@@ -35,7 +34,6 @@ impl Terms {
         (index <= self.last).then(|| self.runs[run].1)
     }
 
-    /// Puts a term at the end.
     pub(super) fn push(&mut self, term: Term) {
         self.last = self.last.next();
         if self.runs.last().is_none_or(|(_, run)| *run != term) {
@@ -43,7 +41,6 @@ impl Terms {
         }
     }
 
-    /// Puts a term in front of a log of which a place behind is known.
     pub(super) fn push_front(&mut self, mark: EntryId) {
         match self.runs.first_mut() {
             Some((from, term)) if *term == mark.term => *from = mark.index,
@@ -51,7 +48,6 @@ impl Terms {
         }
     }
 
-    /// Cuts off what stands behind a place.
     pub(super) fn truncate(&mut self, after: Index) {
         self.last = self.last.min(after);
         while self.runs.last().is_some_and(|(from, _)| *from > after) {
@@ -59,7 +55,6 @@ impl Terms {
         }
     }
 
-    /// Forgets what stands before a place.
     pub(super) fn forget(&mut self, before: Index) {
         let gone = self.runs.partition_point(|(from, _)| *from <= before).saturating_sub(1);
         self.runs.drain(..gone);
@@ -68,7 +63,7 @@ impl Terms {
         }
     }
 
-    /// The first place behind `after` and up to `upto` at which both are known and differ.
+    /// The first index above `after` and up to `upto` where both terms are known and differ.
     pub(super) fn differs(&self, other: &Self, after: Index, upto: Index) -> Option<Index> {
         let known = |terms: &Self| terms.runs.first().map(|(from, _)| *from);
         let mut at = after.next().max(known(self)?).max(known(other)?);
@@ -77,7 +72,7 @@ impl Terms {
             if self.at(at) != other.at(at) {
                 return Some(at);
             }
-            // The next place at which either changes.
+            // Skip to the next run boundary in either log.
             let next = |terms: &Self| {
                 let run = terms.runs.partition_point(|(from, _)| *from <= at);
                 terms.runs.get(run).map_or(Index(u64::MAX), |(from, _)| *from)

@@ -1,4 +1,4 @@
-//! Every law is shown a history that it must refuse, and one like it that it must not.
+//! Tests each invariant with a violating history and a similar valid one.
 
 use super::*;
 use crate::{Membership, What};
@@ -20,7 +20,6 @@ impl Payload for Numbers {
     }
 }
 
-/// Notes of a few nodes, one event after the other.
 struct Told {
     laws: Laws,
     seq: u32,
@@ -59,7 +58,6 @@ impl Told {
         self.votes_as(0, node, to, term)
     }
 
-    /// A vote in the name of a replica.
     fn votes_as(&mut self, replica: u32, node: u32, to: u32, term: u32) -> &mut Self {
         let replica = ReplicaId(replica);
         self.note(node, &Note::Voted { to: NodeId(to), term: Term(term), replica })
@@ -85,7 +83,7 @@ impl Told {
         self.note(node, &Note::Installed { mark, digest: 1 })
     }
 
-    /// The laws that were broken, each with the earlier event.
+    /// Each violation is paired with the earlier event that it contradicts.
     #[track_caller]
     fn is(&self, expected: &[(Law, Option<u32>)]) {
         let found: Vec<_> = self.laws.violations().iter().map(|v| (v.law, v.before)).collect();
@@ -112,7 +110,7 @@ fn a_second_vote_in_a_term_is_refused_even_after_a_fall() {
     let mut told = Told::new(3);
     told.votes(0, 1, 1).laws.wiped(NodeId(0));
     told.votes_as(7, 0, 2, 1).is(&[]);
-    // Whatever befell its disk in between: in the old name it has voted already.
+    // The old replica id has already voted, despite the disk loss.
     let lost = Note::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
     told.note(0, &lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).is(&[]);
     told.votes(0, 2, 1).is(&[(Law::OneVote, Some(3))]);
@@ -157,7 +155,7 @@ fn a_leader_without_what_is_committed_is_refused() {
     told.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8)]).appends(1, 0, &[(1, 7), (1, 8)]);
     told.commits(0, 2).leads(1, 2, (2, 1)).is(&[]);
     told.leads(2, 3, (0, 0)).is(&[(Law::LeaderComplete, Some(6))]);
-    // It is no excuse to be long.
+    // A longer log can still be incomplete.
     let mut told = Told::new(3);
     told.leads(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).commits(0, 1);
     told.appends(1, 0, &[(1, 3), (1, 4), (1, 5)]).leads(1, 3, (3, 1));
@@ -205,7 +203,7 @@ fn a_node_that_runs_may_not_go_back() {
 fn a_node_that_comes_back_has_the_log_that_it_says() {
     let mut told = Told::new(2);
     told.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 1).appends(1, 0, &[(1, 7), (1, 8)]);
-    // In memory it had another end already; its disk has the old one.
+    // The overwrite was not durable, so the restart restores the old suffix.
     told.cuts(1, 1).appends(1, 1, &[(2, 9)]).start(1, 2, (2, 1)).commits(1, 2).is(&[]);
     told.commits(0, 2).is(&[]);
     assert_eq!(told.laws.sometimes().restarts, 1);
@@ -265,7 +263,7 @@ fn a_flood_of_violations_and_numbers_without_sense_are_borne() {
     for _ in 0..100 {
         told.commits(0, 9).commits(0, 1);
     }
-    // The cap is for each law: a flood of one hides no other.
+    // The cap is per invariant, so one cannot hide another.
     let laws = [Law::SameState, Law::NoWayBack];
     let of = |law| told.laws.violations().iter().filter(|kept| kept.law == law).count();
     assert_eq!(laws.map(of), [VIOLATIONS_MAX; 2]);

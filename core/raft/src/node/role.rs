@@ -1,4 +1,4 @@
-//! From role to role.
+//! Role transitions.
 
 use super::{LeaderState, Node, NodeTurn, Role};
 use crate::entry::Payload;
@@ -7,7 +7,6 @@ use crate::message::{Note, Timer};
 use shardlab_base::{NodeId, Span};
 
 impl<P: Payload> Node<P> {
-    /// Waits anew, for a time drawn anew.
     pub(crate) fn wait_again(&mut self, turn: &mut NodeTurn<'_, P>) {
         let (low, high) = self.config.election;
         let span = Span(turn.rng.between(low.0, high.0));
@@ -29,7 +28,7 @@ impl<P: Payload> Node<P> {
             self.vote = None;
             self.bind();
             self.fresh = None;
-            // What a leader of before has begun to send, it will not go on sending.
+            // The previous leader will not finish its snapshot transfer.
             self.incoming = None;
         }
         self.role = Role::Follower;
@@ -50,7 +49,7 @@ impl<P: Payload> Node<P> {
     pub(crate) fn set_leader(&mut self, leader: Option<NodeId>) {
         if self.leader != leader {
             self.leader = leader;
-            // Whatever was asked of the old one is not answered any more.
+            // The previous leader will not answer forwarded reads.
             self.reading.forget_asked();
         }
     }
@@ -64,11 +63,10 @@ impl<P: Payload> Node<P> {
         turn.disarm(Timer::Transfer);
     }
 
-    /// A message from the leader of this term.
     pub(super) fn follow(&mut self, leader: NodeId, turn: &mut NodeTurn<'_, P>) {
         if self.role == Role::Leader {
-            // Two leaders in one term cannot be, unless a mistake is switched on: the one that comes
-            // second yields, and the laws report it.
+            // Only a planted bug allows two leaders in a term. Step down; the checker reports the
+            // violation.
             self.become_follower(self.term, Some(leader), turn);
         } else if self.role != Role::Follower {
             self.become_follower(self.term, Some(leader), turn);

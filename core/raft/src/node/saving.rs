@@ -1,4 +1,4 @@
-//! Disk and word: one write a turn, and what is said only once it has landed.
+//! Write batching, and deferral of messages until the state they depend on is durable.
 
 use super::{Node, NodeTurn, Role};
 use crate::bug::Bug;
@@ -10,35 +10,32 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span};
 
-/// What is on its way to the disk.
+/// Queued and in-flight writes, and the effects that wait for them.
 // Laid out like `Node`: what a heartbeat needs comes first.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub(crate) struct Disk<P: Payload> {
-    /// Term or vote have changed and are not written yet.
     pub dirty: bool,
-    /// The owner will say when the turn ends.
+    /// Set between `begin_batch` and `end_batch`.
     pub held: bool,
-    /// The write that last carries them, or the name of the replica.
+    /// The latest write that carries the hard state or the replica id.
     pub hard: u32,
-    /// Writes that were ordered.
+    /// Sequence number of the last issued write.
     pub issued: u32,
-    /// Writes that have landed.
+    /// Sequence number of the last durable write.
     pub landed: u32,
-    /// What this turn must write.
+    /// Queued for the next flush.
     pub writes: Vec<Write<P>>,
-    /// What is said once that has landed.
+    /// Sent once the queued and in-flight writes are durable.
     pub promises: Vec<(NodeId, Message<P>)>,
-    /// What is so once that has landed.
     pub vows: Vec<Note<P>>,
-    /// The write that gives the disk to this replica, or makes it say what memory says; until it has
-    /// landed no other is ordered.
+    /// A write that must complete before another is issued.
     pub seal: Option<u32>,
-    /// Which write brings the log up to which entry.
+    /// In-flight appends: sequence number and last entry.
     pub appends: VecDeque<(u32, EntryId)>,
-    /// Which write under way changes the log on the disk, and from which place on.
+    /// In-flight log writes: sequence number and first modified index.
     pub changes: VecDeque<(u32, Index)>,
-    /// The write that a candidacy waits for.
+    /// The write that persists a candidate's own vote.
     pub candidacy: Option<u32>,
 }
 
@@ -62,7 +59,6 @@ impl<P: Payload> Default for Disk<P> {
 }
 
 impl<P: Payload> Disk<P> {
-    /// True if a turn has left nothing to write or to say, as most heartbeats do.
     fn is_idle(&self) -> bool {
         !self.dirty && self.writes.is_empty() && self.promises.is_empty() && self.vows.is_empty()
     }
@@ -74,7 +70,7 @@ impl<P: Payload> Node<P> {
         Hard { term: self.term, vote }
     }
 
-    /// The term and vote, if they must go along with a write that is ordered now.
+    /// The hard state to include in the next write, if it changed.
     pub(crate) fn hard_if_dirty(&mut self) -> Option<Hard> {
         if !core::mem::take(&mut self.disk.dirty) {
             return None;
@@ -83,26 +79,25 @@ impl<P: Payload> Node<P> {
         Some(self.hard())
     }
 
-    /// Orders a write that everything after it stands on. A crash may keep any of the writes that are
-    /// under way and lose the others: one that came after this one must not land on the disk of before,
-    /// and nothing is said in the name of a replica that a fall would take back.
+    /// Queues a write that blocks later writes and messages. A crash may keep any subset of
+    /// in-flight writes, so a later one must not reach the old disk state, and no message may carry
+    /// a replica id that a crash would revert.
     pub(crate) fn seal(&mut self, write: Write<P>) {
         let number = self.save(write);
         self.disk.seal = Some(number);
         self.disk.hard = number;
     }
 
-    /// True while a fall would take the term, the vote or the replica back.
+    /// Whether a crash would revert the term, vote or replica id.
     fn hard_is_open(&self) -> bool {
         self.disk.dirty || self.disk.hard.wrapping_sub(self.disk.landed) as i32 > 0
     }
 
-    /// Term or vote have changed: nothing may be said in them before they are on the disk.
     pub(crate) fn bind(&mut self) {
         self.disk.dirty = true;
     }
 
-    /// Orders a write with the others of this turn; the number under which all of them land.
+    /// Queues a write and returns the sequence number of its batch.
     pub(crate) fn save(&mut self, write: Write<P>) -> u32 {
         let number = self.disk.issued.wrapping_add(1);
         if let Some(from) = write.changes_log_from() {
@@ -112,21 +107,19 @@ impl<P: Payload> Node<P> {
         number
     }
 
-    /// Says something to a node in its own term, which is on the disk before that: who hears a term
-    /// relies on it, a leader for its lease for example, and a fall must not take it back.
+    /// Sends once the hard state is durable: receivers rely on the term, for example for leases.
     #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
     pub(crate) fn say(&mut self, to: NodeId, body: Body<P>, turn: &mut NodeTurn<'_, P>) {
         self.say_unless(self.hard_is_open(), to, body, turn);
     }
 
-    /// Says that the disk holds the log up to a place. It waits for the writes that this rests on, in
-    /// this turn or under way, and for no other: what the disk has held for long is confirmed at once.
+    /// Acknowledges the log through `upto`, immediately if that prefix and the hard state are
+    /// already durable.
     pub(crate) fn acknowledge(&mut self, to: NodeId, upto: Index, turn: &mut NodeTurn<'_, P>) {
         let open = self.disk.changes.iter().any(|(_, from)| *from <= upto);
         self.say_unless(open || self.hard_is_open(), to, Body::Appended { upto }, turn);
     }
 
-    /// Says something now, or behind the writes of this turn and those that are under way.
     #[cfg_attr(not(target_arch = "wasm32"), inline(always))]
     fn say_unless(&mut self, open: bool, to: NodeId, body: Body<P>, turn: &mut NodeTurn<'_, P>) {
         let message = self.message(to, body);
@@ -137,28 +130,25 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// A message of this replica in its own term, to the replica that it knows of.
     pub(crate) fn message(&self, to: NodeId, body: Body<P>) -> Message<P> {
         let known = self.leading.progress.iter().find(|(node, _)| *node == to);
         let to = known.map_or_else(|| self.members().replica_of(to), |(_, it)| it.replica);
         Message { term: self.term, replica: self.replica, to, body }
     }
 
-    /// Waits with writes and promises until [`Node::release`], so that an owner who does several
-    /// things in one turn orders one write for all of them.
+    /// Suspends flushing until `end_batch`, so that several operations share one write.
     pub fn hold(&mut self) {
         self.disk.held = true;
     }
 
-    /// Orders the writes of the turn and says what relies on them.
     pub fn release(&mut self, turn: &mut NodeTurn<'_, P>) {
         self.disk.held = false;
         self.finish(turn);
     }
 
-    /// Ends a turn: one write for all that must be kept, then what was promised. Several writes in a
-    /// turn would let a later turn's write overtake the second of them. What rests on earlier writes
-    /// alone waits for those and costs no sync of its own.
+    /// Issues the queued writes as one, then the deferred messages. With several writes per step, a
+    /// later step's write could overtake the second. Messages that depend only on earlier writes
+    /// use a fence instead of another sync.
     #[inline]
     pub(crate) fn finish(&mut self, turn: &mut NodeTurn<'_, P>) {
         if !(self.disk.held || self.disk.is_idle() || self.disk.seal == Some(self.disk.issued)) {
@@ -168,7 +158,7 @@ impl<P: Payload> Node<P> {
 
     #[inline(never)]
     fn order_and_promise(&mut self, turn: &mut NodeTurn<'_, P>) {
-        // What was written in an earlier turn, or earlier in this one, may carry an older term.
+        // Earlier writes may carry an older term.
         if let Some(hard) = self.hard_if_dirty() {
             self.disk.writes.push(Write::Hard(hard));
         }

@@ -203,7 +203,7 @@ fn a_new_leader_overwrites_newer_entries_that_are_not_committed() {
         let mut net = Net::of_logs(&logs, |config| config.pre_vote = pre_vote);
         net.cut(&[3, 4], &[0, 1, 2]);
         net.elect(0);
-        // Who holds newer entries refuses; the majority does not ask them.
+        // Nodes with newer entries would refuse, but the quorum does not need them.
         net.heal();
         for _ in 0..4 {
             net.beat(0);
@@ -234,7 +234,7 @@ fn a_vote_for_itself_that_lands_too_late_does_not_count() {
     assert_eq!(net.role(0), Role::Follower);
     net.tell(2, 0, 1, Body::Vote { pre: false, granted: true });
     assert_eq!(net.role(0), Role::Follower, "nor does a late vote of another");
-    // The vote of term 2 lands when the candidacy of term 3 waits for its own.
+    // The previous term's self-vote becomes durable during the next candidacy.
     let mut net = Net::with(3, |config| config.pre_vote = false);
     net.slow(0);
     net.wait_out(0);
@@ -261,7 +261,7 @@ fn an_own_entry_that_lands_in_another_term_does_not_count() {
     assert_eq!(net.last(0), mark(2, 2), "another leader has overwritten it");
     net.pass(Span::seconds(1));
     net.drop_all();
-    // It leads again before anything has landed: what lands of old terms says nothing of this one.
+    // Campaign again while writes from earlier terms are still in flight.
     net.ring(0, Timer::Election);
     net.quick(0);
     for _ in 0..2 {
@@ -287,7 +287,7 @@ fn learners_strangers_and_the_removed_do_not_stand() {
     net.wait_out(2);
     assert_eq!(net.role(2), Role::Follower);
     assert!(!net.node(2).is_promotable());
-    // Who is removed is not told the end of it, and disturbs nobody.
+    // The removed node never learns that the change finished, but is not disruptive.
     net.beat(0);
     net.ring(3, Timer::Election);
     net.settle();
@@ -307,7 +307,7 @@ fn a_node_with_members_to_apply_does_not_stand() {
         .expect("it leads");
     net.settle();
     net.beat(0);
-    // A node whose owner has not yet taken the committed change.
+    // Simulate a committed but unapplied change.
     let place = &mut net.places[1];
     let node = place.node.as_mut().expect("it runs");
     let since = node.members_since();
@@ -338,7 +338,7 @@ fn a_voter_whom_new_members_leave_out_may_stand_until_they_are_committed() {
     net.cut(&[1, 2], &[0]);
     net.turn(0, |node, turn| node.reconfigure(&ids(&[1, 2]), &[], turn)).expect("it leads");
     net.settle();
-    // It steps down, as nobody hears it, and its log is the longest.
+    // The isolated leader steps down with the longest log.
     net.ring(0, Timer::Quorum);
     net.ring(0, Timer::Quorum);
     assert_eq!(net.role(0), Role::Follower);

@@ -1,4 +1,4 @@
-//! How much goes to a node at a time.
+//! Replication flow control.
 
 use super::Numbers;
 use super::net::{Net, mark};
@@ -139,7 +139,7 @@ fn nothing_goes_to_a_node_while_a_snapshot_does() {
     progress.sent(Index(4), 10);
     assert_eq!(progress.flights(), 0);
     assert!(!progress.refused(Index(3), Index(1)));
-    // The log alone brings it as far as the snapshot: nobody waits for the snapshot any more.
+    // Reaching the snapshot index through appends ends the transfer.
     assert!(progress.took(Index(8)));
     assert!(progress.is_full(9, 999));
     assert!(progress.took(Index(9)));

@@ -1,4 +1,4 @@
-//! Entries: how logs become alike, what is committed, and what comes back from a disk.
+//! Log replication, commitment and recovery.
 
 use super::Numbers;
 use super::net::{Net, mark};
@@ -195,7 +195,7 @@ fn commit_never_goes_beyond_what_a_follower_shares_nor_back() {
     assert_eq!((net.commit(0), net.node(0).fresh()), (1, Some(net.now)));
 }
 
-/// Disks beyond a minority have lied: a node that has committed something else than its leader stops.
+/// If too many disks lie, a node whose committed entries conflict with the leader's halts.
 #[test]
 fn nobody_lets_go_of_what_is_committed() {
     let mut net = Net::of_logs(&[&[1, 1, 1], &[1, 1], &[1]], |_| {});
@@ -318,7 +318,7 @@ fn a_node_that_does_not_lead_says_which_does() {
 
 #[test]
 fn a_slow_disk_that_lands_an_overwritten_entry_acknowledges_nothing() {
-    // The same places are written in three terms before the first write has landed.
+    // The same index is written in three terms before the first write completes.
     let mut net = Net::of(3);
     net.elect(0);
     net.slow(1);
@@ -361,10 +361,10 @@ fn an_answer_waits_for_the_writes_that_it_rests_on_and_orders_none() {
     net.tell(0, 1, 1, append(1, &[1]));
     net.tell(0, 1, 1, append(2, &[1]));
     assert_eq!((net.writes(1), acked(&mut net)), (2, None));
-    // What the disk has held for long is confirmed at once.
+    // A durable prefix is acknowledged immediately.
     net.tell(0, 1, 1, append(1, &[]));
     assert_eq!(acked(&mut net), Some(Body::Appended { upto: Index(1) }));
-    // The same entry again rests on a write that is under way, and so does a probe behind it.
+    // A duplicate append and a probe both depend on in-flight writes.
     net.tell(0, 1, 1, append(1, &[1]));
     net.tell(0, 1, 1, append(3, &[]));
     assert_eq!((net.writes(1), acked(&mut net)), (2, None), "and no write of nothing");
@@ -376,7 +376,7 @@ fn an_answer_waits_for_the_writes_that_it_rests_on_and_orders_none() {
     assert_eq!([(); 3].map(|()| acked(&mut net)), rest);
     net.tell(0, 1, 1, append(3, &[]));
     assert_eq!((net.writes(1), acked(&mut net)), (0, Some(Body::Appended { upto: Index(3) })));
-    // A write that overwrites a place: what stands before it needs no waiting, the place itself does.
+    // Only acknowledgements at or after the modified index wait.
     net.tell(
         2,
         1,
@@ -410,7 +410,7 @@ fn an_answer_waits_for_the_writes_that_it_rests_on_and_orders_none() {
 
 #[test]
 fn a_leader_that_led_before_does_not_count_what_it_has_since_lost() {
-    // It wrote place 2 in term 1, lost it to another leader, and leads again in term 3.
+    // n0 wrote index 2 in term 1, had it overwritten, and leads again in term 3.
     let mut net = Net::of(3);
     net.elect(0);
     net.slow(0);
@@ -521,7 +521,7 @@ fn a_write_that_does_not_join_on_is_lost_and_one_that_does_replaces() {
     assert_eq!(durable.log.last(), mark(2, 2));
     write(mark(5, 2), &[9]).settle(&mut durable);
     assert_eq!(durable.log.last(), mark(2, 2));
-    // The same place in another term: the write that brought it there is missing.
+    // Same index, different term: the preceding write was lost.
     write(mark(2, 3), &[3]).settle(&mut durable);
     assert_eq!(durable.log.last(), mark(2, 2));
 }

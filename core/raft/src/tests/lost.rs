@@ -1,11 +1,10 @@
-//! Disks that lose what was acknowledged, and how the node is let in again as another replica.
+//! Data loss and readmission.
 
 use super::Numbers;
 use super::net::{Net, Said, ids, mark};
 use crate::{Body, Durable, Index, Note, Refusal, ReplicaId, Role, Timer, Write};
 use shardlab_base::{NodeId, Rng, Span};
 
-/// Three nodes, the first leads, with so many entries everywhere.
 fn three(entries: u32) -> Net {
     let mut net = Net::of(3);
     net.elect(0);
@@ -17,7 +16,6 @@ fn three(entries: u32) -> Net {
     net
 }
 
-/// Lets the leader's heartbeats do what they do for a while.
 fn beats(net: &mut Net, count: u32) {
     for _ in 0..count {
         net.pass(Span::millis(30));
@@ -59,7 +57,7 @@ fn an_estranged_node_gives_no_vote_and_its_word_does_not_count() {
     let commit = net.commit(0);
     beats(&mut net, 2);
     assert_eq!(net.commit(0), commit, "one of three is no majority, whatever node 2 stores");
-    // With the leader gone, node 1 stands: only node 2 could vote, and does not.
+    // Node 1 campaigns; only node 2 could vote, and must not.
     net.crash(0);
     net.heal();
     net.drop_all();
@@ -69,7 +67,7 @@ fn an_estranged_node_gives_no_vote_and_its_word_does_not_count() {
         net.settle();
     }
     assert_ne!(net.role(1), Role::Leader);
-    // The leader of before is back: both hold all that was acknowledged, and node 2 is let in.
+    // With the old leader back, two intact replicas can readmit node 2.
     net.start(0);
     net.elect(0);
     beats(&mut net, 8);
@@ -80,7 +78,7 @@ fn an_estranged_node_gives_no_vote_and_its_word_does_not_count() {
 #[test]
 fn a_leader_finds_out_a_disk_that_lied() {
     let mut net = three(6);
-    // The disk had called the last three entries safe; a fall takes them, and nothing tells the node.
+    // The disk silently loses three entries that it reported durable.
     net.crash(2);
     net.places[2].durable.log.truncate(Index(4));
     net.start(2);
@@ -98,7 +96,6 @@ fn a_leader_finds_out_a_disk_that_lied() {
     assert_eq!(net.places[2].applied, net.places[0].applied);
 }
 
-/// The same with every word of the leader about it lost once: it says it again with a heartbeat.
 #[test]
 fn a_lost_word_about_a_loss_is_said_again() {
     let mut net = three(6);
@@ -162,8 +159,6 @@ fn damage_that_a_snapshot_covers_loses_nothing_and_memory_and_disk_agree() {
     assert_eq!(net.places[2].durable.log.last(), net.last(0));
 }
 
-/// Whatever is damaged, torn or kept out of order: memory and disk agree after a start, and a disk that
-/// loses nothing that was settled keeps its replica.
 #[test]
 fn after_a_start_memory_and_disk_agree_whatever_befell_the_disk() {
     let mut rng = Rng::derive(11, 4);
@@ -201,8 +196,6 @@ fn after_a_start_memory_and_disk_agree_whatever_befell_the_disk() {
     assert!(lost > 200 && kept > 200, "{lost} {kept}");
 }
 
-/// A crash may keep any of the writes that were under way and lose the others: nothing joins on that
-/// should not.
 #[test]
 fn any_of_the_writes_under_way_may_survive() {
     let mut rng = Rng::derive(12, 4);
@@ -211,7 +204,7 @@ fn any_of_the_writes_under_way_may_survive() {
         let mut net = Net::of_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_| {});
         net.slow(1);
         net.elect(0);
-        // The vote lands, and perhaps some of what overwrites its log, while more comes.
+        // Persist the vote and some of the overwrites while more arrive.
         for number in 0..2 + rng.below(6) as u32 {
             if number < 2 || rng.below(3) == 0 {
                 net.land(1);
@@ -247,7 +240,6 @@ fn any_of_the_writes_under_way_may_survive() {
     assert!(several > 500, "{several}");
 }
 
-/// A node that was no member lost its disk meanwhile; then it is counted on by a joint change.
 #[test]
 fn a_newcomer_that_lost_its_disk_does_not_hold_up_a_joint_change() {
     let mut net = Net::of(5);
@@ -260,7 +252,7 @@ fn a_newcomer_that_lost_its_disk_does_not_hold_up_a_joint_change() {
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 4]));
     wipe(&mut net, 2);
     wipe(&mut net, 3);
-    // They would count as they are, had they not to catch up first.
+    // Bypass the catch-up phase.
     let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), &[]);
     net.turn(0, |node, turn| node.change(&changes, true, turn)).expect("it leads");
     net.settle();
@@ -271,14 +263,13 @@ fn a_newcomer_that_lost_its_disk_does_not_hold_up_a_joint_change() {
     assert_eq!(members.voters, ids(&[0, 2, 3]));
     assert_eq!(members.replica_of(NodeId(3)), net.node(3).replica());
     assert_eq!(net.places[3].applied, net.places[0].applied);
-    // In the old half of a joint change nobody is exchanged.
+    // An outgoing voter's replica id cannot be replaced.
     let joint = members.enter(&[crate::membership::Change::Remove(NodeId(0))], true);
     let joint = joint.expect("two are left");
     assert_eq!(joint.renamed(NodeId(2), ReplicaId(5)), None);
     assert_eq!(joint.replica_of(NodeId(2)), net.node(2).replica());
 }
 
-/// Who is taken out of the voters still votes in the old half, as the replica that it is.
 #[test]
 fn one_that_came_back_counts_in_the_old_half_as_long_as_that_counts() {
     let mut net = three(2);
@@ -298,7 +289,6 @@ fn one_that_came_back_counts_in_the_old_half_as_long_as_that_counts() {
     assert_eq!(joint.replica_of(NodeId(2)), replica);
 }
 
-/// The replica that is sent to is gone: nothing that was meant for it holds for the one after it.
 #[test]
 fn what_was_said_to_the_replica_of_before_says_nothing_to_the_one_after_it() {
     let mut net = Net::with(3, |config| config.kept = 0);
@@ -332,14 +322,12 @@ fn what_was_said_to_the_replica_of_before_says_nothing_to_the_one_after_it() {
         assert_eq!(net.role(2), Role::Follower);
         assert!(net.wires.is_empty(), "there is nothing to answer");
     }
-    // That there is another one now, the leader learns by its heartbeats.
+    // The leader learns the new id from heartbeat replies.
     beats(&mut net, 8);
     assert_eq!(net.node(0).members().replica_of(NodeId(2)), replica);
     assert_eq!(net.places[2].applied, net.places[0].applied);
 }
 
-/// What a start has made of a damaged disk is under way, and the power goes: nothing that came after it
-/// lands on the disk of before, and nobody has heard the new name.
 #[test]
 fn nothing_is_written_nor_said_before_the_new_name_is_on_the_disk() {
     let mut net = three(5);
@@ -357,7 +345,7 @@ fn nothing_is_written_nor_said_before_the_new_name_is_on_the_disk() {
     assert!(matches!(writes.as_slice(), [Write::Reset(_)]), "{writes:?}");
     let mut rng = Rng::derive(3, 4);
     assert!(writes.into_iter().all(|write| write.torn(&mut rng).is_none()));
-    // The power went: the next start finds the damage, and another name.
+    // The next recovery finds the same corruption and picks another id.
     net.crash(2);
     net.start(2);
     assert!(net.node(2).is_estranged());
@@ -370,8 +358,6 @@ fn nothing_is_written_nor_said_before_the_new_name_is_on_the_disk() {
     assert_eq!(net.places[2].applied, net.places[0].applied);
 }
 
-/// The leader has told a node that it has forgotten; the node falls before its new name is on its disk,
-/// and is the replica of before again. The leader still knows.
 #[test]
 fn a_fall_before_the_new_name_is_on_the_disk_hides_no_loss() {
     let mut net = three(6);
@@ -398,8 +384,6 @@ fn a_fall_before_the_new_name_is_on_the_disk_hides_no_loss() {
     assert_eq!(net.places[2].applied, net.places[0].applied);
 }
 
-/// Who has forgotten counts for nothing, also before it has understood: not for a round that a read waits
-/// for, not for the leader's majority, and it cannot be made leader.
 #[test]
 fn one_that_has_forgotten_confirms_nothing() {
     let mut net = three(6);
@@ -421,8 +405,8 @@ fn one_that_has_forgotten_confirms_nothing() {
     assert_eq!(net.role(0), Role::Follower, "one of three hears itself alone");
 }
 
-/// A leader knows of the entries of a replica that was. The one that came after it got others at these
-/// places, from a leader of before that has not heard of the new one yet.
+/// The leader's match index describes the old replica, while a stale leader has given the new one
+/// different entries at those indexes.
 #[test]
 fn what_is_said_of_the_replica_that_was_commits_nothing() {
     let mut net = Net::with(3, |config| config.check_quorum = false);
@@ -460,7 +444,7 @@ fn what_is_said_of_the_replica_that_was_commits_nothing() {
 fn one_that_lost_its_disk_and_met_a_newer_term_is_let_in_again() {
     let mut net = three(3);
     wipe(&mut net, 2);
-    // Somebody stood who had heard nobody for long.
+    // A long-isolated node campaigns with a high term.
     net.tell(1, 2, 9, Body::RequestVote { pre: false, last: mark(0, 0), forced: false });
     net.drop_all();
     assert_eq!((net.term(2), net.term(0)), (9, 1));

@@ -1,4 +1,4 @@
-//! Members: simple and joint changes, learners, leaders that go.
+//! Membership changes and learners.
 
 use super::net::{Net, ids};
 use crate::membership::{Change, Invalid};
@@ -298,8 +298,7 @@ fn answers_of_strangers_are_not_counted() {
     assert_eq!(net.role(1), Role::PreCandidate);
 }
 
-/// Newcomers that are away, or lost their disks, are not counted on: the group goes on as it is, and the
-/// change comes when they do, also under another leader.
+/// Unavailable new voters do not block the group, and the change survives a leader change.
 #[test]
 fn newcomers_are_counted_on_once_they_are_there() {
     let mut net = Net::of(3);
@@ -319,9 +318,9 @@ fn newcomers_are_counted_on_once_they_are_there() {
     assert_eq!((net.commit(0), net.places[1].applied.len()), (net.last(0).index.0, 5));
     let (members, since) = (net.node(0).members().clone(), net.node(0).members_since());
     assert_eq!((members.voters.clone(), members.learners.clone()), (ids(&[0, 1, 2]), ids(&new)));
-    // The same again is nothing new.
+    // Repeating the request is a no-op.
     assert_eq!(change(&mut net, 0, &[0, new[0], new[1]], &[]), Ok(since));
-    // One comes, the other with a blank disk; the leader is another now.
+    // Both start, one with a blank disk, and the leader changes.
     net.start(new[0]);
     net.places[new[1] as usize].durable = Durable::blank();
     net.start(new[1]);
@@ -339,7 +338,6 @@ fn newcomers_are_counted_on_once_they_are_there() {
     assert_eq!(net.places[4].applied.len(), 5);
 }
 
-/// However much is written: who needs no longer for what comes new than a leader may be away keeps up.
 #[test]
 fn a_newcomer_keeps_up_although_entries_are_always_under_way() {
     let lag = Span::millis(100);

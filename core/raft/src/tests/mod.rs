@@ -1,4 +1,4 @@
-//! Raft, behaviour by behaviour: single messages in `net`, whole clusters in `world`.
+//! Raft tests. Most script single messages through `net`; `world` uses the simulator.
 
 mod election;
 mod flow;

@@ -1,4 +1,4 @@
-//! Nodes whose every message, alarm and write is in the hand of the test.
+//! A test harness with manual control over every message, timer and write.
 
 use super::Numbers;
 use crate::{
@@ -15,18 +15,16 @@ pub(crate) type Said = Message<Numbers>;
 type Seen = Note<Numbers>;
 type NodeTurn<'a> = Turn<'a, Node<Numbers>>;
 
-/// A write that is not on the disk yet, or a fence behind such a one, and what is said once it is there.
+/// An in-flight write (`None` for a fence) and the effects waiting for it.
 type Held = (Option<Write<Numbers>>, Vec<Effect<Node<Numbers>>>);
 
 pub(crate) struct Place {
     pub(crate) node: Option<Node<Numbers>>,
     pub(crate) durable: Durable<Numbers>,
     pub(crate) applied: Vec<u32>,
-    /// Reads that were decided.
     pub(crate) reads: Vec<(u64, Result<Index, Refusal>)>,
     config: Rc<Config>,
     rng: Rng,
-    /// Writes wait until the test lets them land.
     slow: bool,
     held: VecDeque<Held>,
 }
@@ -36,9 +34,8 @@ pub(crate) struct Net {
     pub(crate) places: Vec<Place>,
     pub(crate) wires: VecDeque<(u32, u32, Said)>,
     pub(crate) notes: Vec<(u32, Seen)>,
-    /// How many notes there were at each start of a node.
+    /// Length of `events` at each node start.
     pub(crate) starts: Vec<usize>,
-    /// Messages that were delivered.
     pub(crate) delivered: usize,
     cut: Vec<(u32, u32)>,
 }
@@ -52,19 +49,17 @@ pub(crate) fn ids(nodes: &[u32]) -> Vec<NodeId> {
 }
 
 impl Place {
-    /// Its next start finds a quick disk.
+    /// Unlike `resume_writes`, leaves pending writes incomplete.
     pub(crate) fn slow_no_more(&mut self) {
         self.slow = false;
     }
 }
 
 impl Net {
-    /// So many voters, set up as usual.
     pub(crate) fn of(count: u32) -> Self {
         Self::with(count, |_| {})
     }
 
-    /// So many voters, set up differently.
     pub(crate) fn with(count: u32, change: impl Fn(&mut Config)) -> Self {
         let members = Rc::new(Membership::of((0..count).map(NodeId)));
         Self::of_logs(&alloc::vec![&[][..]; count as usize], |config| {
@@ -73,7 +68,7 @@ impl Net {
         })
     }
 
-    /// Voters whose logs hold entries of these terms, and who are in the term of the last.
+    /// One voter per list of entry terms, each starting in its last entry's term.
     pub(crate) fn of_logs(logs: &[&[u32]], change: impl Fn(&mut Config)) -> Self {
         let mut net = Self {
             now: Time(1_000_000),
@@ -103,7 +98,7 @@ impl Net {
         net
     }
 
-    /// One more node, which is off.
+    /// Adds a node without starting it.
     pub(crate) fn add(&mut self, name: u64, config: Config, durable: Durable<Numbers>) -> u32 {
         self.places.push(Place {
             node: None,
@@ -157,7 +152,6 @@ impl Net {
         self.apply(node, effects);
     }
 
-    /// The node falls; what is not on its disk is gone.
     pub(crate) fn crash(&mut self, node: u32) {
         let place = &mut self.places[node as usize];
         place.node = None;
@@ -169,12 +163,11 @@ impl Net {
         self.start(node);
     }
 
-    /// From now on writes of this node wait.
     pub(crate) fn slow(&mut self, node: u32) {
         self.places[node as usize].slow = true;
     }
 
-    /// The oldest write of the node lands, and what waited at a fence for it alone is said.
+    /// Completes the oldest write and any fences directly after it.
     pub(crate) fn land(&mut self, node: u32) {
         let Some((write, rest)) = self.places[node as usize].held.pop_front() else { return };
         if let Some(write) = write {
@@ -186,19 +179,17 @@ impl Net {
         }
     }
 
-    /// How many writes of a node have not landed.
+    /// Number of pending writes.
     pub(crate) fn writes(&self, node: u32) -> usize {
         let held = &self.places[node as usize].held;
         held.iter().filter(|(write, _)| write.is_some()).count()
     }
 
-    /// The writes of a node that have not landed, in order.
     pub(crate) fn take_writes(&mut self, node: u32) -> Vec<Write<Numbers>> {
         let held = core::mem::take(&mut self.places[node as usize].held);
         held.into_iter().filter_map(|(write, _)| write).collect()
     }
 
-    /// The disk of this node is quick again.
     pub(crate) fn quick(&mut self, node: u32) {
         self.places[node as usize].slow = false;
         while !self.places[node as usize].held.is_empty() {
@@ -265,12 +256,11 @@ impl Net {
         self.turn(node, |node, turn| node.ring(timer, turn));
     }
 
-    /// Time passes; nothing rings by itself.
+    /// Fires no timers.
     pub(crate) fn pass(&mut self, span: Span) {
         self.now += span;
     }
 
-    /// The node has waited for so long that it stands.
     pub(crate) fn wait_out(&mut self, node: u32) {
         self.pass(Span::seconds(1));
         self.ring(node, Timer::Election);
@@ -289,26 +279,24 @@ impl Net {
         self.turn(node, |node, turn| node.compact(node.applied(), state, turn));
     }
 
-    /// Gives a node a message that nobody sent.
     pub(crate) fn tell(&mut self, from: u32, to: u32, term: u32, body: Body<Numbers>) {
         let (replica, meant) = (ReplicaId::FIRST, self.node(to).replica());
         let message = Message { term: Term(term), replica, to: meant, body };
         self.turn(to, |node, turn| node.receive(NodeId(from), &message, turn));
     }
 
-    /// Messages between two nodes.
     pub(crate) fn between(&self, from: u32, to: u32) -> Vec<&Said> {
         let these = self.wires.iter().filter(|wire| (wire.0, wire.1) == (from, to));
         these.map(|wire| &wire.2).collect()
     }
 
-    /// Takes the first message between two nodes out of the air.
+    /// Removes the first in-flight message between two nodes.
     pub(crate) fn take(&mut self, from: u32, to: u32) -> Option<Said> {
         let at = self.wires.iter().position(|wire| (wire.0, wire.1) == (from, to))?;
         self.wires.remove(at).map(|wire| wire.2)
     }
 
-    /// Delivers the first message between two nodes; a node that is off does not get it.
+    /// Delivers the first message between two nodes, or drops it if the receiver is down.
     pub(crate) fn deliver(&mut self, from: u32, to: u32) {
         let message = self.take(from, to).expect("there is such a message");
         self.hand(from, to, message);
@@ -321,12 +309,10 @@ impl Net {
         }
     }
 
-    /// Drops everything that is in the air.
     pub(crate) fn drop_all(&mut self) {
         self.wires.clear();
     }
 
-    /// Delivers until nothing is in the air.
     pub(crate) fn settle(&mut self) {
         let mut most = 10_000;
         while let Some((from, to, message)) = self.wires.pop_front() {
@@ -336,7 +322,6 @@ impl Net {
         }
     }
 
-    /// Nothing goes between these two groups any more.
     pub(crate) fn cut(&mut self, left: &[u32], right: &[u32]) {
         for one in left {
             for two in right {
@@ -347,7 +332,6 @@ impl Net {
         self.wires.retain(|wire| !cut.contains(&(wire.0, wire.1)));
     }
 
-    /// Nothing goes to or from this node.
     pub(crate) fn isolate(&mut self, node: u32) {
         let others: Vec<u32> = (0..self.places.len() as u32).filter(|it| *it != node).collect();
         self.cut(&[node], &others);
@@ -357,7 +341,6 @@ impl Net {
         self.cut.clear();
     }
 
-    /// The node is made leader by what everybody would do.
     pub(crate) fn elect(&mut self, node: u32) {
         // The first time it may learn of a higher term only.
         for _ in 0..2 {
@@ -369,7 +352,7 @@ impl Net {
         assert_eq!(self.role(node), Role::Leader);
     }
 
-    /// A heartbeat of the leader, and all that follows.
+    /// Fires the heartbeat timer and delivers all resulting messages.
     pub(crate) fn beat(&mut self, node: u32) {
         self.ring(node, Timer::Heartbeat);
         self.settle();

@@ -1,10 +1,10 @@
-//! Asking before standing, and leaders that nobody hears.
+//! Pre-vote and check-quorum.
 
 use super::net::{Net, mark};
 use crate::{Body, Index, Role, Timer};
 use shardlab_base::{NodeId, Span};
 
-/// A node that was away, with a log that is behind, comes back and has timed out.
+/// A lagging node times out while isolated, then rejoins.
 fn come_back(pre_vote: bool, check_quorum: bool) -> (Net, u32) {
     let mut net = Net::with(3, |config| {
         config.pre_vote = pre_vote;
@@ -25,12 +25,12 @@ fn come_back(pre_vote: bool, check_quorum: bool) -> (Net, u32) {
 
 #[test]
 fn the_matrix_of_asking_first_and_of_counting() {
-    // A node that asks first comes back in the old term, and nobody is disturbed.
+    // With pre-vote, the node rejoins in the old term.
     for check_quorum in [false, true] {
         let (net, away) = come_back(true, check_quorum);
         assert_eq!((away, net.term(0), net.leaders()), (1, 1, [0].to_vec()));
     }
-    // One that does not has raised its term: the leader falls, and there is a new election.
+    // Without it, the higher term deposes the leader.
     for check_quorum in [false, true] {
         let (mut net, away) = come_back(false, check_quorum);
         assert_eq!((away, net.term(0), net.role(0)), (4, 4, Role::Follower));
@@ -39,7 +39,7 @@ fn the_matrix_of_asking_first_and_of_counting() {
         net.beat(1);
         assert_eq!(net.last(2), net.last(1));
     }
-    // It stands while the others hear their leader: with counting they do not even listen.
+    // With check-quorum, nodes with an active leader ignore vote requests.
     for pre_vote in [false, true] {
         for check_quorum in [false, true] {
             let mut net = Net::with(3, |config| {
@@ -59,7 +59,7 @@ fn the_matrix_of_asking_first_and_of_counting() {
             net.tell(2, 1, term, body.clone());
             net.tell(2, 0, term, body);
             net.settle();
-            // Asking first keeps out nodes that lag; this one does not, so only counting helps.
+            // Pre-vote stops only lagging nodes; this one is up to date.
             let disturbed = !check_quorum;
             assert_eq!(net.term(1) > 1, disturbed, "{pre_vote} {check_quorum}");
             assert_eq!(net.leaders() == [0], !disturbed, "{pre_vote} {check_quorum}");
@@ -74,7 +74,7 @@ fn a_question_changes_neither_term_nor_vote() {
     net.tell(0, 1, 1, Body::RequestVote { pre: true, last: mark(0, 0), forced: false });
     assert_eq!(net.take(1, 0).map(|it| it.body), Some(Body::Vote { pre: true, granted: true }));
     assert_eq!((net.term(1), net.node(1).vote()), (0, None));
-    // It binds nobody: another may be answered the same.
+    // A pre-vote may be granted to several candidates.
     net.tell(2, 1, 1, Body::RequestVote { pre: true, last: mark(0, 0), forced: false });
     assert_eq!(net.take(1, 2).map(|it| it.body), Some(Body::Vote { pre: true, granted: true }));
     assert_eq!(net.places[1].durable.hard, crate::Hard::default());
@@ -117,7 +117,7 @@ fn split_questions_end_in_an_election() {
     net.ring(0, Timer::Election);
     net.ring(1, Timer::Election);
     net.settle();
-    // Both would win, and both stand: at most one does.
+    // Both win the pre-vote; at most one wins the election.
     assert!(net.leaders().len() <= 1);
     net.elect(2);
     assert_eq!(net.leaders(), [2]);
@@ -130,7 +130,7 @@ fn who_asks_has_no_leader() {
     assert_eq!(net.node(1).leader(), Some(NodeId(0)));
     net.wait_out(1);
     assert_eq!((net.role(1), net.node(1).leader()), (Role::PreCandidate, None));
-    // Two who both ask get over a leader that is gone.
+    // Two pre-candidates can replace a crashed leader.
     net.crash(0);
     net.settle();
     net.wait_out(2);
@@ -150,7 +150,7 @@ fn a_cluster_of_mixed_habits_elects() {
             net.elect(node);
             net.beat(node);
         }
-        // One that has raised its term alone is stuck no longer than until it is heard.
+        // A node that raised its term in isolation recovers on first contact.
         net.isolate(2);
         for _ in 0..3 {
             net.wait_out(2);
@@ -193,7 +193,7 @@ fn a_stuck_candidate_of_a_higher_term_is_freed() {
         net.elect(0);
         net.propose(0, 1).expect("it leads");
         net.settle();
-        // It has raised its term, and those who hear their leader do not listen to it.
+        // Node 2 has a higher term, but leader stickiness blocks its vote requests.
         let hard = crate::Hard { term: crate::Term(6), vote: None };
         net.places[2].durable.hard = hard;
         net.restart(2);
@@ -210,7 +210,7 @@ fn a_stuck_candidate_of_a_higher_term_is_freed() {
 #[test]
 fn a_voter_that_may_not_stand_still_votes() {
     let mut net = Net::of(2);
-    // Node 1 has nobody in its own log yet, and is asked all the same.
+    // A node with an empty membership is asked to vote.
     net.places[1].durable = crate::Durable::default();
     let config = crate::Config::default();
     let stranger = net.add(7, config, crate::Durable::default());

@@ -1,4 +1,4 @@
-//! Reads without entries.
+//! ReadIndex and lease reads.
 
 use super::net::{Net, ids};
 use crate::config::Flaw;
@@ -124,7 +124,7 @@ fn a_number_of_the_readers_that_is_used_twice_is_two_reads() {
     assert_ne!(first, second, "the node makes ids of its own");
     net.settle();
     assert_eq!(net.places[1].reads, [(5, Ok(Index(2))), (5, Ok(Index(2)))]);
-    // An answer to a life before this one is not taken.
+    // A reply from before the restart is ignored.
     net.read(1, 6, false);
     net.deliver(1, 0);
     net.deliver(0, 2);
@@ -153,14 +153,14 @@ fn reads_that_wait_are_dropped_with_the_role_and_their_room_is_freed() {
     assert_eq!(net.places[0].reads.len(), 50);
     assert!(net.places[0].reads.iter().all(|(_, answer)| *answer == OLD));
     assert_eq!(net.node(0).reading.waits(), 0);
-    // What a follower has asked a leader that is gone is answered too.
+    // Reads forwarded to a deposed leader fail too.
     let mut net = led();
     net.read(1, 3, false);
     net.drop_all();
     net.elect(2);
     assert_eq!(net.places[1].reads, [(3, OLD)]);
     assert_eq!(net.node(1).reading.waits(), 0);
-    // And an old leader that is asked says that it cannot say.
+    // A former leader replies without an index.
     net.tell(1, 0, net.term(0), Body::ReadIndex { id: 4 });
     let said = net.take(0, 1).map(|it| it.body);
     assert_eq!(said, Some(Body::ReadIndexReply { id: 4, index: None }));
@@ -221,7 +221,7 @@ fn no_lease_is_safe_once_somebody_was_told_to_stand() {
     assert_eq!(net.node(0).lease_until(), None, "even after it was given up");
     net.beat(0);
     assert_eq!(net.node(0).lease_until(), None);
-    // The word arrives late: the other leads, while the lease would have held.
+    // A delayed `TimeoutNow` elects node 1 within the lease period.
     net.cut(&[0], &[1, 2]);
     net.hand(0, 1, word);
     net.settle();
@@ -238,7 +238,7 @@ fn nobody_votes_soon_after_a_start_when_a_lease_may_hold() {
     net.isolate(0);
     net.restart(1);
     net.restart(2);
-    // They have forgotten whom they heard; the lease of the leader has not.
+    // The followers lost their last contact time, but the lease is still valid.
     net.pass(Span::millis(50));
     net.turn(1, Node::campaign);
     net.settle();

@@ -1,4 +1,4 @@
-//! Snapshots: sent in pieces, paused, broken off, overtaken.
+//! Snapshot transfer.
 
 use super::Numbers;
 use super::net::{Net, ids, mark};
@@ -8,7 +8,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Span;
 
-/// Node 2 was away, and the others have put all in a snapshot that goes over in pieces of 16 bytes.
+/// Node 2 lacks entries that the others have compacted.
 fn behind() -> Net {
     let mut net = Net::with(3, |config| {
         config.kept = 0;
@@ -152,15 +152,13 @@ fn a_snapshot_that_was_broken_off_bars_nobody_from_leading() {
     net.deliver(0, 2);
     assert!(net.node(2).incoming().is_some());
     net.drop_all();
-    // Its own log is whole, whatever of the snapshot has come: it may ask, and is told that it lacks
-    // entries.
+    // A partial snapshot leaves the log intact, so the node may campaign.
     assert!(net.node(2).is_promotable());
     net.elect(1);
     assert!(net.node(2).incoming().is_none(), "what the old leader began nobody will end");
 }
 
-/// A node falls in the middle of a transfer; a late double of the first piece reaches it before the
-/// leader's next one.
+/// After a restart mid-transfer, a duplicate of the first chunk arrives before the next one.
 #[test]
 fn a_late_double_of_the_first_piece_does_not_hang_a_transfer() {
     let mut net = behind();
@@ -188,7 +186,7 @@ fn an_append_alone_ends_the_wait_for_a_snapshot() {
         begin(&mut net);
         net.drop_all();
         assert!(sending(&net));
-        // Another way has brought the node as far as the snapshot stands for, or further.
+        // The follower reaches the snapshot index by other means.
         net.propose(0, 5).expect("it leads");
         net.tell(2, 0, 1, Body::Appended { upto: Index(10) });
         assert!(sending(&net), "not far enough");
@@ -296,7 +294,7 @@ fn a_log_with_a_snapshot_every_ten_entries_stays_short() {
             assert!(net.places[node as usize].durable.log.len() <= 16);
         }
     }
-    // All fall, twice, with no new snapshot between.
+    // Restart all nodes twice without a new snapshot.
     for _ in 0..2 {
         for node in 0..3 {
             net.restart(node);

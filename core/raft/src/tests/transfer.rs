@@ -1,4 +1,4 @@
-//! Leadership that is handed over.
+//! Leadership transfer.
 
 use super::net::{Net, ids};
 use crate::{Body, Index, Note, Refusal, Role, Timer};
@@ -118,7 +118,7 @@ fn a_vote_of_a_higher_term_ends_it() {
 
 #[test]
 fn a_target_that_goes_while_it_waits_ends_it() {
-    // The change was under way before the hand-over began.
+    // The membership change precedes the transfer.
     for learners in [&[][..], &[2][..]] {
         let mut net = led(3);
         net.isolate(2);
@@ -150,7 +150,7 @@ fn a_word_to_stand_that_comes_late_or_to_the_wrong_node_is_not_obeyed() {
     net.tell(0, 2, 1, Body::TimeoutNow);
     assert_eq!(net.role(2), Role::Follower, "a learner");
     let term = net.term(0);
-    // It leads until it has counted twice that nobody is heard.
+    // The second quorum check deposes the leader.
     net.ring(0, Timer::Quorum);
     net.ring(0, Timer::Quorum);
     net.elect(1);

@@ -1,4 +1,4 @@
-//! Raft in a world of its own: elections, entries, falls, cuts.
+//! Whole-cluster tests in the simulator.
 
 use super::Numbers;
 use crate::machine::Request;
@@ -253,7 +253,7 @@ fn an_election_and_an_idle_second_cost_few_messages() {
     run(&mut world, Span::millis(50), &mut out);
     let entries = world.machine(leader).map(|it| it.commit().0);
     assert_eq!(entries, Some(11), "ten, and the leader's own");
-    // Answers and the steady heartbeats are not the entries' doing.
+    // Exclude replies and periodic heartbeats.
     let asked = |event: &&Event<Node<Numbers>>| match &event.kind {
         Kind::Sent { message, .. } => matches!(
             message.body,

@@ -8,10 +8,8 @@ use shardlab_raft::Bug;
 use shardlab_raft::bug::Bugs;
 use shardlab_test_scale as scale;
 
-/// Things that happen on a day.
 const FAULTS: u32 = 60;
 
-/// How often something has happened on a day.
 type Count = fn(&Outcome) -> u32;
 
 #[test]
@@ -26,7 +24,7 @@ fn the_laws_hold_on_bad_days_and_the_cluster_goes_on_after_them() {
     if scale::is_replay() {
         return;
     }
-    // Whatever makes a day worth watching has happened on some.
+    // Every coverage counter must be hit in some run.
     let most = |count: Count| days.iter().map(|(_, day)| count(day)).sum::<u32>();
     let beyond = days.iter().filter(|(_, day)| day.beyond).count();
     println!("more disks lost than can be borne: {beyond} days");
@@ -77,7 +75,7 @@ fn the_same_day_is_the_same_run() {
     }
 }
 
-/// Mistakes that chance finds soon; the others are shown in scripts beside the laws.
+/// Bugs that random search finds quickly. See `invariants::planted_bugs` for scripted cases.
 const FOUND_SOON: [Bug; 8] = [
     Bug::VoteBlindly,
     Bug::AckUnsynced,

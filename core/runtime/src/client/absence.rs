@@ -1,19 +1,16 @@
-//! When a key may rightly be found absent.
+//! Tracks unacknowledged deletes, to decide whether a read may find a key absent.
 //!
-//! An answer that a key is absent carries no version, so it does not say which delete it has seen. It is
-//! right if some delete can be the last write that the read has seen: one that is newer than what was
-//! acknowledged (`metric/overwritten` knows these), one that is under way, and one whose client never learnt
-//! what became of it. The last two are kept here.
+//! An absent result carries no version. It is correct if it can be explained by a sufficiently
+//! recent acknowledged delete (tracked in `metric`), or by a delete that is in flight or
+//! indeterminate (tracked here).
 
 use shardlab_storage::{CowMap, Key, Keyed};
 
-/// What is known of the deletes of a key.
 #[derive(Clone, Debug)]
 struct Deletes {
     key: Key,
-    /// So many are under way.
     open: u32,
-    /// Of one nobody will ever know whether it happened, or still will.
+    /// The outcome of some delete is unknown; it may take effect at any time.
     unknown: bool,
 }
 
@@ -23,18 +20,15 @@ impl Keyed for Deletes {
     }
 }
 
-/// The deletes of all keys.
 #[derive(Clone, Debug, Default)]
 pub struct Absence(CowMap<Deletes>);
 
 impl Absence {
-    /// A client asks for a delete.
     pub fn begin(&mut self, key: &Key) {
         let new = || Deletes { key: key.clone(), open: 0, unknown: false };
         self.0.at(key, new).open += 1;
     }
 
-    /// A delete has ended; `unknown` if nobody will know what became of it.
     pub fn end(&mut self, key: &Key, unknown: bool) {
         if let Some(deletes) = self.0.get_mut(key) {
             deletes.open = deletes.open.saturating_sub(1);
@@ -42,7 +36,6 @@ impl Absence {
         }
     }
 
-    /// True if a delete that is not acknowledged may have taken the key away by now.
     #[must_use]
     pub fn is_possible(&self, key: &Key) -> bool {
         let deletes = self.0.get(key);

@@ -1,6 +1,5 @@
-//! What a client believes that keys hold, and the operations that it makes up by it.
-//!
-//! Values are as large as the text states, and no two of them are alike where they can be read.
+//! Generates workload operations, using the last observed value of a key as the expected value of a
+//! compare-and-swap. Generated text values are unique.
 
 use super::workload::Workload;
 use super::{Op, Outcome, TEXT_MAX, Verb};
@@ -11,28 +10,24 @@ use shardlab_base::layered::Layered;
 use shardlab_base::shelf::Shelf;
 use shardlab_storage::{Key, Value};
 
-/// What keys hold, by their places, as far as the client knows.
+/// The last value that a client observed for each key, by key position.
 #[derive(Clone, Debug, Default)]
 pub struct Belief {
     known: Layered<Value>,
-    /// What it has heard since it last had to know: most clients never compare and swap.
+    /// Observations are applied lazily, because most clients never compare-and-swap.
     heard: Shelf<(u64, Value)>,
 }
 
-/// It remembers what so many keys hold.
 const BELIEF_MAX: usize = 1_000;
-/// It takes in what it has heard after so many answers at the latest.
 const HEARD_MAX: usize = 1_024;
-/// Values of at most so many bytes are texts that can be read; larger ones only have a size. Where no size
-/// is stated a text is as short as it can be.
+/// Larger values are opaque filler instead of text.
 const SMALL: u32 = 100;
 
-/// A name filled up to a size; one that is longer stays whole, as names must differ.
+/// Pads `name` to `bytes`. Never truncates, because names must stay unique.
 fn padded(name: &str, bytes: usize) -> String {
     format!("{name:.<bytes$}")
 }
 
-/// A value of the size that the text states: one that can be read if it is small and the name fits.
 fn sized(name: &str, work: &Workload, rng: &mut Rng) -> Value {
     if work.value_bytes <= SMALL && name.len() <= work.value_bytes as usize {
         Value::Text(padded(name, work.value_bytes as usize).into())
@@ -42,7 +37,6 @@ fn sized(name: &str, work: &Workload, rng: &mut Rng) -> Value {
 }
 
 impl Belief {
-    /// The next operation on a key; `made` counts what the client has written.
     pub fn compose(
         &mut self,
         (verb, key): (Verb, Key),
@@ -69,7 +63,7 @@ impl Belief {
                 };
                 (Some(value), Some(known.unwrap_or(Value::Gone)))
             }
-            // What is longer than a text may grow is refused however long it is.
+            // Anything above `MAX_APPEND_BYTES` is refused, so further padding would be wasted.
             Verb::Append => {
                 let bytes = if work.sized { work.value_bytes as usize } else { 0 };
                 let name = padded(&name, bytes.min(TEXT_MAX + 1).saturating_sub(1));
@@ -79,7 +73,6 @@ impl Belief {
         Op { verb, key, value, expected }
     }
 
-    /// A compare-and-swap will expect what the key holds by this.
     pub fn learn(&mut self, op: &Op, outcome: &Outcome) {
         let value = match outcome {
             Outcome::Written(item) | Outcome::Found(item) => item.value.clone(),
@@ -145,7 +138,7 @@ mod tests {
                 assert!(values[0] != values[1] && values[1] != values[2], "{values:?}");
             }
         }
-        // A name that does not fit becomes nameless bytes; what is appended keeps it.
+        // A put falls back to filler if the name does not fit; an append keeps the name.
         let sizes = |verb| values(verb, Some(2)).map(|value| value.bytes());
         assert_eq!(sizes(Verb::Put), [2; 3]);
         assert_eq!(sizes(Verb::Append), [4, 5, 5]);

@@ -1,4 +1,4 @@
-//! The laws that every store with clients has, whatever its kind.
+//! Invariants shared by all key-value stores.
 
 use super::measure::{Measures, NEVER_CHECKED};
 use crate::metric::Common;
@@ -7,35 +7,30 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::many;
 
-/// One law.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Law {
     /// Every key has a running owner and every operation an answer.
     Available,
     /// No acknowledged write is lost.
     Durable,
-    /// Every key has all its copies, at the end.
+    /// Every key is fully replicated at the end of the run.
     Replicated,
     /// No read misses a write that was acknowledged before it began.
     Fresh,
-    /// One order of all operations explains what every client saw. No number tells it: it is judged over
-    /// the whole history once the run has ended.
+    /// The history is linearizable. Checked separately, after the run.
     Linearizable,
 }
 
-/// The numbers of one store that these laws are read from.
+/// The metrics of one cluster on which a `ClientInvariant` is evaluated.
 #[derive(Clone, Copy, Debug)]
 pub struct Party<'p> {
-    /// Its keys.
     pub common: &'p Common,
-    /// What became of its clients' operations.
     pub client: &'p Measures,
-    /// Copies that a key should have.
+    /// Target replication factor.
     pub copies: usize,
 }
 
 impl Law {
-    /// The law of that name.
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
         Some(match word {
@@ -48,20 +43,17 @@ impl Law {
         })
     }
 
-    /// True if only the end of a run counts.
     #[must_use]
     pub fn is_at_end(self) -> bool {
         matches!(self, Self::Replicated | Self::Linearizable)
     }
 
-    /// True if it says nothing of a run without operations.
     #[must_use]
     pub fn is_about_operations(self) -> bool {
-        // A key that was loaded can be lost too.
+        // Durability also applies to preloaded keys.
         matches!(self, Self::Available | Self::Fresh | Self::Linearizable)
     }
 
-    /// True if it holds so far in a store.
     #[must_use]
     pub fn holds(self, of: &Party<'_>) -> bool {
         match self {
@@ -73,12 +65,12 @@ impl Law {
             Self::Durable => of.common.ledger.lost() == 0,
             Self::Replicated => of.common.ledger.short_of(of.copies) == 0,
             Self::Fresh => of.client.wrong == 0,
-            // Nothing is known before the history is judged.
+            // Decided by the history checker.
             Self::Linearizable => true,
         }
     }
 
-    /// Why it says nothing of a run: what it is about never happened.
+    /// The reason why the run has not exercised the invariant, if it has not.
     #[must_use]
     pub fn idle(self, of: &Party<'_>) -> Option<&'static str> {
         let ledger = &of.common.ledger;
@@ -89,19 +81,18 @@ impl Law {
             ),
             Self::Durable if of.client.writes > 0 && !ledger.has_acknowledged() => (
                 "no write came to any node of the store",
-                // A write that was rightly not acknowledged has put the law to the test, too.
+                // A write that correctly went unacknowledged also exercises the invariant.
                 of.client.reached || of.client.answered_count() > 0,
             ),
             Self::Durable => ("there was no key, and nobody wrote one", ledger.has_acknowledged()),
             Self::Replicated => ("there is no key", ledger.keys() > 0),
             Self::Fresh => (NEVER_CHECKED, of.client.checked > 0),
-            // The judge of histories tells.
             Self::Linearizable => return None,
         };
         (!exercised).then_some(words)
     }
 
-    /// What was seen of it in some stores.
+    /// Describes the observations behind the verdict.
     #[must_use]
     pub fn measured(self, each: &[Party<'_>]) -> String {
         let sum = |f: fn(&Party<'_>) -> u64| -> u64 { each.iter().map(f).sum() };
@@ -121,7 +112,7 @@ impl Law {
             }
             Self::Durable => {
                 let now = sum(|of| of.common.ledger.lost());
-                // What was lost may have been written anew since.
+                // A lost key may have been rewritten since.
                 let before = each.iter().any(|of| of.common.lost_at.is_some());
                 match (now, before) {
                     (0, true) => String::from("no keys lost now, but some before"),
@@ -135,12 +126,12 @@ impl Law {
                 )
             }
             Self::Fresh => many(sum(|of| of.client.wrong), "wrong read"),
-            // What came of it is told with the history.
+            // Reported by the history checker.
             Self::Linearizable => String::new(),
         }
     }
 
-    /// The events of some stores that show best whether it holds, in order.
+    /// Sorted sequence numbers of the events that support the verdict.
     #[must_use]
     pub fn evidence(self, each: &[Party<'_>]) -> Vec<u32> {
         let events = each.iter().flat_map(|of| match self {

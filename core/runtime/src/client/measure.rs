@@ -1,4 +1,4 @@
-//! What became of the operations of clients: how many, how long they took, how old what they read was.
+//! Client metrics: operation counts, latency and staleness.
 
 use super::absence::Absence;
 use super::{Asked, Note, Outcome, Rows, Verb};
@@ -10,67 +10,56 @@ use shardlab_base::number::{Number, part};
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_storage::{Item, Key, Value};
 
-/// An operation that has not ended.
 #[derive(Clone, Debug)]
 struct Open {
     at: Time,
-    /// How long it had waited in line by then.
     waited: Span,
     verb: Verb,
-    /// It takes the value away.
     deletes: bool,
-    /// It reads an earlier moment.
     is_of_past: bool,
     key: Key,
-    /// What was acknowledged of its key when it began.
+    /// The key's newest acknowledged write when the operation started.
     newest: Option<Newest>,
 }
 
-/// An operation that has ended.
 #[derive(Clone, Debug)]
 pub struct Ended {
-    /// Its key.
     pub key: Key,
-    /// What it does.
     pub verb: Verb,
-    /// How long after it was due; no time if it was not begun.
+    /// Includes queue time; zero for a rejected operation.
     pub took: Span,
-    /// False if it was given up, or not begun.
+    /// False if the operation failed or was rejected.
     pub is_answered: bool,
 }
 
-/// The numbers of the clients of one cluster.
+/// Metrics of all clients of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
-    /// How long answered operations took.
+    /// Latency of answered operations, including queue time.
     pub latency: Histogram,
     /// Operations that got no answer in time or were rolled back, and reads that were refused.
     pub failed: u64,
-    /// Operations that could not be begun, as too many of their client's own were open.
+    /// Operations that their client dropped before starting them.
     pub not_begun: u64,
-    /// The event of the first of these.
     pub not_begun_at: Option<u32>,
-    /// Operations that were asked for and would change something.
+    /// Writes invoked.
     pub writes: u64,
-    /// A message of a client came to a node that keeps keys while a write of the client was open.
+    /// A storage node received a message from a client that had a write in flight.
     pub reached: bool,
     /// Reads that could have missed a write: one of their key was acknowledged before they began.
     pub checked: u64,
     /// Reads that missed a write acknowledged before they began.
     pub wrong: u64,
-    /// The event of the first such read.
     pub wrong_at: Option<u32>,
-    /// The event of the first operation without an answer.
     pub failed_at: Option<u32>,
-    /// Times that a client was sent elsewhere.
     pub redirects: u64,
-    /// Times that a client tried again.
     pub retries: u64,
-    /// How long answered reads took.
+    /// Latency of answered reads, excluding queue time.
     pub read_latency: Histogram,
-    /// How long before a read began what it found had been overwritten; zero for a fresh one.
+    /// Time from the overwrite of the returned value to the start of the read; zero for a fresh
+    /// read.
     pub staleness: Histogram,
-    /// When the first operation was asked for.
+    /// Invocation time of the first operation.
     began: Option<Time>,
     overwritten: Overwritten,
     absence: Absence,
@@ -78,7 +67,7 @@ pub struct Measures {
 }
 
 impl Measures {
-    /// Reads a note of a client; gives the operation that has ended by it.
+    /// Returns the operation that the event completes, if any.
     pub fn fold(
         &mut self,
         node: NodeId,
@@ -121,7 +110,7 @@ impl Measures {
         None
     }
 
-    /// A message has come to a node that keeps keys: it counts if it is of a client that waits for a write.
+    /// Records that a storage node received a message from `from`.
     pub fn arrived(&mut self, from: NodeId) {
         if self.writes > 0 && !self.reached {
             let mut open = self.open.iter().filter(|((node, _), _)| *node == from);
@@ -129,7 +118,7 @@ impl Measures {
         }
     }
 
-    /// A client that is gone waits for nothing.
+    /// Forgets a crashed client's operations; its deletes become indeterminate.
     pub fn gone(&mut self, client: NodeId) {
         let absence = &mut self.absence;
         self.open.retain(|(node, _), open| {
@@ -180,7 +169,7 @@ impl Measures {
             | Outcome::Committed
             | Outcome::RolledBack => {}
         }
-        // Of a read of the past only the age is told.
+        // A historical read contributes to staleness, but is no violation.
         let bad = missed.is_some() && !open.is_of_past;
         if bad {
             self.wrong += 1;
@@ -188,7 +177,7 @@ impl Measures {
         }
         if open.verb.reads() {
             let old = missed.map_or(Span::ZERO, |since| open.at.since(since));
-            // How a way to read fares: what else the client had to do before is not its fault.
+            // Queue time says nothing about the read mode, so it is excluded.
             self.read_latency.add(now.since(open.at));
             self.staleness.add(old);
         }
@@ -202,7 +191,7 @@ impl Measures {
         Some(Ended { key: open.key, verb: open.verb, took, is_answered: true })
     }
 
-    /// Since when a write is acknowledged that a read has missed which began `at`, when `newest` was.
+    /// If a read that started at `at` missed a write, returns when that write was acknowledged.
     fn missed(
         &self,
         key: &Key,
@@ -223,7 +212,7 @@ impl Measures {
         }
     }
 
-    /// The same of a scan, which reads every key that it comes by. Those that were written meanwhile are left out.
+    /// Applies `stale_since` to every key that a scan covers, except those written during the scan.
     fn scanned(&mut self, open: &Open, rows: &Rows, common: &mut Common) -> Option<Time> {
         let Verb::Scan(wanted) = open.verb else { return None };
         let mut keys = common.ledger.keys_from(&open.key, &|key| rows.reaches(wanted, key));
@@ -234,13 +223,12 @@ impl Measures {
         keys.iter().filter_map(missed).min()
     }
 
-    /// A write counts from now on that began at that time.
     pub fn acknowledge(&mut self, item: &Item, (began, now): (Time, Time), common: &mut Common) {
         self.overwritten.acknowledge(item, common.ledger.newest(&item.key), began, now);
         common.ledger.acknowledge(item, began, now);
     }
 
-    /// The events that show the number of that name best.
+    /// Sequence numbers of the events that best explain a metric.
     #[must_use]
     pub fn evidence(&self, word: &str, common: &Common) -> [Option<u32>; 2] {
         match word {
@@ -252,7 +240,6 @@ impl Measures {
         }
     }
 
-    /// The operations that are open, as if they were given up now.
     pub fn unended(&self, now: Time) -> impl Iterator<Item = Ended> {
         self.open.values().map(move |open| Ended {
             key: open.key.clone(),
@@ -262,7 +249,7 @@ impl Measures {
         })
     }
 
-    /// The operations that have been open for longer than a timeout, and those that wait in line behind them.
+    /// Counts operations pending for longer than `timeout`, plus those queued behind them.
     #[must_use]
     pub fn overdue(&self, now: Time, timeout: Span, in_line: &dyn Fn(NodeId) -> u64) -> u64 {
         let (mut count, mut last) = (0, None);
@@ -275,14 +262,13 @@ impl Measures {
         count
     }
 
-    /// Operations that got an answer.
     #[must_use]
     pub fn answered_count(&self) -> u64 {
         self.latency.total()
     }
 }
 
-/// Why the number of that name of all these says nothing: what it is about never happened.
+/// The reason why a metric has no samples, if it has none.
 #[must_use]
 pub fn nothing<'m>(
     word: &str,
@@ -304,16 +290,14 @@ pub fn nothing<'m>(
     (count == 0).then_some(words)
 }
 
-/// True if the number is about reads that were answered.
 #[must_use]
 pub fn is_of_reads(word: &str) -> bool {
     word.starts_with("read-p") || word.starts_with("staleness") || word == "messages-per-read"
 }
 
-/// Why no read could have missed a write.
 pub const NEVER_CHECKED: &str = "nobody read a key after a write of it was acknowledged";
 
-/// The number of that name of all these, of whose operations so many are [`Measures::overdue`].
+/// Aggregates a metric over clusters. Overdue operations count against availability.
 #[must_use]
 pub fn number<'m>(
     word: &str,
@@ -329,7 +313,7 @@ pub fn number<'m>(
         Number::time(each.clone().map(|m| f(m).quantile(per_mille).0).max().unwrap_or(0))
     };
     let answered = || sum(Measures::answered_count);
-    // Where nothing was answered, no answer was quick; where nothing was asked, nobody was there for it.
+    // Latency is undefined without answers, and availability without requests.
     let of_answers = matches!(word, "latency" | "p50" | "p99" | "p999");
     let none = answered() == 0;
     let unanswered = || sum(|m| m.failed) + sum(|m| m.not_begun) + overdue();

@@ -1,8 +1,8 @@
-//! The one client of all stores: what it does, how that ended, what it lets be seen, and its work.
+//! The client shared by all key-value stores.
 //!
-//! [`Client`] makes or takes operations, sends them, waits, tries again, gives up. How it reaches a store is
-//! the store's own ([`Reach`]): whom it asks, in which words, what an answer means. What it does is told in
-//! the words of this file, so that histories, latencies and expectations are the same everywhere.
+//! `Client` generates or accepts operations and handles timeouts and retries. Each store supplies
+//! its wire protocol as a `Router`. All clients emit the same events, so histories and metrics are
+//! comparable across stores.
 
 pub mod absence;
 mod belief;
@@ -31,34 +31,25 @@ use shardlab_base::Span;
 use shardlab_base::hash::tagged;
 use shardlab_storage::{Item, Key, Value};
 
-/// Trace annotations of a client's operations.
+/// A client's trace event. `op` is the client-local operation ID.
 #[derive(Clone, Debug)]
 pub enum Note {
-    /// A client began an operation. Boxed, as every event of a trace takes as much room as the largest.
+    /// Boxed to keep all trace events small.
     Asked(Box<Asked>),
-    /// A client's operation ended.
     Answered {
-        /// Its number for it.
         op: u32,
-        /// How.
         outcome: Outcome,
     },
-    /// A client was sent elsewhere.
     Redirected {
-        /// Its number for the operation.
         op: u32,
     },
-    /// A client tried again.
     Retried {
-        /// Its number for the operation.
         op: u32,
     },
-    /// A client could not begin what it was to do: too much of its work was open, or nobody answered what was asked
-    /// before until the deadline of this had passed, too.
+    /// The operation never started: the queue was full, its deadline passed in the queue, or the
+    /// router failed it fast.
     NotBegun {
-        /// What it was to do.
         verb: Verb,
-        /// To which key.
         key: Key,
     },
 }
@@ -71,22 +62,18 @@ tagged!(Note {
     4 NotBegun { verb, key },
 });
 
-/// What a client begins.
 #[derive(Clone, Debug)]
 pub struct Asked {
-    /// Its number for it.
+    /// Client-local operation ID.
     pub op: u32,
-    /// What it does.
     pub verb: Verb,
-    /// To which key.
     pub key: Key,
-    /// What it writes or appends.
     pub value: Option<Value>,
-    /// What must stand there for it to write; gone if the key must be absent.
+    /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
     pub expected: Option<Value>,
-    /// How long it had to wait in the client's line before.
     pub waited: Span,
-    /// It reads an earlier moment, so that newer writes are not missed. The call says so, too; here no digest counts it.
+    /// Reads at a past timestamp, and so may miss newer writes. Not hashed: the request message
+    /// already covers it.
     pub is_of_past: bool,
 }
 
@@ -94,19 +81,17 @@ impl Hash for Asked {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { op, verb, key, value, expected, waited, is_of_past: _ } = self;
         (op, verb, key, value, expected).hash(state);
-        // Where nobody waits, the digest is that of traces from before the line was told.
+        // Zero is skipped to keep existing trace hashes stable.
         if *waited > Span::ZERO {
             waited.hash(state);
         }
     }
 }
 
-/// Trace annotations of a machine whose clients are measured like all others.
+/// A trace event of either the shared client or a lab.
 #[derive(Clone, Debug)]
 pub enum Noted<N> {
-    /// A client's operation.
     Client(Note),
-    /// Something of the tenant's own.
     Own(N),
 }
 
@@ -125,12 +110,11 @@ impl<N: Hash> Hash for Noted<N> {
     }
 }
 
-/// The answer to a request.
+/// A node's reply to a scenario request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// It was understood; what follows is seen elsewhere.
+    /// The request was received; its effects appear in the trace.
     Noted,
-    /// An operation has ended.
     Ended(Outcome),
 }
 
@@ -139,26 +123,24 @@ tagged!(Reply {
     1 Ended(a),
 });
 
-/// How an operation ended, as its client believes.
+/// The result of an operation, as observed by its client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// A read found this.
     Found(Rc<Item>),
-    /// A read found nothing.
     Absent,
     /// A write is acknowledged, as this version.
     Written(Rc<Item>),
-    /// The key held something else than was expected, and nothing was written.
+    /// A compare-and-swap found this value and wrote nothing.
     Differs(Value),
-    /// It was refused, and never happened.
+    /// Definitely not applied.
     Refused,
-    /// No answer in time: a write may have happened, or not, or may still happen.
+    /// Timed out: a write may have taken effect, or may still do so.
     Unknown,
-    /// A scan found these.
+    /// The result of a scan.
     Rows(Rc<Rows>),
-    /// A write is acknowledged together with another one, and has no version yet.
+    /// Acknowledged as part of a transaction; no version is assigned yet.
     Committed,
-    /// A write had begun together with another one. Both were rolled back, and never happened.
+    /// Aborted with its transaction.
     RolledBack,
 }
 
@@ -175,13 +157,13 @@ tagged!(Outcome {
 });
 
 impl Outcome {
-    /// True if an operation that ends so has failed: no answer came, it was rolled back, or a read was refused. A write that is refused has its answer.
+    /// Whether the outcome counts against availability. A refused write does not.
     #[must_use]
     pub fn fails(&self, verb: Verb) -> bool {
         matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && verb.reads()
     }
 
-    /// How many bytes it takes on the wire.
+    /// Size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -198,20 +180,15 @@ impl Outcome {
     }
 }
 
-/// What a client does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Verb {
-    /// Read.
     Get,
-    /// Write.
     Put,
-    /// Write "gone".
     Delete,
-    /// Write if the key holds what is expected.
+    /// Compare-and-swap.
     Cas,
-    /// Write behind what is there.
     Append,
-    /// Read so many keys from this one on.
+    /// Range scan with a row limit.
     Scan(u16),
 }
 
@@ -225,19 +202,16 @@ tagged!(Verb {
 });
 
 impl Verb {
-    /// True if it changes nothing.
     #[must_use]
     pub fn reads(self) -> bool {
         matches!(self, Self::Get | Self::Scan(_))
     }
 
-    /// How many keys it is about.
     #[must_use]
     pub fn keys(self) -> u64 {
         if let Self::Scan(count) = self { count.into() } else { 1 }
     }
 
-    /// Its word.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {

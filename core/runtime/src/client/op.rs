@@ -1,47 +1,41 @@
-//! What a client wants of a store, key by key.
+//! Key-value operations and their semantics.
 
 use super::{Outcome, Verb};
 use alloc::string::String;
 use serde::{Deserialize, Serialize};
 use shardlab_storage::{Key, Value};
 
-/// An appended text grows to at most so many bytes.
+/// Maximum size of a value after an append.
 pub const TEXT_MAX: usize = 100_000;
 
-/// What a client wants of one key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Op {
-    /// What to do.
     pub verb: Verb,
-    /// To which key.
     pub key: Key,
-    /// What to write or append.
     pub value: Option<Value>,
-    /// What must stand there; gone for "nothing".
+    /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
     pub expected: Option<Value>,
 }
 
 impl Op {
-    /// A read.
     #[must_use]
     pub fn get(key: Key) -> Self {
         Self { verb: Verb::Get, key, value: None, expected: None }
     }
 
-    /// A read of so many keys from one on.
     #[must_use]
     pub fn scan(from: Key, count: u16) -> Self {
         Self { verb: Verb::Scan(count), ..Self::get(from) }
     }
 
-    /// A write; of "gone", a delete.
+    /// A put, or a delete if `value` is a tombstone.
     #[must_use]
     pub fn put(key: Key, value: Value) -> Self {
         let verb = if value == Value::Gone { Verb::Delete } else { Verb::Put };
         Self { verb, key, value: Some(value), expected: None }
     }
 
-    /// Why it cannot be done where the key holds that, if it cannot.
+    /// The outcome to return if the operation cannot be applied to `current`.
     #[must_use]
     pub fn hindered(&self, now: Option<&Value>) -> Option<Outcome> {
         match self.verb {
@@ -57,7 +51,7 @@ impl Op {
         }
     }
 
-    /// What the key holds after it; nothing if it only reads.
+    /// The key's value after the operation; `None` for a read.
     #[must_use]
     pub fn written(&self, now: Option<&Value>) -> Option<Value> {
         Some(match self.verb {
@@ -74,7 +68,7 @@ impl Op {
         })
     }
 
-    /// How many bytes it takes.
+    /// Size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let values = self.value.iter().chain(&self.expected);

@@ -1,19 +1,18 @@
-//! The pattern of a key: fixed words, and places that a key's number fills.
+//! Key patterns: literal text with placeholders derived from the key's number.
 //!
-//! `{n}` is the number, `{n6}` the same in six digits, `{r}` four digits that look like chance, `{time}`
-//! a time that grows, `{tenant}` one of many tenants of very different sizes, `{email}` an address,
-//! `{id}` sixteen digits of a hash. Without any of these, the number stands at the end.
+//! `{n}` is the number, `{n6}` the number padded to six digits, `{r}` four pseudo-random hex
+//! digits, `{time}` an increasing timestamp, `{tenant}` a tenant from a skewed distribution,
+//! `{email}` an address and `{id}` a 16-digit hash. Without a placeholder, the number is appended.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::fixed::{ONE, exp2};
 use shardlab_base::hash::mix;
 
-/// A part of a pattern.
 #[derive(Clone, Debug)]
 enum Part {
     Words(String),
-    /// The number, in so many digits at least.
+    /// The key's number, zero-padded to this width.
     Number(usize),
     Chance,
     Id,
@@ -22,22 +21,21 @@ enum Part {
     Email,
 }
 
-/// A pattern that has been read.
 #[derive(Clone, Debug)]
 pub struct Pattern {
     parts: Vec<Part>,
-    /// For even stretches of what is drawn, the tenant if it is the same all over the stretch; else 0.
+    /// The tenant of each hash bucket, or 0 if the bucket spans several tenants.
     tenants: Vec<u16>,
 }
 
-/// Powers of two that tenants are drawn from: there are up to 2^10 of them.
+/// Base-2 logarithm of the number of tenants.
 const DOUBLINGS: u64 = 10;
-/// Stretches of one doubling, and how many keys it takes until working them out pays.
 const STRETCHES: u64 = 1_024;
 const MANY: u32 = 100_000;
 
 impl Pattern {
-    /// Reads a pattern, of which so many keys will be made.
+    /// Parses a pattern. `keys` is the expected key count, which decides whether a lookup table
+    /// pays off.
     #[must_use]
     pub fn new(text: &str, keys: u32) -> Self {
         let mut parts = Vec::new();
@@ -74,7 +72,7 @@ impl Pattern {
         Self { parts, tenants: firsts.windows(2).map(same).collect() }
     }
 
-    /// Adds the text of the key of that number, in UTF-8.
+    /// Appends the key to `text` as UTF-8.
     pub fn write(&self, number: u64, text: &mut Vec<u8>) {
         let drawn = mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15));
         let name = |shift: u32| NAMES[(drawn >> shift & 15) as usize];
@@ -101,16 +99,15 @@ impl Pattern {
         }
     }
 
-    /// The text of the key of that number.
     #[must_use]
     pub fn text(&self, number: u64) -> String {
         let mut text = Vec::with_capacity(24);
         self.write(number, &mut text);
-        // Words of a text and digits are UTF-8.
+        // Literals and digits are valid UTF-8.
         String::from_utf8(text).unwrap_or_default()
     }
 
-    /// The k-th of a thousand tenants has a part of about 1/k of all keys.
+    /// The k-th tenant's share of keys is roughly proportional to 1/k.
     fn tenant(&self, drawn: u64) -> u64 {
         let power = drawn % (DOUBLINGS * ONE);
         match self.tenants.get((power / (ONE / STRETCHES)) as usize) {
@@ -120,7 +117,6 @@ impl Pattern {
     }
 }
 
-/// The text of the key of that number in a pattern.
 #[must_use]
 pub fn key_text(pattern: &str, number: u64) -> String {
     Pattern::new(pattern, 1).text(number)
@@ -138,7 +134,7 @@ fn part(word: &str) -> Option<Part> {
     })
 }
 
-/// Digits by hand: a million keys are written, and the formatting of the library takes its time.
+/// Avoids `core::fmt`, which is too slow for a million keys.
 fn write_number(text: &mut Vec<u8>, mut number: u64, width: usize) {
     let mut digits = [b'0'; 20];
     let mut from = digits.len();

@@ -1,4 +1,4 @@
-//! How a client reaches a store: what each tenant says of its own, and the one client asks for.
+//! The store-specific part of a client.
 
 use super::workload::Workload;
 use super::{Noted, Op, Operation, Outcome, Reply, Verb};
@@ -10,93 +10,82 @@ use shardlab_base::machine::{Machine, Turn};
 use shardlab_base::{NodeId, Rng, Span, Time};
 use shardlab_storage::{Key, Value};
 
-/// A turn of the machine that a client is a part of.
 pub type ReachTurn<'t, R> = Turn<'t, <R as Reach>::Process>;
-/// What travels between the nodes of the store.
 pub type MessageOf<R> = <<R as Reach>::Process as Machine>::Message;
-/// Alarms of the machine that a client is a part of.
 pub type TimerOf<R> = <<R as Reach>::Process as Machine>::Timer;
-/// What comes from outside to the machine that a client is a part of.
 pub type RequestOf<R> = <<R as Reach>::Process as Machine>::Request;
 
-/// The alarms of a client, which the store's own timers name in their way.
+/// Client timers, which each lab embeds in its own timer type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alarm {
     /// The next operation of the workload is due.
     Next,
-    /// The answer to the operation of that number is overdue.
+    /// The operation with this ID timed out.
     Timeout(u32),
 }
 
-/// What somebody outside wants of a client.
+/// A scenario's request to a client.
 #[derive(Clone, Debug)]
 pub enum Wish<R: Reach> {
-    /// Do this: all of it or nothing, and in this way.
+    /// Executes a batch atomically, optionally in a specific mode.
     Do(R::Ops, Option<R::Way>),
-    /// Work like this from now on; nothing stops it.
+    /// Replaces the workload; `None` stops it.
     Work(Option<Rc<Workload>>),
-    /// It is not for clients.
+    /// The request is not meant for clients.
     Other,
 }
 
-/// What a message means for an operation.
+/// The next step for an operation after a response.
 #[derive(Clone, Debug)]
 pub enum Heard<A> {
-    /// It has ended so.
     Ended(A),
-    /// It belongs elsewhere: it is sent there at once, or after so long.
+    /// Resends to another node, optionally after a delay.
     Elsewhere(Option<Span>),
-    /// It has failed, and may be tried again after so long.
     Failed(Span),
-    /// A part of it is done, and the next one is to be sent.
+    /// Sends the next phase of the operation.
     Further,
 }
 
-/// A way to a store: whom a client asks, in which words, what an answer means, and what it learns of it.
+/// A store's client protocol: picks the target node, encodes requests and interprets responses.
 ///
-/// The client itself does the rest: work, numbers, the line, timeouts, deadlines, and what is seen of it all.
+/// `Client` handles workloads, operation IDs, queueing, timeouts and tracing.
 pub trait Reach: Clone + Debug + Sized {
-    /// The machine that the client is a part of.
+    /// The machine that embeds the client.
     type Process: Machine<Reply = Reply, Note = Noted<Self::Note>, Timer: From<Alarm>>;
-    /// Trace annotations of the store's machines beside what clients do.
+    /// Lab-specific trace events.
     type Note: Clone + Debug + Hash;
-    /// What it is told at first.
     type Config: Clone + Debug;
-    /// What is asked at a time: one operation, or as many as happen together.
+    /// A single operation or an atomic batch.
     type Ops: AsRef<[Op]> + From<[Op; 1]> + Clone + Debug;
-    /// How these ended, one by one.
+    /// One outcome for each operation of a batch.
     type Answer: AsRef<[Outcome]>;
-    /// How an operation is to be done, if not as usual.
+    /// Per-operation override, such as a read mode.
     type Way: Clone + Debug;
-    /// What it keeps of an operation until that has ended.
+    /// State kept for each operation in flight.
     type Call: Clone + Debug;
 
-    /// So many operations are open at a time.
     const OPEN_MAX: usize;
-    /// So many more wait in line; what comes beyond them is not begun.
+    /// Operations beyond this queue length are rejected.
     const LINE_MAX: usize;
-    /// The alarm by which an operation is sent again after a pause, where that is no retry. Only for a store
-    /// that is asked one thing at a time; elsewhere a pause is a timeout that comes soon.
+    /// Timer for a resend after backoff that does not count as a retry. Requires `MAX_IN_FLIGHT ==
+    /// 1`. Without it, backoff is a shortened timeout.
     const AGAIN: Option<TimerOf<Self>> = None;
-    /// The end of an operation is noted before it is told to whom has asked for it. It is one moment either
-    /// way, but the order stands in the digests of traces.
+    /// Whether completion is traced before the reply is sent. Affects only the trace hash.
     const NOTES_FIRST: bool = false;
 
-    /// Starts, and gives the number before that of the first operation.
+    /// Returns the router and the ID that precedes the first operation's.
     fn boot(config: &Rc<Config<Self::Config>>, turn: &mut ReachTurn<'_, Self>) -> (Self, u32);
 
-    /// The client's alarm that has this name in the store.
     fn alarm(timer: TimerOf<Self>) -> Option<Alarm>;
 
-    /// What a request wants of a client.
     fn wish(request: RequestOf<Self>) -> Wish<Self>;
 
-    /// What it does instead of an operation of a workload that the store does not know.
+    /// Substitutes a supported operation for one that the store lacks.
     fn verb(verb: Verb) -> Verb {
         verb
     }
 
-    /// Makes an operation of a workload; `made` counts the values that were made.
+    /// Generates a workload operation, incrementing `write_count` for each new value.
     fn compose(
         &mut self,
         (verb, key): (Verb, Key),
@@ -115,12 +104,12 @@ pub trait Reach: Clone + Debug + Sized {
         Op { verb, key, value, expected: None }
     }
 
-    /// What is asked together with an operation of a workload.
+    /// Extends a generated operation to a batch.
     fn widen(&mut self, op: Op, _work: &Workload, _made: &mut u64, _rng: &mut Rng) -> Self::Ops {
         [op].into()
     }
 
-    /// Begins an operation: all that stays the same however often it is sent.
+    /// Creates the state that persists across the operation's retries.
     fn begin(
         &mut self,
         op: u32,
@@ -129,10 +118,9 @@ pub trait Reach: Clone + Debug + Sized {
         turn: &mut ReachTurn<'_, Self>,
     ) -> Self::Call;
 
-    /// Sends an operation to whom it takes for the right one now.
     fn send(&mut self, op: u32, operation: &mut Operation<Self>, turn: &mut ReachTurn<'_, Self>);
 
-    /// Takes a message in; says what it means for an open operation, if anything.
+    /// Returns the ID of the affected operation, if any, and its next step.
     fn hear(
         &mut self,
         from: NodeId,
@@ -141,44 +129,40 @@ pub trait Reach: Clone + Debug + Sized {
         turn: &mut ReachTurn<'_, Self>,
     ) -> Option<(u32, Heard<Self::Answer>)>;
 
-    /// Nobody has answered in time: the operation is about to be sent again.
+    /// Called after a timeout, before the operation is resent.
     fn retry(&mut self, operation: &mut Operation<Self>, turn: &mut ReachTurn<'_, Self>);
 
-    /// True if a read in that way asks for an earlier moment, and not for what is there now.
+    /// Whether a read in this mode targets a past timestamp.
     fn is_of_past(&self, _way: Option<&Self::Way>) -> bool {
         false
     }
 
-    /// True if this is not to be tried now, as it is bound to fail.
+    /// Whether to reject a new operation because it is bound to fail.
     fn spares(&self, _ops: &Self::Ops, _now: Time) -> bool {
         false
     }
 
-    /// True if an operation that is under way is not to be sent again, for the same reason.
+    /// Whether to stop resending an operation because it is bound to fail.
     fn is_hopeless(&self, _operation: &Operation<Self>, _now: Time) -> bool {
         false
     }
 
-    /// An operation is given up.
     fn give_up(&mut self, _op: u32, _turn: &mut ReachTurn<'_, Self>) {}
 
-    /// One of the operations that were asked together has ended so.
+    /// Called for each operation of a completed batch.
     fn learn(&mut self, _op: &Op, _outcome: &Outcome) {}
 }
 
-/// What a client is told at first.
 #[derive(Clone, Debug)]
 pub struct Config<S> {
-    /// How long it waits for one answer.
+    /// Time limit for one attempt.
     pub timeout: Span,
-    /// How long it tries in all.
+    /// Time limit for all attempts together.
     pub deadline: Span,
-    /// What the way to its store needs to know.
     pub store: S,
 }
 
 impl<S> Config<S> {
-    /// For a client that waits so long for one answer, and so long in all.
     #[must_use]
     pub fn new((timeout, deadline): (Span, Span), store: S) -> Self {
         Self { timeout: timeout.max(Span::millis(1)), deadline, store }

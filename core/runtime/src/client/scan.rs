@@ -1,8 +1,8 @@
-//! A scan: the first so many keys that have a value, from one on, in the order of their texts.
+//! Distributed range scans with a row limit.
 //!
-//! It goes in rounds. Where keys lie in ranges, a round asks who has the range, and the answer says where the next one
-//! begins. Where they lie by their hashes, a round asks every part for all that is wanted, and keeps the first of them.
-//! Each key is read at some moment of the scan; all together are no snapshot.
+//! A scan proceeds in rounds. With range partitioning, each round queries one range, whose response
+//! names the next. With hash partitioning, a round scatters to all partitions and merges the
+//! results. Each key is read at some point during the scan; the result is not a snapshot.
 
 use super::{Heard, Op, Outcome, Verb};
 use alloc::boxed::Box;
@@ -14,19 +14,18 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::Fold;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
 
-/// A scan wants at most so many keys.
 pub const SCAN_MAX: u16 = 1_000;
 
-/// What a scan has found, or one of those that it asked.
+/// The result of a scan, or one node's part of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rows {
-    /// From which key on.
+    /// Inclusive start key.
     pub from: Key,
-    /// The keys with their values, in order.
+    /// Sorted by key.
     pub items: Vec<Item>,
-    /// From this key on it says nothing.
+    /// The key at which the scan must resume.
     pub next: Option<Key>,
-    /// The parts of the store that it speaks for, where several are asked.
+    /// The partitions that this response covers in a scatter-gather round.
     pub parts: Vec<u32>,
     digest: u64,
 }
@@ -38,34 +37,31 @@ impl Hash for Rows {
 }
 
 impl Rows {
-    /// These.
     #[must_use]
     pub fn new(from: &Key, items: Vec<Item>, next: Option<Key>, parts: Vec<u32>) -> Rc<Self> {
         let digest = Fold::of(&(from, &items, &next, &parts));
         Rc::new(Self { from: from.clone(), items, next, parts, digest })
     }
 
-    /// How many bytes they take.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         8 + 2 * self.parts.len() as u64 + self.items.iter().map(Item::bytes).sum::<u64>()
     }
 
-    /// True if a scan that wanted so many has come by a key, which does not lie before its first.
+    /// Whether a scan with this limit got as far as `key`, which must not precede the start key.
     #[must_use]
     pub fn reaches(&self, wanted: u16, key: &Key) -> bool {
         let last = self.items.last().filter(|_| self.items.len() >= usize::from(wanted));
         last.is_none_or(|last| key.text() <= last.key.text())
     }
 
-    /// What was found of a key.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&Item> {
         self.items.get(self.items.binary_search_by(|it| it.key.text().cmp(key.text())).ok()?)
     }
 }
 
-/// What a node has for a scan, before `end`, of the keys that it answers for.
+/// Returns up to `count` live, owned items in `from..end`.
 pub fn read<T: Keyed + Borrow<Item>>(
     items: &mut CowMap<T>,
     (from, count): (&Key, u16),
@@ -84,7 +80,7 @@ pub fn read<T: Keyed + Borrow<Item>>(
         .collect()
 }
 
-/// Adds what another part has found, and keeps the first so many keys.
+/// Merges sorted items, keeping the first `count` keys.
 pub fn merge(items: &mut Vec<Item>, more: &[Item], count: u16) {
     let count = usize::from(count);
     for item in more {
@@ -97,23 +93,21 @@ pub fn merge(items: &mut Vec<Item>, more: &[Item], count: u16) {
     items.truncate(count);
 }
 
-/// A scan under way, at its client.
+/// Client-side state of a scan.
 #[derive(Clone, Debug)]
 pub struct Scan {
     first: Key,
-    /// What the rounds before have found.
+    /// Results of earlier rounds.
     found: Vec<Item>,
-    /// Where this round begins.
+    /// Start key of the current round.
     pub from: Key,
-    /// How many keys are still wanted.
     pub count: u16,
     round: Vec<Item>,
-    /// The parts that have answered in this round, in order.
+    /// Sorted partitions that have responded in this round.
     heard: Vec<u32>,
 }
 
 impl Scan {
-    /// The beginning of an operation, if it is a scan.
     #[must_use]
     pub fn of(op: &Op) -> Option<Box<Self>> {
         let Verb::Scan(count) = op.verb else { return None };
@@ -124,19 +118,18 @@ impl Scan {
         )
     }
 
-    /// True if a part has answered in this round.
     #[must_use]
     pub fn has(&self, part: u32) -> bool {
         self.heard.binary_search(&part).is_ok()
     }
 
-    /// Forgets what this round has brought: the parts are others now.
+    /// Discards the current round, for example after the partition map changed.
     pub fn again(&mut self) {
         self.round.clear();
         self.heard.clear();
     }
 
-    /// Takes an answer in; nothing if it is to an earlier round.
+    /// Returns `None` if the response belongs to an earlier round.
     pub fn hear(&mut self, rows: &Rows) -> Option<()> {
         (rows.from == self.from).then(|| {
             merge(&mut self.round, &rows.items, self.count);
@@ -145,7 +138,6 @@ impl Scan {
         })
     }
 
-    /// Ends a round with its last answer.
     pub fn turn<A: From<[Outcome; 1]>>(&mut self, last: &Rows) -> Heard<A> {
         self.count -= self.round.len() as u16;
         self.found.append(&mut self.round);

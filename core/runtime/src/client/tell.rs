@@ -1,4 +1,4 @@
-//! What clients do, in words.
+//! Formats client events and outcomes.
 
 use super::{Asked, Note, Outcome, Reply, Rows, Verb};
 use alloc::format;
@@ -8,7 +8,6 @@ use shardlab_base::number::many;
 use shardlab_base::told::{Lane, Told};
 use shardlab_storage::Value;
 
-/// The answer to a request.
 #[must_use]
 pub fn reply(reply: &Reply) -> String {
     match reply {
@@ -17,7 +16,6 @@ pub fn reply(reply: &Reply) -> String {
     }
 }
 
-/// How an operation ended.
 #[must_use]
 pub fn outcome_text(outcome: &Outcome) -> String {
     match outcome {
@@ -36,7 +34,6 @@ pub fn outcome_text(outcome: &Outcome) -> String {
     }
 }
 
-/// What a scan found.
 #[must_use]
 pub fn rows_text(rows: &Rows) -> String {
     match &*rows.items {
@@ -48,7 +45,6 @@ pub fn rows_text(rows: &Rows) -> String {
     }
 }
 
-/// Trace annotations of a client.
 #[must_use]
 pub fn note(note: &Note) -> Told {
     let (lane, kind, text) = match note {
@@ -59,7 +55,7 @@ pub fn note(note: &Note) -> Told {
                 text += &format!(" {count}");
             }
             for value in expected.iter().chain(value) {
-                // Who expects nothing to be there says so; a delete has nothing else to say.
+                // A tombstone is shown only in a compare-and-swap; in a delete it is implied.
                 match value {
                     Value::Gone if *verb == Verb::Cas => text.push_str(" null"),
                     Value::Gone => {}
@@ -85,7 +81,7 @@ pub fn note(note: &Note) -> Told {
     Told::new(lane, kind, text)
 }
 
-/// The event of the language that a note of a client is, and the node that it is about.
+/// The `when` trigger that a client event fires.
 #[must_use]
 pub fn happening(note: &Note, node: NodeId) -> Option<(&'static str, NodeId)> {
     match note {

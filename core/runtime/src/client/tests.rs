@@ -1,4 +1,4 @@
-//! The client against a store that a test plays by hand.
+//! Tests the client against a scripted store.
 
 use super::reach::{Alarm, Config, Heard, Reach, Wish};
 use super::{Client, Note, Noted, Op, Operation, Outcome, Reply, Verb};
@@ -12,7 +12,6 @@ use shardlab_base::machine::{Effect, Input, Machine, RequestId, Turn};
 use shardlab_base::{NodeId, Rng, Span, Time};
 use shardlab_storage::{Key, Value};
 
-/// What the store of the test says and hears.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Message {
     Ask(u32),
@@ -50,11 +49,10 @@ impl From<Alarm> for Timer {
     }
 }
 
-/// The way to a store that is asked one thing at a time, or several.
+/// With `ONE`, only one operation is in flight at a time.
 #[derive(Clone, Debug)]
 struct Way<const ONE: bool>;
 
-/// A client as a whole machine.
 #[derive(Clone, Debug)]
 struct Process<const ONE: bool>(Client<Way<ONE>>);
 
@@ -99,7 +97,7 @@ impl<const ONE: bool> Reach for Way<ONE> {
     type Ops = Rc<[Op]>;
     type Answer = Vec<Outcome>;
     type Way = ();
-    /// How often it was sent.
+    /// The next target node: advances by 1 per send and 10 per retry.
     type Call = u32;
 
     const OPEN_MAX: usize = if ONE { 1 } else { 2 };
@@ -185,7 +183,7 @@ impl<const ONE: bool> Bench<ONE> {
         Self { process, rng, now: Time::ZERO }
     }
 
-    /// What it says to an input, in short words.
+    /// Steps the client and formats its effects.
     fn step(&mut self, input: Input<Process<ONE>>) -> String {
         let mut effects = Vec::new();
         let mut turn = Turn::new(NodeId(0), self.now, &mut self.rng, &mut effects);
@@ -237,7 +235,7 @@ fn nobody_answers_and_it_tries_until_an_answer_would_come_behind_the_deadline() 
     assert_eq!(again, "retried 1, Timeout(1) in 100, Ask(1) to 11");
     let end = bench.timer(200, Timer::Timeout(1));
     assert_eq!(end, "no Timeout(1), 7 Unknown, answered 1 Unknown");
-    // What comes later is about nothing.
+    // Late responses and timers are ignored.
     assert_eq!(bench.hear(Message::Absent(1)), "");
     assert_eq!(bench.timer(300, Timer::Timeout(1)), "");
     assert_eq!(bench.process.0.open(), 0);
@@ -252,7 +250,7 @@ fn several_are_open_at_a_time_and_what_is_too_much_is_not_begun() {
     let ended = "no Timeout(2), 2 Absent, answered 2 Absent, answered 3 Absent";
     assert_eq!(bench.hear(Message::Absent(2)), ended);
     assert_eq!(bench.ask(4, "w"), "asked 4 w, Timeout(4) in 100, Ask(4) to 0");
-    // Where several are open, a pause is a timeout that comes soon.
+    // Without a resend timer, backoff is a shortened timeout.
     assert_eq!(bench.hear(Message::Failed(1)), "Timeout(1) in 20");
     assert_eq!(bench.hear(Message::Elsewhere(1, false)), "redirected 1, Timeout(1) in 20");
 }

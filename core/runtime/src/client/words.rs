@@ -1,12 +1,10 @@
-//! The words that are about the operations of clients, of whatever store.
+//! Scenario keywords for client events, metrics and invariants.
 
 use shardlab_base::text::Entry;
 
-/// What `when` can wait for.
 pub const EVENTS: &[Entry] =
     &[("failed", "an operation got no answer in time, or was rolled back")];
 
-/// What can be measured.
 pub const METRICS: &[Entry] = &[
     ("operations", "operations that ended; each key of a batch is one"),
     (
@@ -51,10 +49,10 @@ pub const METRICS: &[Entry] = &[
     ("retries", "times that a client tried again"),
 ];
 
-/// Numbers that are told at all only where there is something to tell; asked for by name, they are zero.
+/// Metrics that summaries omit while they are zero.
 pub const IF_ANY: &[&str] = &["not-begun"];
 
-/// What the book says of percentiles: they are read from a histogram.
+/// Reference descriptions of percentiles, which state the histogram's error bound.
 pub const PERCENTILES: &[Entry] = &[
     ("p50", "half of all operations were faster; told by steps, up to 3.1 % too long"),
     ("p99", "of a hundred operations, one was slower; told by steps, up to 3.1 % too long"),
@@ -83,7 +81,6 @@ pub const PERCENTILES: &[Entry] = &[
     ),
 ];
 
-/// Of these, the ones that are times.
 pub const TIMES: &[&str] = &[
     "latency",
     "p50",
@@ -99,7 +96,6 @@ pub const TIMES: &[&str] = &[
     "staleness-max",
 ];
 
-/// Laws by name.
 pub const LAWS: &[Entry] = &[
     ("available", "every key has a running owner and every operation an answer"),
     (

@@ -1,4 +1,5 @@
-//! Generated work: how often, what, on which keys.
+//! Workload generation in the style of YCSB (Cooper et al., 2010): arrivals, operation mix and key
+//! distribution.
 
 use super::Verb;
 use super::pattern::Pattern;
@@ -10,89 +11,72 @@ use shardlab_base::hash::{Fold, tagged};
 use shardlab_base::{Rng, Span};
 use shardlab_storage::{Key, Value};
 
-/// A written value has so many bytes if the text states no size.
 pub const VALUE_BYTES: u32 = 100;
 
-/// Work for one client.
+/// One client's workload. The operation mix is in parts per million; the remainder is deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload {
-    /// The mean time between two operations; arrivals are independent of answers, unless the loop is closed.
+    /// Mean inter-arrival time, or mean think time in a closed loop.
     pub every: Span,
-    /// Reads, of a million operations.
     pub gets: u32,
-    /// Writes, of a million operations.
     pub puts: u32,
-    /// Appends, of a million operations.
     pub appends: u32,
-    /// Compare-and-swaps, of a million operations.
     pub swaps: u32,
-    /// Scans, of a million operations; the rest deletes.
     pub scans: u32,
-    /// What its writes are like.
     pub writes: Writes,
-    /// Which keys.
     pub keys: Keys,
-    /// How many bytes a written value has.
     pub value_bytes: u32,
-    /// The text states that size; without it a store may write short values that can be read.
+    /// The scenario sets `value_bytes`. Otherwise a store may write short, readable values.
     pub sized: bool,
-    /// The next operation comes so long after the answer to the last one, and not after its beginning.
+    /// The interval starts when the previous operation completes.
     pub closed: bool,
-    /// This client's number among those that share the work, and how many they are.
+    /// This client's index, and the number of clients that share the workload.
     pub turn: (u32, u32),
 }
 
-/// What the writes of a workload are like.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Writes {
-    /// To a key that is drawn, whatever it holds.
+    /// Overwrites a sampled key without reading it.
     Blind = 0,
-    /// Read, modify, write: two operations, one when the other is answered.
+    /// A read followed by a separate write.
     AfterRead = 1,
-    /// Each makes a new key.
+    /// Each write creates a key.
     Inserts = 2,
 }
 
-/// A scan of a workload wants from one to so many keys, as in YCSB.
+/// Scan lengths are uniform from 1 to this, as in YCSB.
 const SCANNED_MAX: u64 = 100;
 
-/// A choice of keys.
 #[derive(Clone, Debug)]
 pub struct Keys {
-    /// The text of a key, with `{n}` where its number stands.
     pub pattern: Rc<str>,
-    /// How many there are; sequential keys go on behind it.
+    /// Size of the initial key space; inserted keys are numbered from here.
     pub count: u32,
-    /// Which of them.
     pub choice: Choice,
     weights: Rc<Vec<u64>>,
     read: Rc<Pattern>,
-    /// The first keys by name, as a table has them: what stands there often is asked for often. And their hash, as
-    /// every client has them.
+    /// Explicit keys, where duplicates raise a key's frequency, and their precomputed hash.
     listed: (Rc<[Key]>, u64),
-    /// The first keys of the pattern, as a store has them. They change nothing but how quickly keys are made and compared.
+    /// The pattern's first keys, shared with the store. Only speeds up creation and comparison.
     shared: Rc<[Key]>,
 }
 
-/// Which of the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Choice {
-    /// Each as likely as any other.
     Uniform,
-    /// The k-th with a weight of 1/k^s; s in thousandths.
+    /// Rank k has weight 1/k^s; s is in thousandths.
     Zipf(u32),
-    /// One after the other, new ones on and on.
+    /// New keys in increasing order.
     Sequential,
-    /// Some keys get a share of all operations: both in millionths.
+    /// The fraction `keys` of all keys receives the fraction `share` of operations, both in parts
+    /// per million.
     Hot {
-        /// How many of the keys.
         keys: u32,
-        /// How many of the operations.
         share: u32,
     },
-    /// Writes make new keys one after the other; reads look for the k-th newest that their client knows with a
-    /// weight of 1/k^s; s in thousandths.
+    /// Writes insert sequentially. Reads pick the client's k-th newest key with weight 1/k^s; s is
+    /// in thousandths.
     Latest(u32),
 }
 
@@ -104,16 +88,16 @@ tagged!(Choice {
     4 Latest(a),
 });
 
-/// Zipf weights are worked out for each of so many keys; behind them for stretches of keys that hardly differ.
+/// Higher ranks are approximated by buckets of nearly equal weight.
 const ZIPF_MAX: u32 = 100_000;
 
-/// The stretch of ranks that begins behind so many: a hundredth of them, as far as there are any.
+/// Length of the bucket that begins after rank `start`.
 fn stretch(behind: u32, count: u32) -> u32 {
     (behind / 100).min(count - behind)
 }
 
 impl Keys {
-    /// A choice of keys; the weights are worked out once and shared by copies.
+    /// Precomputes the weights, which clones share.
     #[must_use]
     pub fn new(pattern: &str, count: u32, choice: Choice) -> Self {
         let mut weights = Vec::new();
@@ -147,7 +131,7 @@ impl Keys {
         }
     }
 
-    /// A choice of these keys. A new one has a text by the pattern.
+    /// Samples from `keys`; inserted keys follow `pattern`.
     #[must_use]
     pub fn listed(keys: Vec<Key>, pattern: &str, choice: Choice) -> Self {
         let count = u32::try_from(keys.len()).unwrap_or(u32::MAX);
@@ -155,7 +139,7 @@ impl Keys {
         Self { listed: (keys.into(), hash), ..Self::new(pattern, count, choice) }
     }
 
-    /// The same choice, which gives copies of these keys as far as they are those of its pattern.
+    /// Reuses the allocations of the longest prefix of `keys` that matches the pattern.
     #[must_use]
     pub fn sharing(self, keys: &[Key]) -> Self {
         let same =
@@ -163,7 +147,6 @@ impl Keys {
         Self { shared: keys[..same.count()].into(), ..self }
     }
 
-    /// The key of that number.
     #[must_use]
     pub fn key(&self, number: u64) -> Key {
         let at = usize::try_from(number).ok();
@@ -171,13 +154,13 @@ impl Keys {
         known.cloned().unwrap_or_else(|| Key::new(&self.read.text(number)))
     }
 
-    /// The number of the new key of a client that has made so many.
+    /// The number of a client's next new key. Clients use disjoint numbers.
     #[must_use]
     pub fn fresh(&self, made: u64, turn: (u32, u32)) -> u64 {
         u64::from(self.count) + made * u64::from(turn.1.max(1)) + u64::from(turn.0)
     }
 
-    /// Draws the number of a key for an operation; `made` is how many this client has made in sequence.
+    /// Samples a key number.
     pub fn draw(&self, verb: Verb, rng: &mut Rng, made: u64, turn: (u32, u32)) -> u64 {
         let own = |made: u64| self.fresh(made, turn);
         match self.choice {
@@ -185,7 +168,7 @@ impl Keys {
             Choice::Latest(_) if !verb.reads() => own(made),
             Choice::Latest(_) => {
                 let back = self.rank(rng);
-                // Its own are the newest that it knows; behind them lie those that were there before.
+                // The client's own inserts are the newest, followed by the preloaded keys.
                 match made.checked_sub(back + 1) {
                     Some(newer) => own(newer),
                     None => u64::from(self.count) - 1 - (back - made),
@@ -205,7 +188,7 @@ impl Keys {
         }
     }
 
-    /// Draws a rank by its weight, the first with nought.
+    /// Samples a zero-based Zipf rank.
     fn rank(&self, rng: &mut Rng) -> u64 {
         let sum = self.weights.last().copied().unwrap_or(0);
         let at = rng.below(sum);
@@ -222,7 +205,7 @@ impl Keys {
 impl Hash for Keys {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&*self.pattern, self.count, self.choice).hash(state);
-        // Where none are listed, a trace is what it was before they could be.
+        // An empty list is skipped to keep existing trace hashes stable.
         if !self.listed.0.is_empty() {
             self.listed.1.hash(state);
         }
@@ -237,7 +220,7 @@ impl PartialEq for Keys {
 }
 impl Eq for Keys {}
 
-/// What is not stated counts nothing, so that a trace with such work is what it was before sizes could be.
+/// Optional fields are skipped at their defaults to keep existing trace hashes stable.
 impl Hash for Workload {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self {
@@ -268,7 +251,6 @@ impl Hash for Workload {
 }
 
 impl Workload {
-    /// Draws what to do next.
     #[must_use]
     pub fn verb(&self, rng: &mut Rng) -> Verb {
         let dice = rng.below(1_000_000) as u32;
@@ -291,13 +273,13 @@ impl Workload {
         Verb::Delete
     }
 
-    /// Draws a value of the size that is written.
+    /// A random opaque value of `value_bytes`.
     #[must_use]
     pub fn filler(&self, rng: &mut Rng) -> Value {
         Value::Filler { stamp: rng.bits() as u32, bytes: self.value_bytes }
     }
 
-    /// How long until the next operation.
+    /// Samples an exponentially distributed interval.
     pub fn wait(&self, rng: &mut Rng) -> Span {
         let factor = exponential(rng.bits());
         Span(((u128::from(self.every.0) * u128::from(factor)) >> 32).clamp(1, 1 << 50) as u64)

@@ -1,17 +1,12 @@
-//! The messages that reads cause, told from those of writes and of the cluster itself.
+//! Attributes messages to client reads, for the `messages-per-read` metric.
 //!
-//! A message says itself whose it is, where it can:
+//! - A client request and its response count if the request is read-only.
+//! - A follower's ReadIndex request and its response always count.
+//! - A heartbeat counts unless a timer or an election started its round.
+//! - An append counts by the share of reads among its entries.
 //!
-//! | message | is of reads |
-//! | --- | --- |
-//! | a call, and what answers it | if the call only reads |
-//! | a question up to where a follower must have applied, and its answer | always |
-//! | a heartbeat | if its round was begun neither by the clock nor by an election |
-//! | an append | by the share of reads among its entries |
-//!
-//! What answers one of these, or tells of a commit that it led to, is of reads as far as its cause was.
-//! A round or an append that several reads share is one message, so each of them bears its part. What the
-//! second arrival of a doubled message leads to was caused by the network, and counts for nobody.
+//! Acknowledgements and commit notifications inherit the share of their cause. A message that
+//! serves several reads counts once. Effects of a duplicate delivery do not count.
 
 use super::{Message, Process};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -19,62 +14,57 @@ use shardlab_base::NodeId;
 use shardlab_base::machine::Machine;
 use shardlab_sim::{Event, Kind};
 
-/// What a message is to the reads of clients. A tenant says it of each of its messages.
+/// How a message is attributed to reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Errand {
-    /// It has nothing to do with reads.
+    /// Unrelated to reads.
     Other,
-    /// A client asks for an operation.
     Ask {
-        /// The client's number for it.
         op: u32,
-        /// True if it only reads.
         reads: bool,
-        /// True if messages that it causes are of reads as far as it is.
+        /// Messages caused by this one inherit its share.
         leads_on: bool,
     },
-    /// A client is told something about its operation of that number.
+    /// A response to the client operation with this ID.
     Answer(u32),
-    /// A part of it, in millionths, is of reads, and so is what it causes.
+    /// Counts by this share, in parts per million, and propagates it.
     Part(u32),
-    /// The whole of it is of a read, and what it causes says itself what it is.
+    /// Counts fully, without propagating.
     Read,
-    /// It is of reads as far as its cause is, and what it causes says itself what it is.
+    /// Inherits the share of its cause, without propagating.
     Ends,
-    /// It is of reads as far as its cause is, and so is what it causes.
+    /// Inherits the share of its cause and propagates it.
     Passes,
-    /// It belongs to a round, which is of reads unless the clock began it. So is what it causes.
+    /// Counts fully and propagates, unless the round is periodic.
     Round,
 }
 
-/// What an alarm is to the reads of clients.
+/// How the messages sent on a timer are attributed to reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alarm {
-    /// What the machine sends then is of nobody's reads.
+    /// Unrelated to reads.
     Other,
-    /// A write has landed: what the machine sends then was caused by what led to the write.
+    /// Messages inherit the share of the event that caused the disk write.
     Stored,
-    /// The clock begins a round.
+    /// Starts a periodic round.
     Round,
 }
 
-/// Which messages of a tenant, whose notes are `N`, are caused by reads.
+/// Classifies the messages, timers and trace events (`N`) of a lab.
 pub trait Reads<N>: Machine {
-    /// What a message is.
     fn errand(message: &Self::Message) -> Errand;
 
-    /// What an alarm is.
     fn alarm(_: Self::Timer) -> Alarm {
         Alarm::Other
     }
 
-    /// True if a machine that lets this be seen begins a round in the same turn, as the clock does.
+    /// Whether a round started in the same step as this event counts as periodic.
     fn begins_rounds(_: &N) -> bool {
         false
     }
 }
 
-/// A message, or an event that it led to on a node, whose consequences are of reads too.
+/// An event whose effects inherit a read share.
 #[derive(Clone, Copy, Debug)]
 struct Trail {
     seq: u32,
@@ -82,19 +72,16 @@ struct Trail {
     share: u32,
 }
 
-/// A whole message, in the shares that are counted.
 const WHOLE: u32 = 1_000_000;
-/// So many messages are followed at once. What is on its way for longer than these waits for a node
-/// that stands still.
+/// Bounds tracking of messages to paused nodes; the oldest are dropped.
 const FLIGHTS_MAX: usize = 4_096;
-/// So many arrivals are remembered, as some of them are answered only once a write has landed.
+/// Deliveries are remembered because a response may wait for a disk write.
 const ARRIVALS_MAX: usize = 1_024;
 
-/// So many operations of one client are remembered, unless more are open: at most so many of those.
+/// Calls remembered per client. Unanswered ones are kept up to `MAX_PENDING_CALLS`.
 const CALLS_MAX: usize = 64;
 const OPEN_MAX: usize = 1_024;
 
-/// An operation of a client.
 #[derive(Clone, Copy, Debug)]
 struct Call {
     op: u32,
@@ -102,12 +89,11 @@ struct Call {
     answered: bool,
 }
 
-/// The event that a machine answers at the moment.
+/// The event that a machine is handling.
 #[derive(Clone, Copy, Debug, Default)]
 struct Turn {
     seq: u32,
     share: u32,
-    /// Its heartbeats are due, reads or none.
     regular: bool,
 }
 
@@ -118,18 +104,17 @@ pub struct Caused {
     flights: VecDeque<Trail>,
     arrivals: VecDeque<Trail>,
     turn: Turn,
-    /// The last operations of each client, and the highest number that any of its operations has had.
+    /// Each client's recent operations and highest operation ID.
     calls: BTreeMap<NodeId, (VecDeque<Call>, u32)>,
 }
 
 impl Caused {
-    /// How many messages, in millionths.
+    /// The message count, in millionths.
     #[must_use]
     pub fn millionths(&self) -> u64 {
         self.millionths
     }
 
-    /// Reads an event.
     pub fn read(&mut self, event: &Event<Process>) {
         match &event.kind {
             Kind::Sent { to, message, .. } => {
@@ -146,12 +131,12 @@ impl Caused {
             Kind::Delivered { .. } => {
                 let share = leave(&mut self.flights, event.cause);
                 self.begin(event, share, false);
-                // What it is answered with may wait for the disk.
+                // The response may wait for a disk write.
                 self.remember(event, share);
             }
             Kind::Landed { .. } => {
                 let share = leave(&mut self.arrivals, event.cause);
-                // Writes land in their order, so what came before this one has written nothing.
+                // Writes complete in order, so earlier arrivals caused no write.
                 let older = |trail: &Trail| trail.node == event.node && trail.seq < event.cause;
                 self.arrivals.retain(|trail| !older(trail));
                 self.begin(event, share, false);
@@ -181,7 +166,7 @@ impl Caused {
         follow(&mut self.arrivals, trail, ARRIVALS_MAX);
     }
 
-    /// How much of a message is of reads, and whether what it leads to is to be followed.
+    /// Returns a message's read share and whether it propagates.
     fn share(&mut self, event: &Event<Process>, to: NodeId, message: &Message) -> (u32, bool) {
         let same = self.turn.seq == event.cause;
         let inherited = if same { self.turn.share } else { 0 };
@@ -198,7 +183,6 @@ impl Caused {
         }
     }
 
-    /// How much of what a client is told is of reads.
     fn answer(&mut self, client: NodeId, op: u32) -> u32 {
         let calls = self.calls.get_mut(&client);
         let call = calls.and_then(|(calls, _)| calls.iter_mut().rev().find(|call| call.op == op));
@@ -208,10 +192,9 @@ impl Caused {
         })
     }
 
-    /// A client says, perhaps again, what it wants.
     fn call(&mut self, client: NodeId, op: u32, reads: bool) -> u32 {
         let (calls, highest) = self.calls.entry(client).or_default();
-        // An operation that is tried again is known; a client that starts anew may count from the start.
+        // An ID repeats on a retry, or after a client restart.
         if op <= *highest
             && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)
         {
@@ -229,7 +212,7 @@ impl Caused {
     }
 }
 
-/// Follows a trail that is of reads, and gives the oldest one up if there are too many.
+/// Tracks a nonzero share, evicting the oldest entry at capacity.
 fn follow(trails: &mut VecDeque<Trail>, trail: Trail, most: usize) {
     if trail.share > 0 {
         if trails.len() >= most {
@@ -239,7 +222,6 @@ fn follow(trails: &mut VecDeque<Trail>, trail: Trail, most: usize) {
     }
 }
 
-/// The end of an event's trail: how much of it is of reads.
 #[inline]
 fn leave(trails: &mut VecDeque<Trail>, seq: u32) -> u32 {
     if trails.is_empty() {

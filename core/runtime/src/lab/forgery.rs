@@ -1,12 +1,9 @@
-//! What somebody can change in a message on its way, though no network would.
+//! Byzantine modifications of in-flight messages.
 
 use alloc::rc::Rc;
 
-/// What to change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Forgery {
-    /// The term that a message carries.
     Term(u32),
-    /// The value that is written or answered.
     Value(Rc<str>),
 }

@@ -1,4 +1,4 @@
-//! What laws of a tenant are given: the events of one party, and what became of several.
+//! Inputs and results of invariant checks.
 
 use super::{Invariant, Lab, Monitor, Observed, Site};
 use crate::client;
@@ -8,36 +8,27 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{Event, Fault};
 
-/// Which event it is: when and where, and its number.
+/// Time, sequence number and node of a trace event.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
-    /// When.
     pub at: Time,
-    /// Its number.
     pub seq: u32,
-    /// Where.
     pub node: NodeId,
 }
 
 impl Moment {
-    /// That of an event.
     #[must_use]
     pub fn of(event: &Event<super::Process>) -> Self {
         Self { at: event.at, seq: event.seq, node: event.node }
     }
 }
 
-/// What laws read of an event. Messages, alarms and requests are left out: a law is about what machines let
-/// be seen, what became of their disks, and what was done to them.
+/// The events that monitors observe. Messages, timers and requests are excluded.
 #[derive(Debug)]
 pub enum Seen<'e, N> {
-    /// A client let something be seen.
     Client(&'e client::Note),
-    /// A machine of the tenant let something be seen.
     Own(&'e N),
-    /// A write landed on the disk.
     Landed,
-    /// The world was changed from outside.
     Fault(Fault),
 }
 
@@ -52,20 +43,17 @@ impl<N> Copy for Seen<'_, N> {}
 /// What came of an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watched {
-    /// A law was broken by it.
+    /// The event violated an invariant.
     pub broken: bool,
-    /// A number changed that is read from the disks, so that laws and measures must be looked at again.
+    /// A metric derived from disk state changed, so expectations must be re-evaluated.
     pub counted: bool,
 }
 
-/// What is known of one party whose tenant has a law: its watched state, and its numbers.
+/// Monitor state and lab metrics of one cluster at `now`.
 #[derive(Debug)]
 pub struct Known<'p, L, M> {
-    /// What its laws have watched.
     pub laws: &'p L,
-    /// What its tenant counts.
     pub measures: &'p M,
-    /// The moment of which a law is to speak.
     pub now: Time,
 }
 
@@ -77,21 +65,17 @@ impl<L, M> Clone for Known<'_, L, M> {
 
 impl<L, M> Copy for Known<'_, L, M> {}
 
-/// One party, of whatever tenant.
+/// Monitor state and metrics of a cluster of any lab.
 #[derive(Clone, Copy, Debug)]
 pub struct Party<'p> {
-    /// What its laws have watched.
     pub laws: &'p super::Laws,
-    /// Its numbers.
     pub measures: &'p super::measures::ClusterMeasures,
-    /// Copies that a key should have there.
+    /// Target replication factor.
     pub copies: usize,
-    /// The moment of which a law is to speak.
     pub now: Time,
 }
 
 impl<'p> Party<'p> {
-    /// What the laws of all clients are read from.
     pub(super) fn client(&self) -> client::law::Party<'p> {
         let measures = self.measures;
         client::law::Party {
@@ -102,11 +86,11 @@ impl<'p> Party<'p> {
     }
 }
 
-/// The law of a tenant that has none of its own.
+/// For labs without invariants of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NoLaw {}
 
-/// The watch of a tenant whose laws, if it has any, are read from its measures alone.
+/// For labs whose invariants depend only on metrics.
 #[derive(Clone, Debug, Default)]
 pub struct Unwatched;
 

@@ -1,4 +1,4 @@
-//! Everything that can be measured of a run, kept up event by event.
+//! Metrics of a run, updated incrementally from its events.
 
 use super::caused::Caused;
 use super::{Folds, Laws, Note, Process, ScriptNote, Spec};
@@ -10,15 +10,13 @@ use shardlab_base::number::Number;
 use shardlab_base::{NodeId, NodeTable, Span, Time};
 use shardlab_sim::{Event, Fault, Kind, World};
 
-/// What a tenant counts of one party, note by note.
+/// Collects the lab-specific metrics of one cluster.
 pub trait Measure: Default {
-    /// Trace annotations of its machines.
     type Note;
 
-    /// Reads a note of a node.
     fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Self::Note, common: &mut Common);
 
-    /// The number of that name of all these, which are not none; nothing if nothing here has that name.
+    /// Aggregates a metric over at least one cluster; `None` if the lab has no such metric.
     fn number<'m>(
         word: &str,
         each: &(impl Iterator<Item = &'m Self> + Clone),
@@ -27,106 +25,89 @@ pub trait Measure: Default {
     where
         Self: 'm;
 
-    /// A client's operation has ended.
     fn ended(&mut self, _: &Ended, _: Time) {}
 
-    /// What an operator was told up to a moment, in its order.
+    /// Alerts raised up to the given time, in order.
     fn alerts(&self, _: Time) -> Vec<Alert> {
         Vec::new()
     }
 
-    /// Whether a node begins or ends to lead, if a note says so.
     fn lead(_: &Self::Note) -> Option<Lead> {
         None
     }
 
-    /// How a try of a client ended that works by itself, if a note says so.
     fn tried(_: &Self::Note) -> Option<Tried> {
         None
     }
 
-    /// The event that shows the number of that name best.
+    /// Sequence number of the event that best explains the named metric.
     fn evidence(&self, _: &str, _: &Common) -> Option<u32> {
         None
     }
 
-    /// Why the number of that name says nothing: what it is about never happened.
+    /// The reason why the named metric has no samples, if it has none.
     fn nothing(&self, _: &str) -> Option<&'static str> {
         None
     }
 
-    /// A number of one node.
     fn of_node(&self, _: &str, _: NodeId) -> Option<Number> {
         None
     }
 
-    /// A number of what has a name here and is no node of the run.
+    /// A metric (first argument) of a named object that is not a node (second argument).
     fn of_name(&self, _: &str, _: &str) -> Option<Number> {
         None
     }
 }
 
-/// That something which is watched has crossed its threshold.
+/// A monitored value crossed its threshold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alert {
-    /// When that was seen.
     pub at: Time,
-    /// What it is, and how much.
     pub text: alloc::string::String,
-    /// It is below it again.
     pub is_over: bool,
 }
 
-/// How a try of a client ended that works by itself.
+/// The result of one attempt by a lab's built-in client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tried {
-    /// It has what it wanted, so long after it began to want it.
+    /// Carries the latency since the first attempt.
     Done(Span),
-    /// It was for nothing.
     Failed,
 }
 
-/// That a node leads, or does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lead {
-    /// It leads from now on, in this term.
+    /// Carries the term.
     Begins(u32),
-    /// It leads no more, if it did.
+    /// Also reported by nodes that were not leading.
     Ends,
 }
 
-/// The numbers of one cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterMeasures {
-    /// Its keys, and its numbers over time.
+    /// Key accounting and time series.
     pub common: Common,
-    /// What became of its clients' operations.
     pub client: client::measure::Measures,
-    /// The messages that reads caused.
     pub caused: Caused,
-    /// What its tenant counts.
     pub tenants: Folds,
     /// Messages sent.
     pub messages: u64,
-    /// Bytes sent.
     pub sent_bytes: u64,
-    /// Messages that never arrived.
     pub lost_messages: u64,
-    /// Partitions that the last question reads, of how many.
+    /// Partitions read by the last explained query, and the total.
     pub touched: Option<(u32, u32)>,
 }
 
-/// The numbers of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Measures {
     clusters: Vec<ClusterMeasures>,
     changes: u64,
-    /// The longest lines of messages at nodes whose work takes time.
+    /// Peak message queue lengths at nodes with processing costs.
     pub lines: Peaks,
 }
 
 impl Measures {
-    /// The numbers of a run with clusters that are set up so; it ends then.
     #[must_use]
     pub fn new<'s>(clusters: impl Iterator<Item = &'s Spec>, end: Time) -> Self {
         let one = |spec: &Spec| ClusterMeasures {
@@ -142,20 +123,18 @@ impl Measures {
         Self { clusters: clusters.map(one).collect(), changes: 0, lines: Peaks::new(end) }
     }
 
-    /// The numbers of each cluster.
     #[must_use]
     pub fn clusters(&self) -> &[ClusterMeasures] {
         &self.clusters
     }
 
-    /// Goes up whenever a number may have changed that is not a count of messages.
+    /// Increases whenever a metric other than a message count may have changed.
     #[must_use]
     pub fn changes(&self) -> u64 {
         self.changes
     }
 
-    /// Lets the laws of a cluster read an event, and what they read from disks go into its numbers; true if
-    /// a law was broken by it.
+    /// Passes an event to a cluster's monitor. Returns whether it violated an invariant.
     pub fn watch(
         &mut self,
         laws: &mut Laws,
@@ -169,21 +148,20 @@ impl Measures {
         change.broken
     }
 
-    /// A message has come to a node of a cluster that keeps keys.
+    /// Records a message delivery to a storage node.
     pub fn arrived(&mut self, cluster: usize, from: NodeId) {
         if let Some(measures) = self.clusters.get_mut(cluster) {
             measures.client.arrived(from);
         }
     }
 
-    /// Such a node has spent so long on it.
+    /// Records the time that a storage node spent on a message.
     pub fn worked(&mut self, cluster: usize, (message, took): (&super::Message, Span), at: Time) {
         if let Some(measures) = self.clusters.get_mut(cluster) {
             measures.tenants.worked(message, took, at);
         }
     }
 
-    /// Reads one event of a node in a cluster.
     pub fn read(&mut self, cluster: usize, event: &Event<Process>) {
         let Some(measures) = self.clusters.get_mut(cluster) else { return };
         if measures.read(event) {
@@ -193,13 +171,13 @@ impl Measures {
 }
 
 impl ClusterMeasures {
-    /// The events that show the number of that name best.
+    /// Sequence numbers of the events that best explain a metric.
     pub fn evidence(&self, word: &str) -> impl Iterator<Item = u32> + use<> {
         let of_clients = self.client.evidence(word, &self.common).into_iter();
         of_clients.chain([self.tenants.evidence(word, &self.common)]).flatten()
     }
 
-    /// True if something changed that a law may look at.
+    /// Returns whether invariants must be re-evaluated.
     fn read(&mut self, event: &Event<Process>) -> bool {
         let now = event.at;
         self.caused.read(event);

@@ -42,25 +42,21 @@ use shardlab_base::number::many;
 use shardlab_base::told::{Lane, Mark, Told};
 use shardlab_storage::Batch;
 
-/// A cluster has at most so many nodes at its start: far above what a scenario needs, so that a page stays
-/// alive.
+/// Limit on a cluster's initial size, to keep the browser responsive.
 pub const NODES_MAX: u64 = 1_000;
 
-/// Trace annotations of the script itself, from outside any machine.
+/// A trace event emitted by the scenario instead of a machine.
 #[derive(Clone, Debug)]
 pub enum ScriptNote {
-    /// The scenario put these on the node before the start.
+    /// Items preloaded onto the node.
     Loaded(Rc<Batch>),
-    /// A question was looked at: how many partitions it reads, of how many, and why, as a tree.
+    /// The result of `explain`: the query reads `touched` of `total` partitions.
     Explained {
-        /// Partitions that are read.
         touched: u32,
-        /// Partitions that there are.
         of: u32,
-        /// The way through the levels.
+        /// The pruning decisions, rendered as a tree.
         tree: Rc<str>,
     },
-    /// A caption.
     Said(Rc<str>),
     /// The scenario stopped the run here.
     Stopped,

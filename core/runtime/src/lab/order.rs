@@ -1,36 +1,33 @@
-//! Orders of a scenario that machines of several tenants can understand.
+//! Scenario commands that several labs understand.
 
 use super::Own;
 use crate::client::workload::Workload;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 
-/// What a machine is told to do.
 #[derive(Clone, Debug)]
 pub enum Order {
-    /// Hand over and go.
+    /// Decommissions the node.
     Leave,
-    /// Have this weight, in hundredths.
+    /// Sets the weight, in hundredths.
     Weight(u32),
-    /// Work like this from now on; nothing stops it.
+    /// Replaces the workload; `None` stops it.
     Work(Option<Rc<Workload>>),
 }
 
-/// What a text wants to have come about by an order: at the end one can look whether it has.
+/// The intended result of a command, checked for completion at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wish {
-    /// A node belongs to its cluster.
     Join(NodeId),
-    /// A node has gone.
     Leave(NodeId),
     /// A node has this weight, in hundredths.
     Weight(NodeId, u32),
-    /// A range is cut at a key.
+    /// A range is split at the key.
     Split(Rc<str>),
-    /// The range that begins at a key has joined the one before it.
+    /// The range that starts at the key is merged into its predecessor.
     Merge(Rc<str>),
-    /// What a key belongs to lies on a node.
+    /// The key's partition is on the node.
     Move(Rc<str>, NodeId),
-    /// What nodes were told that only they understand has been done.
+    /// A lab-specific command has completed.
     Own(Own),
 }

@@ -1,4 +1,5 @@
-//! How a tenant is set up by a text, and built into a run: what it says, and what it may ask for.
+//! The hooks through which a lab parses its cluster statement, builds the cluster and handles
+//! commands.
 
 use super::{
     Bug, Config, Forgery, Found, Lab, MapFact, Order, Past, Process, Request, Site, Spec, Step,
@@ -24,38 +25,34 @@ use shardlab_placement::strategy::Work;
 use shardlab_sim::{Fault, World};
 use shardlab_storage::{Batch, Item, Key, Value};
 
-/// One of those that have nodes in a scenario, as its text sets it up.
+/// A cluster as declared in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterSpec {
-    /// Its name; empty if it is the only one and has none.
+    /// Empty for an unnamed cluster.
     pub name: String,
-    /// Which tenant, and how that is set up.
+    /// Lab-specific configuration.
     pub kind: Spec,
-    /// What is said of every kind of cluster.
     pub head: Head,
 }
 
-/// What is said of every kind of cluster.
+/// Configuration shared by all kinds of cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// How keys are placed.
     pub strategy: Strategy,
-    /// How many nodes it has at the start.
+    /// Initial node count.
     pub nodes: u32,
-    /// Copies of each key.
     pub replicas: u32,
-    /// How long a client waits for an answer, and how long it tries in all.
+    /// The client's per-attempt timeout and overall deadline.
     pub timeout: (Span, Span),
 }
 
 impl Head {
-    /// What holds if nothing more is said.
     #[must_use]
     pub fn of(strategy: Strategy) -> Self {
         Self { strategy, nodes: 3, replicas: 1, timeout: (Span::millis(250), Span::seconds(1)) }
     }
 
-    /// Reads how long clients wait, and what `own` reads of the rest.
+    /// Parses comma-separated options, delegating all but timeouts to `parse_lab_option`.
     pub fn options(
         &mut self,
         reader: &mut Reader<'_, '_>,
@@ -72,7 +69,7 @@ impl Head {
         Ok(())
     }
 
-    /// Reads how long clients wait; false if what comes is none of it.
+    /// Parses a `timeout` or `deadline` option; returns false if neither is next.
     pub fn timeout(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
         let (wait, deadline) = &mut self.timeout;
         match reader.ahead() {
@@ -91,101 +88,93 @@ impl Head {
     }
 }
 
-/// What is asked of a cluster by name, whether or not it has a machine of that name.
+/// A cluster-level change. Nodes are identified by name, since they may have no machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// A node comes.
     Join(Newcomer),
-    /// A node goes. Machines are asked by themselves.
+    /// A simulated node receives an `AdminCommand` separately.
     Leave(Rc<str>),
-    /// A node has this weight, in hundredths. Machines are asked by themselves.
+    /// In hundredths. A simulated node receives an `AdminCommand` separately.
     Weight(Rc<str>, u32),
-    /// A range is cut at a key.
+    /// Splits a range at the key.
     Split(Rc<str>),
-    /// The range that begins at a key joins the one before it.
+    /// Merges the range that starts at the key into its predecessor.
     Merge(Rc<str>),
-    /// What a key belongs to is laid on a node.
+    /// Moves a key's partition to the named node.
     Move(Rc<str>, Rc<str>),
 }
 
-/// What a text does that can make the wall clocks of nodes matter.
+/// Scenario features that can make wall clocks matter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Deeds {
     /// Keys are deleted.
     pub deletes: bool,
-    /// Keys change their places.
+    /// Keys migrate between nodes.
     pub moves: bool,
 }
 
-/// A node that comes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Newcomer {
-    /// Its name in its cluster.
+    /// Name within the cluster.
     pub short: Rc<str>,
-    /// Its name as the text has it.
+    /// Name as written in the scenario.
     pub name: Rc<str>,
-    /// Its weight in hundredths.
+    /// In hundredths.
     pub weight: u32,
-    /// False if it only learns.
     pub votes: bool,
 }
 
-/// What a client is told to do.
+/// An operation that a scenario issues through a client.
 #[derive(Clone, Debug)]
 pub enum Operation {
-    /// Read a key.
     Get(Key),
     /// Write a key, or delete it.
     Put(Key, Value),
-    /// All of it or nothing, and in this way; not every store can.
+    /// An atomic batch with an optional mode; not every store supports it.
     Call(Rc<[Op]>, Option<Way>),
 }
 
-/// No way at all: there is no value of it, as nobody can make one.
+/// For labs without operation modes. Cannot be constructed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoWay(());
 
-/// No order at all.
+/// For labs without commands of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoOrder {}
 
-/// What a tenant may ask of the run that it is built into.
+/// Runtime services available to a lab while it builds or changes a cluster.
 pub trait BuildContext {
-    /// The cluster that is built.
     fn cluster(&self) -> &ClusterSpec;
-    /// The mistakes that the text switches on.
+    /// The planted bugs that the scenario enables.
     fn bugs(&self) -> &[Bug];
-    /// Who waits for the run, and is to be told of work that cannot be done in parts.
+    /// Observer to notify of long work that cannot be split into steps.
     fn watch(&self) -> Watch;
     /// The node of the cluster with that short name.
     fn find(&self, short: &str) -> Option<NodeId>;
-    /// The nodes of the cluster that are for this.
     fn of_role(&self, role: Role) -> Vec<NodeId>;
-    /// Where a node stands, by its name in the cluster and in the text.
+    /// A node's rack and region.
     fn site(&self, short: &str, name: &str) -> Place;
     /// A node's name in its cluster.
     fn short_name(&self, node: NodeId) -> String;
     /// A node's name in the run.
     fn full_name(&self, short: &str) -> String;
-    /// The weight that the text gives a node from the start.
+    /// A node's initial weight.
     fn weight(&self, short: &str) -> u32;
-    /// All keys that the text loads into the cluster.
+    /// All keys that the scenario loads into the cluster.
     fn key_set(&self) -> KeySet;
-    /// The first so many items that the text loads into the cluster.
+    /// The first `limit` items that the scenario loads into the cluster.
     fn items(&mut self, most: usize) -> Vec<Item>;
-    /// What a survey begins with.
+    /// The input of a placement analysis.
     fn survey(&self) -> Given;
-    /// Gives a node a number and a place in the table. Its machine has to be added in the same order.
+    /// Allocates a node ID. Machines must be installed in the same order.
     fn enroll(&mut self, short: &str, role: Role) -> NodeId;
-    /// Adds the machine of a node to the world. It is off.
+    /// Adds a node's machine to the world, without starting it.
     fn install(&mut self, node: NodeId, config: Config);
-    /// The world.
     fn world(&mut self) -> &mut World<Process>;
     /// Turns a node on, if it is off.
     fn start(&mut self, node: NodeId);
-    /// Asks a machine.
     fn request(&mut self, node: NodeId, request: Request);
-    /// Asks a machine, once it has prepared itself for it in parts.
+    /// Sends a request after `Setup::prepare` has completed for it.
     fn prepare(&mut self, node: NodeId, request: Request);
 }
 
@@ -240,38 +229,37 @@ impl<L> DerefMut for Builder<'_, L> {
     }
 }
 
-/// What every tenant says of a cluster that is set up so.
+/// Implemented by a lab's parsed cluster statement.
 pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
-    /// What is kept of a cluster beside its machines.
+    /// Cluster state outside the nodes.
     type Built: Clone + Debug;
-    /// Its machines.
     type Process: Lab;
-    /// How one of its clients may want a single operation to be done: `by lease`.
+    /// A per-operation mode, such as `by lease`.
     type Way: Copy + Debug + PartialEq + Eq;
-    /// What a statement of its own tells its nodes to do; see [`super::LabInfo::commands`].
+    /// A lab-specific command; see `LabInfo::commands`.
     type Own: Clone + Debug + PartialEq + Eq;
 
-    /// True if a statement that begins so brings it into being.
     fn begins(word: &str) -> bool {
         Self::Process::INFO.statements.iter().any(|(known, _)| *known == word)
     }
 
-    /// Reads what stands behind the name, in a statement that begins with a word of this tenant.
+    /// Parses the cluster statement after its keyword and name.
     fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)>;
 
-    /// Reads how an operation is to be done: one of [`super::LabInfo::operation_modes`] comes next.
+    /// Parses one of `LabInfo::operation_modes`.
     fn way(reader: &mut Reader<'_, '_>) -> Read<Self::Way> {
         reader.refuse(String::from("There is one way only."))
     }
 
-    /// Reads what stands behind one of [`super::LabInfo::commands`]: the nodes that are told, or nobody for all, and what.
+    /// Parses a command after its keyword. An empty list of target nodes means all.
     fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Self::Own)> {
         reader.refuse(alloc::format!("\"{word}\" is no order."))
     }
 
-    /// What an order of its own asks of one of its nodes; nothing if that one does not understand it.
+    /// Translates a command into a request; `None` if it does not apply to the node.
     ///
-    /// Called once per order and node, even if the node is down. Client-side state belongs in `Built`, which is checkpointed.
+    /// Called once per command and node, even if the node is down. Client-side state belongs in
+    /// `Built`, which is checkpointed.
     fn obey(
         _: &Self::Own,
         _: &mut Self::Built,
@@ -281,88 +269,84 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         None
     }
 
-    /// Why an order of its own can never be carried out here, if it cannot.
+    /// The reason why this cluster can never run the command, if any.
     fn lacks(&self, _: &Self::Own) -> Option<String> {
         None
     }
 
-    /// Why no operation can be done in that way here, if none can.
+    /// The reason why this cluster cannot use the mode, if any.
     fn lacks_way(&self, _: Self::Way) -> Option<String> {
         None
     }
 
-    /// Who does what an order of its own says, if that is somebody at a node, whose name stands before the order:
-    /// `t1: commit`. Such an order is a step: one without a time comes a second after the step above it.
+    /// The session that runs the command, as in `t1: commit`. Such a command is a step: by default
+    /// it runs one second after the previous step.
     fn doer(_: &Self::Own) -> Option<&str> {
         None
     }
 
-    /// Says that somebody of that name does what an order says.
     fn give(_: &mut Self::Own, _: &str) {}
 
-    /// What an order of its own gives a name to that is no node.
+    /// Names that the command introduces, other than nodes.
     fn made(_: &Self::Own) -> Vec<&str> {
         Vec::new()
     }
 
-    /// The nodes that an order of its own names beside those that are told, and whether each name must be that of
-    /// one node.
+    /// Nodes that the command takes as arguments, and whether each name must resolve to one node.
     fn names(_: &Self::Own) -> (Vec<&str>, bool) {
         (Vec::new(), false)
     }
 
-    /// Whether an order of its own brings back what was there at the start, or changes it, so that a scenario which
-    /// is made shorter keeps what mends with what it mends; nothing if it does neither. The function tells the
-    /// nodes that a name stands for, by their names in the cluster.
+    /// Whether the command restores (`true`) or changes (`false`) the initial state; `None` if
+    /// neither. Lets the shrinker keep a change with its reversal. The callback resolves a name to
+    /// short node names.
     fn restores(_: &Self::Own, _: &Head, _: &dyn Fn(&str) -> Vec<String>) -> Option<bool> {
         None
     }
 
-    /// Refuses what is too much together with others of its kind in the same scenario.
+    /// Checks limits shared with the scenario's other clusters of this lab.
     fn check<'s>(&'s self, _: &mut Reader<'_, '_>, _: impl Iterator<Item = &'s Self>) -> Read<()> {
         Ok(())
     }
 
-    /// What goes wrong where the slowest and the fastest clock of its nodes run so fast, in millionths beside true time,
-    /// if anything does; single operations are asked for in these ways.
+    /// A warning if the minimum and maximum clock drift, in parts per million, are unsafe for this
+    /// cluster or the given modes.
     fn strained(&self, _: (i32, i32), _: &mut dyn Iterator<Item = Self::Way>) -> Option<String> {
         None
     }
 
-    /// The words that alone can come next in such a statement, behind its first word and these: to be
-    /// completed. None if it is an option's turn.
+    /// The keywords that must follow these words of the cluster statement; empty if an option is
+    /// next.
     fn next(_: &[&str]) -> Vec<Entry> {
         Vec::new()
     }
 
-    /// What the book tells of its words, beside its statements, laws, measures and mistakes.
+    /// Additional chapters of the language reference.
     fn chapters() -> Vec<Chapter> {
         Vec::new()
     }
 
-    /// Adds its nodes.
+    /// Creates the cluster's nodes.
     fn build(&self, builder: &mut Builder<'_, Self::Process>) -> Self::Built;
 
-    /// The node that keeps the map, or speaks for all.
+    /// The node that holds the placement map or represents the cluster.
     fn desk(built: &Self::Built) -> NodeId;
 
-    /// The nodes that hold a key at the start; nobody if no keys are laid on disks.
+    /// The nodes onto which a key is preloaded, if any.
     fn homes(_: &Self::Built, _: &Key) -> Owners {
         Owners::NONE
     }
 
-    /// The map that its nodes go by at this moment, if they go by one: for a screen.
     fn map(_: Site<'_, Self::Process>, _: &Self::Built) -> Option<MapFact> {
         None
     }
 
-    /// Where a key goes at this moment, if it has a rule for it.
     fn find(_: Site<'_, Self::Process>, _: &Self::Built, _: &str) -> Option<Found> {
         None
     }
 
-    /// Something was done to a node: the counts take in what no note of a machine tells. What one wanted to say of
-    /// its last write is lost with it, and the disk has that write. Cuts and their end come as done to [`NodeId::WORLD`].
+    /// Updates metrics after a fault. A crash can lose the trace event of a write that is
+    /// nonetheless durable. Network faults are reported for `NodeId::WORLD`.
     fn harmed(
         _: &mut <Self::Process as Lab>::Counts,
         _: &Site<'_, Self::Process>,
@@ -371,7 +355,7 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     ) {
     }
 
-    /// A machine has let something be seen, or something was done to it: the counts take in what the laws have found of all nodes.
+    /// Copies the monitor's findings into the metrics after a lab event or a fault.
     fn survey(
         _: &mut <Self::Process as Lab>::Counts,
         _: &<Self::Process as Lab>::Laws,
@@ -379,7 +363,7 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     ) {
     }
 
-    /// A node whose work takes time has spent so long on a message.
+    /// Records the time that a node spent processing a message.
     fn worked(
         _: &mut <Self::Process as Lab>::Counts,
         _: &<Self::Process as Machine>::Message,
@@ -388,45 +372,43 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     ) {
     }
 
-    /// Why a wish is still open at this moment; nothing if it has come about, was refused, or is none of what
-    /// it understands.
+    /// The reason why a goal is still pending; `None` if it was reached, was refused or does not
+    /// apply.
     fn waits(_: Site<'_, Self::Process>, _: &Self::Built, _: &Wish) -> Option<String> {
         None
     }
 
-    /// In which term a machine leads, if it does; of many groups, how many it leads. A text means the one with the
-    /// highest number by `leader`.
+    /// The term in which a node leads or, with many groups, the number that it leads. The name
+    /// `leader` resolves to the node with the highest value.
     fn leads(_: &Self::Process) -> Option<u32> {
         None
     }
 
-    /// In which term a machine leads the group of that name, if it does.
     fn leads_group(_: &Self::Process, _: &str) -> Option<u32> {
         None
     }
 
-    /// How many operations wait in the line of a client.
+    /// Number of operations in a client's queue.
     fn in_line(_: &Self::Process) -> u64 {
         0
     }
 
-    /// What a machine is about that a screen should show at its node, in two or three words each.
+    /// Short status labels to draw at a node.
     fn signs(_: &Self::Process) -> Vec<String> {
         Vec::new()
     }
 
-    /// What a machine holds from the start by what it was told at first, if it is told so.
+    /// Initial items carried by a node's configuration.
     fn preloaded(_: &<Self::Process as Machine>::Config) -> Option<Vec<Item>> {
         None
     }
 
-    /// Lays items on a disk before the start.
+    /// Writes items to a disk before the run starts.
     fn lay(_: &mut <Self::Process as Machine>::Durable, _: &Rc<Batch>) {}
 
-    /// Carries out a change; nothing changes where nodes neither come nor go and there is no table.
     fn change(&self, _: &Self::Built, _: &Change, _: &mut Builder<'_, Self::Process>) {}
 
-    /// How the client of that short name is set up; nothing if it can have none.
+    /// Configuration for the client with this short name; `None` if the lab has no clients.
     fn client(
         &self,
         _: &str,
@@ -436,12 +418,12 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         None
     }
 
-    /// What led to the event of that number, an answer to a client: nothing if there is nothing to be explained.
+    /// The causal chain behind the client response with this sequence number; may be empty.
     fn story_of(_: Past<'_>, _: u32) -> Vec<Step> {
         Vec::new()
     }
 
-    /// A message with this changed in it; nothing if there is nothing in it to change.
+    /// Returns `None` if the mutation does not apply to the message.
     fn forge(
         _: &<Self::Process as Machine>::Message,
         _: &Forgery,
@@ -449,8 +431,8 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         None
     }
 
-    /// Prepares a machine for a request that takes long, until so much work is done; true once it is ready.
-    /// Time stands still meanwhile.
+    /// Precomputes part of an expensive request within a work budget; returns true when done.
+    /// Simulated time does not advance.
     fn prepare(
         _: &mut Self::Process,
         _: &<Self::Process as Machine>::Request,
@@ -459,17 +441,17 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         true
     }
 
-    /// How far a machine is that prepares itself: so much of so much.
+    /// Completed and total units of `prepare`.
     fn preparing(_: &Self::Process) -> Option<(usize, usize)> {
         None
     }
 
-    /// What an order asks of one of its machines; nothing if they do not understand it.
+    /// Returns `None` if the command is unsupported.
     fn order(_: &Order) -> Option<<Self::Process as Machine>::Request> {
         None
     }
 
-    /// What one of its clients is asked; nothing if it cannot do that.
+    /// Returns `None` if the operation is unsupported.
     fn operate(_: &Operation) -> Option<<Self::Process as Machine>::Request> {
         None
     }
@@ -477,79 +459,73 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
 
 /// Properties of a cluster that depend on its options. The fixed ones are in [`super::LabInfo`].
 pub trait Capabilities {
-    /// True if a text may speak of its leader.
     fn elects(&self) -> bool {
         false
     }
 
-    /// True if its keys lie in ranges that can be split and merged by hand, though no strategy places them.
+    /// Whether ranges can be split and merged manually, regardless of the placement strategy.
     fn has_ranges(&self) -> bool {
         false
     }
 
-    /// True if what is done in a text can make the wall clocks of its nodes matter.
     fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
         true
     }
 
-    /// What has a name in it from the start and is no node: numbers can be asked of it.
+    /// Initial named objects, other than nodes, that have metrics.
     fn things(&self) -> Vec<&str> {
         Vec::new()
     }
 
-    /// The names of what takes part in it from the start, can come and go like a node, and is none.
+    /// Initial members that can join and leave but are not nodes, such as replica groups.
     fn members(&self) -> Vec<String> {
         Vec::new()
     }
 
-    /// True if it works from the start without an order, as with clients of its own: a nemesis harms the nodes of those
-    /// and of stores of keys.
+    /// Whether the cluster is active without commands, which makes it a nemesis target.
     fn is_busy(&self) -> bool {
         false
     }
 
-    /// True if its figures are what a reader wants to see first, where it stands alone or beside others.
     fn is_measured(&self, _is_alone: bool) -> bool {
         self.is_busy()
     }
 
-    /// True if such clients are counted by a measure that is else about operations of a store's clients.
+    /// Whether the built-in workload reports the named client metric.
     fn counts(&self, _: &str) -> bool {
         false
     }
 
-    /// Why it should not be set up so, if it should not, and the text does not switch that mistake on.
+    /// The reason why the configuration is unsafe, unless the matching planted bug is enabled.
     fn flaw(&self, _: &[Bug]) -> Option<&'static str> {
         None
     }
 
-    /// Its word: that of the tenant, or of the strategy.
+    /// The keyword of the lab or of its placement strategy.
     fn word(&self, head: &Head) -> &'static str;
 
-    /// How many nodes it begins with.
+    /// Initial node count.
     fn nodes(&self, head: &Head) -> u32 {
         head.nodes
     }
 
-    /// How many copies of each key are laid on disks at the start, by a map.
     fn copies(&self, _: &Head) -> u32 {
         0
     }
 
-    /// About how much work placing is.
     fn work(&self, _: &Head) -> Option<Work> {
         None
     }
 
-    /// How many disks may be lost at once; nothing if a nemesis has nothing to do with it.
+    /// Number of disks that may be lost at once; `None` if a nemesis does not apply.
     fn bears(&self, head: &Head) -> Option<u32>;
 
-    /// A lost disk is made good after so long by the cluster itself; nothing if it is not.
+    /// Time to re-replicate a lost disk; `None` without automatic repair.
     fn heals(&self) -> Option<Span> {
         None
     }
 
-    /// True if a name is that of a group of replicas, now or later.
+    /// Whether the name denotes a current or future replica group.
     fn is_group(&self, _: &str) -> bool {
         false
     }

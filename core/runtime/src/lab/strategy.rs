@@ -1,5 +1,4 @@
-//! How keys are placed, as a text says it: a strategy, and what is special about it. Of all that place keys by
-//! a map, with machines or on paper.
+//! Parses placement strategies and their options, for simulated clusters and placement analyses.
 
 use super::NODES_MAX;
 use super::setup::Head;
@@ -16,16 +15,15 @@ use shardlab_placement::ring::Circle;
 use shardlab_placement::slots::Slotting;
 use shardlab_placement::{Maglev, Strategy};
 
-/// Limits that keep a page alive, each far above what a scenario needs.
+/// These limits keep the browser responsive.
 const VNODES_MAX: u64 = 10_000;
 const POINTS_MAX: u64 = 500_000;
 const SLOTS_MAX: u64 = 65_536;
 const TABLE_MAX: u64 = 5_000_011;
-/// With machines, every change of the map fills a whole table in the midst of the run.
+/// Lower, because a simulated cluster rebuilds the table on every map change.
 const RUNNING_TABLE_MAX: u64 = 655_373;
 const VALUES_MAX: usize = 1_000;
 
-/// How keys can be placed.
 pub const STRATEGIES: &[Entry] = &[
     ("ring", "the first node clockwise on a circle"),
     ("modulo", "the rest of a division by the number of nodes"),
@@ -47,8 +45,8 @@ pub const STRATEGIES: &[Entry] = &[
     ("md5ring", "md5(key) % 2^32, points node:0, node:1 …"),
 ];
 
-/// Reads what is said of nodes and their strategy; `own` reads what else the tenant has, and says whether it
-/// was that. With machines there are copies; on paper a key lies on one node.
+/// Parses node and strategy options. `parse_lab_option` is tried first and returns whether it
+/// consumed one. Only simulated clusters have replicas.
 pub fn options(
     reader: &mut Reader<'_, '_>,
     head: &mut Head,
@@ -66,7 +64,7 @@ pub fn options(
     complete(reader, head)
 }
 
-/// A strategy as it is if nothing more is said; nothing if the word names none.
+/// The named strategy with its default parameters.
 #[must_use]
 pub fn named(word: &str) -> Option<Strategy> {
     Some(match word {
@@ -92,7 +90,6 @@ pub fn named(word: &str) -> Option<Strategy> {
     })
 }
 
-/// What only some strategies have and that does not begin with a number.
 fn special(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<bool> {
     let laid = reader.peek_second().is_some_and(|token| token.raw == "at");
     if laid && matches!(spec.strategy, Strategy::Ring { circle: Circle::Wide(_), .. }) {
@@ -217,7 +214,7 @@ fn level(reader: &mut Reader<'_, '_>, part: u32) -> Read<Level> {
     Ok(Level { column, part: (!whole).then_some(part), cut })
 }
 
-/// No limit of its own: each kind of number says what there can be of it.
+/// Effectively unbounded: each option checks its own range.
 const COUNT_MAX: u64 = 1 << 40;
 
 /// `10 nodes`, `150 vnodes`, `21 probes` and so on.
@@ -292,7 +289,7 @@ fn number(reader: &mut Reader<'_, '_>, spec: &mut Head, runs: bool) -> Read<()> 
     }
 }
 
-/// What can be said about a strategy, for an error message.
+/// A strategy's options, for error messages.
 fn known(strategy: &Strategy) -> &'static str {
     match strategy {
         Strategy::Ring { circle: Circle::Wide(_) | Circle::Short(_), .. } => {
@@ -311,13 +308,13 @@ fn known(strategy: &Strategy) -> &'static str {
     }
 }
 
-/// What is only known once everything was said.
+/// Applies defaults and checks that depend on several options.
 fn complete(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<()> {
     let points = match &mut spec.strategy {
         Strategy::Ring { vnodes, circle: Circle::Wide(_) | Circle::Short(_) | Circle::Md5 }
         | Strategy::Bounded { vnodes, .. } => u64::from(*vnodes),
         Strategy::Anchor { capacity } => {
-            // Room for as many again, unless somebody said how much.
+            // By default, leave room for the cluster to double.
             if *capacity < spec.nodes {
                 *capacity = spec.nodes * 2;
             }

@@ -1,13 +1,13 @@
-//! Spans by size, in a few kilobytes.
+//! A log-linear latency histogram, in the style of `HdrHistogram`.
 //!
-//! A span counts as the longest one of its step, and a step is at most a thirty-second of the spans in it: a
-//! percentile is never too short, and up to 3.1 % too long. None is longer than the longest span, so percentiles of
-//! equal spans are exact, as the mean always is.
+//! Quantiles report their bucket's upper bound, so they never underestimate and overestimate by at
+//! most 1/32 (3.1%). They are capped at the largest sample, which makes them exact if all samples
+//! are equal. The mean is always exact.
 
 use alloc::vec::Vec;
 use shardlab_base::Span;
 
-/// A histogram with 32 steps for every doubling. Spans below 32 µs are exact.
+/// Uses 32 buckets per power of two. Durations below 32 µs are exact.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Histogram {
     counts: Vec<u32>,
@@ -38,7 +38,6 @@ fn value(place: usize) -> u64 {
 }
 
 impl Histogram {
-    /// Counts one span.
     pub fn add(&mut self, span: Span) {
         let place = place(span.0);
         if place >= self.counts.len() {
@@ -50,19 +49,19 @@ impl Histogram {
         self.longest = self.longest.max(span.0);
     }
 
-    /// How many spans were counted.
+    /// Number of samples.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.total
     }
 
-    /// The mean; zero if there are none.
+    /// Zero if empty.
     #[must_use]
     pub fn mean(&self) -> Span {
         Span(self.sum.checked_div(self.total).unwrap_or(0))
     }
 
-    /// How many spans were no longer than a span, step by step; steps without one are left out.
+    /// The upper bound and cumulative count of each non-empty bucket.
     pub fn steps(&self) -> impl Iterator<Item = (Span, u64)> {
         let mut seen = 0;
         let steps = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
@@ -72,7 +71,7 @@ impl Histogram {
         })
     }
 
-    /// The span that so many of a thousand spans do not exceed, up to 3.1 % too long; zero if there are none.
+    /// The quantile `per_mille / 1000`; zero if empty.
     #[must_use]
     pub fn quantile(&self, per_mille: u64) -> Span {
         let wanted = (self.total * per_mille).div_ceil(1_000).max(1);

@@ -1,4 +1,7 @@
-//! Who holds which version of which key, and which versions are acknowledged.
+//! Tracks which nodes hold each version of each key, and which versions are acknowledged.
+//!
+//! A key is unavailable if no running node holds its acknowledged version or a newer one, and lost
+//! if no node or hint does.
 
 mod dark;
 mod disks;
@@ -17,42 +20,35 @@ use smallvec::SmallVec;
 /// The newest acknowledged version of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Newest {
-    /// Which.
     pub version: Version,
-    /// It says that the key has no value any more.
     pub gone: bool,
-    /// When the last of the key's writes began that are acknowledged.
+    /// The latest start time among the key's acknowledged writes.
     pub began: Time,
 }
 
-/// What one node holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Holding {
-    /// Keys.
     pub keys: u64,
-    /// Bytes.
     pub bytes: u64,
-    /// False while the node does not run.
     pub running: bool,
 }
 
-/// Keys and bytes that have gone from one node to another.
+/// Data streamed between nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Passage {
-    /// Keys.
     pub keys: u64,
-    /// Bytes.
     pub bytes: u64,
 }
 
-/// Versions that nodes keep for others, by the places of the keys: who keeps it, and its number there. No read
-/// finds them, but they are not lost.
+/// Hinted handoff entries as `(holder, hint ID, version)`, by key position. Hints are not readable
+/// but prevent loss.
 type Kept = BTreeMap<u64, Vec<(NodeId, u64, Version)>>;
 
-/// The keys of one cluster.
+/// Replica state of all keys in one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
-    /// For a replicated store: what counts is what the disks hold, not what memories applied.
+    /// Present for log-replicated stores, where durability depends on the logs rather than applied
+    /// state.
     disks: Option<Disks>,
     entries: CowMap<Entry>,
     holdings: BTreeMap<NodeId, Holding>,
@@ -61,10 +57,9 @@ pub struct Ledger {
     lost: u64,
     unavailable: u64,
     moved: u64,
-    /// The number of the present change of the map.
+    /// Number of placement changes started.
     change: u32,
     copied: Passage,
-    /// What is kept for others.
     kept: Kept,
     dark: Dark,
     unavailable_most: u64,
@@ -92,7 +87,7 @@ impl Ledger {
         stand
     }
 
-    /// Changes one entry, made if it is not there, and keeps the counts right.
+    /// Updates or creates an entry and maintains the aggregate counts.
     fn touch(
         &mut self,
         key: &Key,
@@ -166,7 +161,7 @@ impl Ledger {
         self.dark.set(&unavailable, now);
     }
 
-    /// A node's disk holds the log of a replicated store up to a place, or no longer beyond it.
+    /// Sets the last log index on a node's disk. The index may decrease.
     pub fn stored(&mut self, node: NodeId, upto: u64, now: Time) {
         let disks = self.disks.get_or_insert_with(|| Disks::new(&self.entries));
         if disks.store(node, upto, &self.entries) {
@@ -174,13 +169,13 @@ impl Ledger {
         }
     }
 
-    /// Up to where a node's disk holds the log of a replicated store, as far as was said.
+    /// The last durable log index reported for `node`.
     #[must_use]
     pub fn stored_upto(&self, node: NodeId) -> Option<u64> {
         self.disks.as_ref()?.upto.get(&node).copied()
     }
 
-    /// Counts the keys that no disk holds, and those that no disk of a running node does.
+    /// Recomputes the lost and unavailable counts from the durable log indexes.
     fn reckon(&mut self, now: Time) {
         let Some(disks) = &self.disks else { return };
         let running = |node: &NodeId| self.holdings.get(node).is_some_and(|held| held.running);
@@ -190,7 +185,7 @@ impl Ledger {
         self.lost = disks.beyond(best);
         self.unavailable = reached.map_or(self.keys, |upto| disks.beyond(upto));
         self.unavailable_most = self.unavailable_most.max(self.unavailable);
-        // A log is there as a whole: its keys go and come back together.
+        // A log's keys become unavailable together, so track them under a single position.
         match self.unavailable {
             0 => self.dark.end(0, now),
             _ if self.dark.since.is_empty() => self.dark.begin(0, now),
@@ -198,14 +193,14 @@ impl Ledger {
         }
     }
 
-    /// A node holds an item now; true if it is a key that it did not hold before.
+    /// Records that `node` holds `item`. Returns true if the key is new to that node.
     pub fn hold(&mut self, node: NodeId, item: &Item, now: Time) -> bool {
         let mut fresh = false;
         self.touch(&item.key, now, |entry, holdings| {
             let holding = holdings.entry(node).or_default();
             let held = Held::new(node, item);
             match entry.copies.iter_mut().find(|copy| copy.node == node) {
-                // A newer value takes the place of the one before, and may be longer or shorter.
+                // The newer value may have a different size.
                 Some(copy) if copy.version <= held.version => {
                     holding.bytes = holding.bytes.saturating_sub(copy.bytes.into());
                     holding.bytes += u64::from(held.bytes);
@@ -223,7 +218,7 @@ impl Ledger {
         fresh
     }
 
-    /// A version is acknowledged whose write began at that time.
+    /// Records the acknowledgement of a write invoked at `started_at`.
     pub fn acknowledge(&mut self, item: &Item, began: Time, now: Time) {
         self.touch(&item.key, now, |entry, _| {
             entry.began = entry.began.max(began);
@@ -234,7 +229,7 @@ impl Ledger {
         });
     }
 
-    /// The keys from one on in the order of their texts, as long as they are wanted.
+    /// Keys in lexicographic order, starting at `from`, while `predicate` holds.
     pub fn keys_from(&mut self, from: &Key, wanted: &dyn Fn(&Key) -> bool) -> Vec<Key> {
         self.entries
             .by_text(from.text())
@@ -243,12 +238,13 @@ impl Ledger {
             .collect()
     }
 
-    /// A change of the map begins: a key that it moves counts once, however many copies come.
+    /// Starts a placement change. A key counts as moved once per change, however many replicas
+    /// move.
     pub fn change(&mut self) {
         self.change += 1;
     }
 
-    /// An item has come to a node in a stream; `counts` if a change of the map, not a repair, moved it.
+    /// Records a streamed item. Only rebalancing, not repair, counts it as moved.
     pub fn pass(&mut self, from: NodeId, to: NodeId, item: &Item, counts: bool, now: Time) {
         let fresh = self.hold(to, item, now);
         let bytes = item.bytes();
@@ -267,7 +263,6 @@ impl Ledger {
         }
     }
 
-    /// A node has let go of a key.
     pub fn drop_key(&mut self, node: NodeId, key: &Key, now: Time) {
         self.touch(key, now, |entry, holdings| {
             if let Some(at) = entry.copies.iter().position(|copy| copy.node == node) {
@@ -279,14 +274,13 @@ impl Ledger {
         });
     }
 
-    /// A node keeps an item for another one, by a number of its own.
+    /// Records a hint held for another node. `hint_id` is local to `node`.
     pub fn keep(&mut self, node: NodeId, number: u64, item: &Item, now: Time) {
         self.alter(&item.key, now, |entry, _, kept| {
             kept.entry(entry.key.position()).or_default().push((node, number, item.version));
         });
     }
 
-    /// A node keeps something for another one no more.
     pub fn release(&mut self, node: NodeId, number: u64, key: &Key, now: Time) {
         self.alter(key, now, |entry, _, kept| {
             if let Some(row) = kept.get_mut(&entry.key.position()) {
@@ -298,7 +292,6 @@ impl Ledger {
         });
     }
 
-    /// A node runs, or does not.
     pub fn power(&mut self, node: NodeId, running: bool, now: Time) {
         let holding = self.holdings.entry(node).or_default();
         if holding.running != running {
@@ -309,9 +302,9 @@ impl Ledger {
         }
     }
 
-    /// A node holds just what is on its disk, and keeps nothing for others: something there was lost in a way that no note tells.
+    /// Resets a node's replicas to its disk contents and drops its hints, after data loss that no
+    /// trace event describes.
     pub fn resync<'i>(&mut self, node: NodeId, disk: impl Iterator<Item = &'i Item>, now: Time) {
-        // As many as a node holds: what grows with the keys has a tree.
         let mut there: BTreeMap<&str, &Item> = BTreeMap::new();
         for item in disk {
             there.insert(item.key.text(), item);

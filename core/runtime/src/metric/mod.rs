@@ -1,10 +1,9 @@
-//! Kernels of numbers: what holds keys and who has them, how long things took, numbers over time.
+//! Data structures for metrics: replica tracking, histograms and time series.
 //!
-//! The numbers themselves are folds over the trace: those of clients in `client::measure`, those of a
-//! tenant in its folder, all of a cluster in `tenant::measures`. They are plain values whose copies are
-//! cheap, so every checkpoint has the numbers of its moment.
+//! Metrics are folds over the trace, defined in `client::metrics`, `lab::metrics` and each lab.
+//! They are cheap to clone, so every checkpoint carries its own.
 //!
-//! **Invariant:** nothing here decides anything in a run, and nothing here is a constant of the
+//! Invariant: metrics never influence a run, and every value is measured rather than taken from the
 //! literature.
 
 pub mod histogram;
@@ -20,23 +19,19 @@ pub use peaks::Peaks;
 pub use series::{Series, Stretch};
 use shardlab_base::NodeId;
 
-/// What all folds of a cluster write into.
+/// State shared by all metric collectors of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Common {
-    /// Its keys.
     pub ledger: Ledger,
-    /// Numbers over time.
     pub series: Series,
-    /// Nodes that came later, and whether they belong by now; and nodes that have gone.
+    /// Current membership of the nodes that joined or left after the start.
     pub belongs: BTreeMap<NodeId, bool>,
-    /// How often the processes of nodes have ended.
+    /// Number of times each node's process has terminated.
     pub ended: BTreeMap<NodeId, u32>,
-    /// A write that the note just read has done, and whose version no client will be told: it counts as acknowledged.
+    /// A write from the current event that counts as acknowledged although no client will learn its
+    /// version.
     pub untold: Option<shardlab_storage::Item>,
-    /// The event by which its map changed last.
     pub changed_at: Option<u32>,
-    /// The event after which a key was lost first.
     pub lost_at: Option<u32>,
-    /// The event after which a key was unavailable first.
     pub unavailable_at: Option<u32>,
 }

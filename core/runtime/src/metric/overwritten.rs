@@ -1,4 +1,4 @@
-//! When the value of a key was overwritten: which versions are acknowledged, and since when.
+//! Acknowledged writes per key, used to detect stale reads and measure their staleness.
 
 use super::ledger::Newest;
 use alloc::rc::Rc;
@@ -6,37 +6,33 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
-/// An acknowledged version of a key.
 #[derive(Clone, Copy, Debug)]
 struct Mark {
     version: Version,
-    /// Since when this version, or a newer one, is acknowledged.
+    /// The earliest acknowledgement of this or a newer version.
     since: Time,
-    /// When it was asked for, and when this very version was acknowledged.
     began: Time,
     acked: Time,
     gone: bool,
 }
 
 impl Mark {
-    /// True if this write comes after another one: it began when that had been acknowledged, or, where
-    /// the two overlap, the store holds it for the newer one. A wrong clock can make a version that is the
-    /// newer one of an earlier write.
+    /// Orders writes by real time, and concurrent writes by version. Versions alone do not suffice:
+    /// clock skew can give an earlier write a higher one.
     fn follows(&self, other: &Self) -> bool {
         self.began > other.acked || (self.version > other.version && other.began <= self.acked)
     }
 }
 
-/// The acknowledged versions of one key that was written in the run, oldest first.
+/// The acknowledged writes of one key, sorted by version.
 #[derive(Clone, Debug)]
 struct Past {
     key: Key,
-    /// Shared, as a write after a checkpoint copies the neighbours of its key, too.
+    /// Shared because a write after a checkpoint also clones the neighboring map entries.
     marks: Rc<Vec<Mark>>,
 }
 
-/// Of one key so many versions are remembered. A read that missed more of them than that is taken to
-/// be as old as the oldest of these.
+/// Versions kept per key. Staleness of older reads is measured from the oldest retained version.
 const MARKS_MAX: usize = 1_024;
 
 impl Keyed for Past {
@@ -50,11 +46,10 @@ impl Keyed for Past {
 pub struct Overwritten(CowMap<Past>);
 
 impl Overwritten {
-    /// A write that was asked for at a time is acknowledged; `before` is the newest version that was
-    /// acknowledged until now.
+    /// Records an acknowledged write. `before` is the key's previous latest acknowledgement.
     pub fn acknowledge(&mut self, item: &Item, before: Option<Newest>, began: Time, now: Time) {
         if self.0.get(&item.key).is_none() {
-            // What was acknowledged without a write has been there from the start.
+            // A version acknowledged without a write was preloaded.
             let mark = |newest: Newest| Mark {
                 version: newest.version,
                 since: Time::ZERO,
@@ -71,7 +66,7 @@ impl Overwritten {
         if next.is_some_and(|mark| mark.version == item.version) {
             return;
         }
-        // A newer version whose writer heard of it earlier has overwritten the older ones since then.
+        // If a newer version was acknowledged first, older ones have been stale since then.
         let since = next.map_or(now, |mark| mark.since);
         let gone = item.value == Value::Gone;
         let mark = Mark { version: item.version, since, began, acked: now, gone };
@@ -82,9 +77,8 @@ impl Overwritten {
         }
     }
 
-    /// What a read by `at` missed that found a version: nothing, if no write which was acknowledged by
-    /// then comes after it; otherwise since when such a one is acknowledged. A version that nobody acknowledged is only
-    /// compared by the store's own order.
+    /// The earliest acknowledgement, up to `at`, of a write that follows `found`; `None` if the
+    /// read is fresh. An unacknowledged `found` is compared by version only.
     #[must_use]
     pub fn missed(&self, key: &Key, found: Version, newest: Newest, at: Time) -> Option<Time> {
         let by_version = found < newest.version;
@@ -102,14 +96,14 @@ impl Overwritten {
         after.map(|mark| mark.acked).min()
     }
 
-    /// True if a write of a key was acknowledged at a time or later.
+    /// Whether a write to `key` was acknowledged at or after `at`.
     #[must_use]
     pub fn is_written_since(&self, key: &Key, at: Time) -> bool {
         self.0.get(key).is_some_and(|past| past.marks.iter().any(|mark| mark.acked >= at))
     }
 
-    /// True if an acknowledged delete explains that a read by `at` found nothing: no write that was
-    /// acknowledged by then comes after it. `last` is when the last of these writes began.
+    /// Whether some acknowledged delete is followed by no write acknowledged by `at`. `last` is the
+    /// latest start time of those writes.
     #[must_use]
     pub fn explains_absence(&self, key: &Key, (last, at): (Time, Time)) -> bool {
         let Some(past) = self.0.get(key) else { return false };
@@ -117,9 +111,8 @@ impl Overwritten {
         deletes.any(|delete| !past.marks.iter().any(|it| it.acked <= at && it.follows(delete)))
     }
 
-    /// Since when a newer version than the one that was found is acknowledged, where `newest` is one
-    /// that is; of a key that was found absent, the newest version before that which had no value
-    /// counts as found.
+    /// The time at which a version newer than `found` was first acknowledged. `None` stands for the
+    /// latest tombstone before `newest`.
     #[must_use]
     pub fn since(&self, key: &Key, found: Option<Version>, newest: Version) -> Time {
         let Some(past) = self.0.get(key) else { return Time::ZERO };
@@ -147,11 +140,11 @@ mod tests {
         let loaded = Newest { version: Version(1), gone: false, began: Time::ZERO };
         past.acknowledge(&item(3, Some("a")), Some(loaded), Time(30), Time(30));
         past.acknowledge(&item(7, Some("c")), None, Time(60), Time(60));
-        // The writer of version 5 heard of it after that of version 7.
+        // Version 5 is acknowledged after version 7.
         past.acknowledge(&item(5, Some("b")), None, Time(80), Time(80));
         let since = |found| past.since(&Key::new("x"), Some(Version(found)), Version(7));
         assert_eq!([since(1), since(3), since(5)], [Time(30), Time(60), Time(60)]);
-        // A key that was loaded is found missing: it was there from the start.
+        // A read that misses a preloaded key is stale from time zero.
         assert_eq!(past.since(&Key::new("x"), None, Version(7)), Time::ZERO);
         assert_eq!(past.since(&Key::new("y"), None, Version(1)), Time::ZERO);
     }
@@ -196,13 +189,13 @@ mod tests {
         assert_eq!(missed(7, 30, 50), Some(Time(40)), "it was asked for before b, and b was over");
         assert_eq!(missed(3, 30, 50), None, "b is the last one, whatever the store thinks");
         assert_eq!(missed(7, 10, 35), None, "b was still under way");
-        // Of two that overlap, the store's own order tells.
+        // Concurrent writes are ordered by version.
         let mut past = Overwritten::default();
         past.acknowledge(&item(7, Some("a")), None, Time(10), Time(25));
         past.acknowledge(&item(3, Some("b")), None, Time(20), Time(40));
         let missed = |found| past.missed(&key, Version(found), newest(20), Time(50));
         assert_eq!([missed(7), missed(3)], [None, Some(Time(25))]);
-        // The same of deletes.
+        // Deletes follow the same rules.
         let mut past = Overwritten::default();
         past.acknowledge(&item(7, None), None, Time(10), Time(20));
         past.acknowledge(&item(3, Some("b")), None, Time(30), Time(40));

@@ -1,14 +1,14 @@
-//! The most of something at each node, in equal stretches.
+//! Per-node maxima of a gauge in equal time buckets.
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 
-/// How many stretches a run has in its charts: few enough that each has the operations that a percentile needs.
+/// Buckets per run: few enough that each has sufficient samples for percentiles.
 pub const STRETCHES: u64 = 96;
 
-/// Peaks from zero to the end of a run, as far as it is known. A copy shares those of nodes where nothing is new.
+/// Copy-on-write per node, so checkpoints share unchanged data.
 #[derive(Clone, Debug, Default)]
 pub struct Peaks {
     stretch: u64,
@@ -16,13 +16,11 @@ pub struct Peaks {
 }
 
 impl Peaks {
-    /// No peaks yet in a run that ends then.
     #[must_use]
     pub fn new(end: Time) -> Self {
         Self { stretch: end.0.div_ceil(STRETCHES).max(1), nodes: BTreeMap::new() }
     }
 
-    /// There is so much at a node now.
     pub fn see(&mut self, node: NodeId, now: Time, much: u32) {
         let place = (now.0 / self.stretch.max(1)).min(STRETCHES) as usize;
         let own = self.nodes.entry(node).or_default();
@@ -36,7 +34,7 @@ impl Peaks {
         own[place] = much;
     }
 
-    /// The peaks of a node; nothing if nothing was seen there.
+    /// One peak per bucket; empty if nothing was recorded.
     #[must_use]
     pub fn of(&self, node: NodeId) -> &[u32] {
         self.nodes.get(&node).map_or(&[], |own| own)

@@ -1,37 +1,33 @@
-//! Numbers over time, in equal stretches.
+//! Counters and gauges in equal time buckets.
 
 use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 
-/// How many stretches a run has.
 pub const STRETCHES: u64 = 240;
 
-/// What happened in one stretch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stretch {
-    /// Operations answered.
     pub good: u32,
-    /// Operations without an answer, or with a wrong one.
+    /// Operations with no response or a wrong result.
     pub bad: u32,
-    /// Wrong answers: they are among the bad ones, and took their time like others.
+    /// Included in `failed` and in the latency totals.
     pub wrong: u32,
-    /// Keys that no running node held, at worst.
+    /// Peak number of unavailable keys.
     pub unavailable: u32,
-    /// Bytes that streams have moved.
+    /// Bytes streamed between nodes.
     pub moved_bytes: u64,
-    /// The sum of the operations' times, in microseconds.
+    /// In microseconds.
     pub latency_sum: u64,
-    /// The longest time of an operation, in microseconds.
+    /// In microseconds.
     pub latency_max: u64,
-    /// Times that a replica began to lead.
+    /// Elections won.
     pub elections: u32,
-    /// Entries that are known to be committed.
+    /// Log entries known to be committed.
     pub committed: u64,
-    /// Entries in the longest log.
     pub log: u64,
 }
 
-/// Stretches from zero to the end of a run, as far as it is known.
+/// Buckets from time zero up to the latest recorded event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Series {
     stretch: u64,
@@ -39,29 +35,26 @@ pub struct Series {
 }
 
 impl Series {
-    /// An empty series for a run that ends then.
     #[must_use]
     pub fn new(end: Time) -> Self {
         Self { stretch: end.0.div_ceil(STRETCHES).max(1), stretches: Vec::new() }
     }
 
-    /// How long a stretch is.
     #[must_use]
     pub fn stretch(&self) -> Span {
         Span(self.stretch)
     }
 
-    /// The stretches so far.
     #[must_use]
     pub fn stretches(&self) -> &[Stretch] {
         &self.stretches
     }
 
-    /// The stretch of a moment; those before it are there too.
+    /// The bucket containing `time`, created along with any earlier ones if needed.
     pub fn at(&mut self, moment: Time) -> &mut Stretch {
         let place = (moment.0 / self.stretch).min(STRETCHES) as usize;
         while self.stretches.len() <= place {
-            // What is a state and no event goes on until something changes it.
+            // Gauges carry over; counters start at zero.
             let last = self.stretches.last().copied().unwrap_or_default();
             let Stretch { unavailable, committed, log, .. } = last;
             self.stretches.push(Stretch { unavailable, committed, log, ..Stretch::default() });

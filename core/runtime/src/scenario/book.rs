@@ -1,4 +1,4 @@
-//! The book of the language: every word that one may write, what it means, and a line to begin with.
+//! The language reference: every keyword with a description and an example.
 
 use super::word::{
     CALAMITIES, DISK_OPTIONS, Entry, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events, invariants,
@@ -12,7 +12,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{BookEntry, Chapter};
 
-/// The words that a statement can begin with, by what they are about, with a line for each.
+/// Statement keywords with examples, grouped by chapter.
 const BEFORE_CLUSTERS: &[(&str, &[Entry])] = &[
     (
         "About the scenario",
@@ -115,7 +115,7 @@ const AFTER_CLUSTERS: &[(&str, &[Entry])] = &[
     ),
 ];
 
-/// What one may claim of measures that are no times; of all others, that there are none.
+/// Examples for metrics that are not durations; the default is `= 0`.
 const CLAIMS: &[(&str, &str)] = &[
     ("moved", "in 18%..22%"),
     ("moved-keys", "< 2000"),
@@ -164,7 +164,7 @@ const CLAIMS: &[(&str, &str)] = &[
     ("at-the-end", "> 90%"),
 ];
 
-/// All of it, in the order in which one would read it.
+/// All chapters in reading order.
 #[must_use]
 pub fn book(labs: Registry) -> Vec<Chapter> {
     let examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
@@ -221,7 +221,7 @@ pub fn book(labs: Registry) -> Vec<Chapter> {
     chapters
 }
 
-/// What speaks of something in its name, its meaning, its line or the title over it.
+/// Entries whose keyword, description, example or chapter title contains `query`.
 #[must_use]
 pub fn book_on(labs: Registry, sought: &str) -> Vec<Chapter> {
     let sought = sought.trim().to_ascii_lowercase();
@@ -249,13 +249,12 @@ fn statements(
     Chapter { title, entries: lines.iter().map(lesson).collect() }
 }
 
-/// What the meaning of an option gives as an example, behind its last colon; the word alone if it gives none.
+/// The example in an option's description, or else the bare keyword.
 fn said(word: &'static str, meaning: &'static str) -> &'static str {
     let example = Chapter::example((word, meaning));
     if example.starts_with(word) { example } else { word }
 }
 
-/// What one may claim of a measure.
 fn claim(labs: Registry, metric: &str) -> &'static str {
     if is_duration(labs, metric) {
         return "< 200ms";

@@ -1,4 +1,4 @@
-//! What a text says about itself as a whole: that names are known, and sizes are within reason.
+//! Semantic checks of a parsed scenario: name resolution, applicability and size limits.
 
 use super::command::{Claim, Command, Expected, Scenario, Statement, When};
 use super::parse::PROBLEMS_MAX;
@@ -12,20 +12,20 @@ use shardlab_base::text::reader::Reader;
 use shardlab_base::text::{Diagnostic, nearest};
 use shardlab_storage::Key;
 
-/// More names than this are not offered, and not looked through for one that was meant.
+/// Limit on the names considered for completion and suggestions.
 pub(super) const NAMES_MAX: usize = 20_000;
 
-/// Copies of keys that a scenario may begin with, in all clusters.
+/// Limit on preloaded key replicas across all clusters.
 pub(super) const COPIES_MAX: u64 = 4_000_000;
 
-/// Leaves out what would not fit into the memory of a page.
+/// Drops all loads if they would not fit in a browser's memory.
 pub(super) fn copies(
     scenario: &mut Scenario,
     lines: &[shardlab_base::text::Line<'_>],
     problems: &mut Vec<Diagnostic>,
 ) {
     let keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
-    // On paper a key takes a few bytes a survey, not a copy with its value.
+    // A placement analysis stores no values, so it counts as zero replicas.
     let copies = |cluster: &super::command::ClusterSpec| {
         u64::from(cluster.kind.capabilities().copies(&cluster.head))
     };
@@ -48,7 +48,6 @@ pub(super) fn copies(
     }
 }
 
-/// Hints at statements that there is one of, and that stand there twice.
 pub(super) fn twice(lines: &[shardlab_base::text::Line<'_>], problems: &mut Vec<Diagnostic>) {
     for word in ["title", "summary", "seed", "end"] {
         let is = |line: &&shardlab_base::text::Line<'_>| {
@@ -77,7 +76,6 @@ pub(super) fn twice(lines: &[shardlab_base::text::Line<'_>], problems: &mut Vec<
     }
 }
 
-/// Complains about operations and orders that nothing here understands.
 pub(super) fn stores(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     let agrees = scenario.clusters.iter().any(|cluster| cluster.kind.lab().votes);
     let can = |ops: &[Op], way: Option<Way>| {
@@ -125,7 +123,7 @@ pub(super) fn stores(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     }
 }
 
-/// Remarks that somebody is told to come, to go or to weigh something where nodes stay as they are.
+/// Warns about `join`, `leave` and `weight` on clusters with fixed membership.
 pub(super) fn movers(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     for statement in &scenario.statements {
         let (Command::Join(names, _) | Command::Leave(names) | Command::Weight(names, _)) =
@@ -147,20 +145,19 @@ pub(super) fn movers(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     }
 }
 
-/// Says what is wrong, once: a nemesis stands for many statements in one place of the text.
+/// Adds a diagnostic unless it is a duplicate: a nemesis expands to many statements with one span.
 pub(super) fn say(problems: &mut Vec<Diagnostic>, problem: Diagnostic) {
     if problems.len() < PROBLEMS_MAX && !problems.contains(&problem) {
         problems.push(problem);
     }
 }
 
-/// What is wrong with a whole statement, or to be remarked of it.
 pub(super) fn about(statement: &Statement, message: String, mild: bool) -> Diagnostic {
     let (start, end) = statement.span;
     Diagnostic { line: statement.line, start, end, message, suggestion: None, mild }
 }
 
-/// Says so where every member of a replicated store is told to leave: the last one stays.
+/// Warns if every member of a consensus group is told to leave.
 pub(super) fn leavers(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     let is_join = |command: &Command| matches!(command, Command::Join(..) | Command::Learn(_));
     if scenario.statements.iter().any(|statement| is_join(&statement.what)) {
@@ -188,7 +185,7 @@ pub(super) fn leavers(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     }
 }
 
-/// Complains about clusters that should not be set up so, unless that is the mistake to be shown.
+/// Reports unsafe configurations, unless the matching planted bug is enabled.
 pub(super) fn flaws(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
@@ -211,7 +208,6 @@ pub(super) fn flaws(
     }
 }
 
-/// Complains about names that nothing bears.
 pub(super) fn names(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
@@ -270,7 +266,7 @@ pub(super) fn names(
     }
 }
 
-/// Where a name stands in a statement; the whole statement if it is not there by itself.
+/// The span of the token `name`, or else of the whole statement.
 pub(super) fn place_of(
     lines: &[shardlab_base::text::Line<'_>],
     statement: &Statement,
@@ -281,7 +277,7 @@ pub(super) fn place_of(
     token.map_or(statement.span, |token| (token.start, token.end()))
 }
 
-/// Complains about names of several nodes where one node is needed.
+/// Reports node sets used where one node is required.
 pub(super) fn single(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
@@ -308,7 +304,7 @@ pub(super) fn single(
     }
 }
 
-/// Complains about what is expected of names that nothing bears.
+/// Checks the subjects, metrics and invariants of expectations.
 pub(super) fn expectations(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
@@ -317,7 +313,7 @@ pub(super) fn expectations(
 ) {
     let tables = scenario.tables.iter().map(|table| table.name.as_str());
     let parties: Vec<&str> = scenario.parties().chain(tables).collect();
-    // What is there only once needs no name.
+    // A lone cluster may be unnamed.
     let named: Vec<&str> = parties.iter().copied().filter(|name| !name.is_empty()).collect();
     for expectation in &scenario.expectations {
         if let Claim::Measure { metric, .. } = &expectation.claim {
@@ -364,7 +360,6 @@ pub(super) fn expectations(
     }
 }
 
-/// Remarks a law that nothing here has, so that it cannot hold.
 fn foreign(
     scenario: &Scenario,
     (start, end): (u32, u32),
@@ -380,7 +375,7 @@ fn foreign(
         return;
     }
     let message = match of.filter(|_| meant().next().is_none()) {
-        // A name that nothing bears is told elsewhere.
+        // Unknown names are reported by the caller.
         Some(of) if !known.contains(of) => return,
         Some(of) => {
             format!("A law is about a whole cluster, and {of} is none, so this cannot hold.")
@@ -398,7 +393,6 @@ fn foreign(
     say(problems, Diagnostic { line, start, end, message, suggestion: None, mild: true });
 }
 
-/// Remarks a measure that nothing here counts: it belongs to another kind of cluster.
 fn uncounted(
     scenario: &Scenario,
     (start, end): (u32, u32),
@@ -412,7 +406,7 @@ fn uncounted(
         let parties = scenario.parties().enumerate();
         parties.filter(|(_, name)| of.is_none_or(|of| of == *name)).map(|(party, _)| party)
     };
-    // Paper has numbers of many kinds of clusters.
+    // A placement analysis reports metrics of several labs.
     let counts = |at: usize| {
         let on_paper = scenario.party(at).is_some_and(|spec| !spec.kind.lab().has_machines);
         on_paper || scenario.has_metric(at, word)
@@ -426,10 +420,10 @@ fn uncounted(
     say(problems, Diagnostic { line, start, end, message, suggestion: None, mild: true });
 }
 
-/// The name that stands for the node that leads when a statement comes.
+/// Resolves to the current leader when a statement executes.
 pub const LEADER: &str = "leader";
 
-/// The cluster or the group whose leader a name means, empty for all; nothing if it means no leader.
+/// The qualifier of `x.leader`, empty for plain `leader`; `None` for other names.
 #[must_use]
 pub fn leader_of(name: &str) -> Option<&str> {
     let of = name.strip_suffix(LEADER)?;
@@ -454,8 +448,8 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-/// Every name of what is no node and has numbers: things in a cluster, somebody who does something there, and a thing as
-/// somebody saw it: `x`, `t1`, `t1.x`, and the same with the name of the cluster before it.
+/// Metric subjects other than nodes: objects (`x`), sessions (`t1`) and a session's view of an
+/// object (`t1.x`), each also qualified by cluster.
 fn things(scenario: &Scenario) -> BTreeSet<String> {
     let (mut people, mut things) = (BTreeSet::new(), BTreeSet::new());
     for statement in &scenario.statements {
@@ -480,7 +474,7 @@ fn things(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-/// Every name of a node or a client, whether it is there from the start or comes later.
+/// Names of all nodes and clients, including those added later.
 fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let several = scenario.parties().count() > 1;
@@ -521,8 +515,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-/// Complains about names that are given twice, and about nodes of a group, a rack or a region that there are
-/// not.
+/// Reports duplicate names and unknown members of groups, racks and regions.
 pub(super) fn sets(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
@@ -543,7 +536,7 @@ pub(super) fn sets(
                 Diagnostic { line: number, start, end, message, suggestion, mild: false },
             );
         };
-        // A rack or a region may be told in several lines.
+        // A rack or region may be declared over several lines.
         let twice =
             |(known, kind): &(&str, &str)| *known == name.raw && (*kind != what || what == "group");
         let party = scenario.parties().any(|party| party == name.raw);
@@ -552,7 +545,7 @@ pub(super) fn sets(
             complain((name.start, name.end()), message);
         }
         given.push((name.raw, what));
-        // Where no cluster was understood, nothing can be known of its nodes.
+        // Node names are unknown if no cluster parsed.
         for member in members.iter().filter(|_| !nodes.is_empty() && nodes.len() < NAMES_MAX) {
             if member.raw != "," && !nodes.contains(member.raw) {
                 let message = format!("There is no node \"{}\" here.", member.raw);
@@ -578,7 +571,7 @@ pub(super) fn needs_machines(command: &Command) -> bool {
     )
 }
 
-/// The names that a command uses, but for those that it brings into being.
+/// The names that a command uses, excluding those that it declares.
 #[must_use]
 pub fn names_of(command: &Command) -> alloc::boxed::Box<dyn Iterator<Item = &str> + '_> {
     use alloc::boxed::Box;

@@ -1,4 +1,4 @@
-//! Statements that bring somebody into being: who, and how they are set up.
+//! Parses cluster declarations.
 
 use super::command::{ClusterSpec, Scenario};
 use alloc::format;

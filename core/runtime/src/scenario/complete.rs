@@ -1,4 +1,4 @@
-//! What an editor needs: the kind of every word, and the words that could come next.
+//! Syntax highlighting and completion.
 
 use super::check::known_names;
 use super::parse::{TEXT_MAX, parse};
@@ -13,20 +13,16 @@ use shardlab_base::text::quantity::quantity;
 use shardlab_base::text::reader::range;
 use shardlab_base::text::token::{RAW_WORDS, TokenKind, lines};
 
-/// A word that could stand at a place.
+/// A candidate that replaces the bytes `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Completion {
-    /// The word.
     pub word: String,
-    /// What it means.
     pub note: String,
-    /// The first byte of what it takes the place of.
     pub start: u32,
-    /// The byte behind it.
     pub end: u32,
 }
 
-/// The places of words with their kinds: `word-verb`, `word-number`, `word-text` and so on.
+/// Byte ranges with their CSS classes, such as `word-verb`.
 #[must_use]
 pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     let mut marks = Vec::new();
@@ -64,7 +60,6 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     marks
 }
 
-/// The places of comments.
 fn comments(text: &str) -> Vec<(u32, u32)> {
     let mut places = Vec::new();
     let mut start = 0;
@@ -91,12 +86,11 @@ fn comments(text: &str) -> Vec<(u32, u32)> {
     places
 }
 
-/// The word of a measure without the name in its brackets.
 fn bare(word: &str) -> &str {
     word.split('(').next().unwrap_or(word)
 }
 
-/// The words that could stand where the cursor is.
+/// Completions at the byte offset `cursor`.
 #[must_use]
 pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     let mut cursor = (cursor as usize).min(text.len());

@@ -1,4 +1,4 @@
-//! Remarks on statements that change nothing of what runs here: they are not wrong, but hardly meant so.
+//! Warns about statements that are valid but have no effect on the scenario's clusters.
 
 use super::check::{about, place_of, say};
 use super::command::{Command, LoadSource, OwnOrder, Scenario, Statement, Subject};
@@ -10,7 +10,6 @@ use shardlab_base::text::reader::Reader;
 use shardlab_base::text::{Diagnostic, Line};
 use shardlab_placement::Strategy;
 
-/// Remarks statements without any effect, and complains about clusters and traffics that nothing bears.
 pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>) {
     if scenario.parties().next().is_none() {
         return;
@@ -26,7 +25,6 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<
     loads(scenario, lines, problems);
 }
 
-/// Complains about a cluster or a traffic that there is not.
 fn unknown(
     scenario: &Scenario,
     statement: &Statement,
@@ -60,7 +58,7 @@ fn unknown(
     say(problems, Diagnostic { line, start, end, message, suggestion: None, mild: false });
 }
 
-/// Why a command changes nothing here; nothing if it does, or if that is told elsewhere.
+/// Returns `None` if the command has an effect, or if another check reports it.
 fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
     let meant = |of: &Subject| {
         let of = of.clone();
@@ -68,7 +66,7 @@ fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
         all.filter(move |cluster| of.as_deref().is_none_or(|of| of == cluster.name))
     };
     let is_asked = |cluster: &ClusterSpec| cluster.kind.lab().has_clients;
-    // That nothing is asked on paper is told elsewhere.
+    // Placement analyses are handled by `check::unknown_names`.
     if super::check::needs_machines(command)
         && scenario.clusters.iter().any(|cluster| cluster.kind.lab().has_machines)
         && !scenario.clusters.iter().any(is_asked)
@@ -117,14 +115,14 @@ fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
         ),
         Command::Own(OwnOrder { of, names, own, .. }) => {
             let named = |cluster: &ClusterSpec| match names.is_empty() {
-                // A cluster that nothing bears is told elsewhere.
+                // An unknown cluster is reported by `check_target_exists`.
                 true => of.as_deref().is_none_or(|of| {
                     of == cluster.name || scenario.parties().all(|party| party != of)
                 }),
                 false => is_named(scenario, cluster, names),
             };
             let all = || scenario.clusters.iter().filter(|it| it.kind.understands(own));
-            // Where nobody at all understands it, that is told.
+            // A command that no cluster accepts is reported by `check::unsupported_commands`.
             let is_idle = all().next().is_some() && !all().any(named);
             return is_idle.then(|| {
                 String::from("None of those that are named understands this: it changes nothing.")
@@ -133,7 +131,7 @@ fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
         Command::Weight(names, _) => {
             let grows = |cluster: &ClusterSpec| cluster.kind.lab().grows;
             let named = |cluster: &&ClusterSpec| is_named(scenario, cluster, names);
-            // Where nobody comes or goes either, that is told.
+            // Clusters that cannot grow are reported by `check::fixed_membership`.
             let mut meant = scenario.clusters.iter().filter(named).peekable();
             let idle =
                 meant.peek().is_some() && meant.clone().any(grows) && !meant.clone().any(weighs);
@@ -155,7 +153,7 @@ fn idle(scenario: &Scenario, command: &Command) -> Option<String> {
         .then(|| format!("This changes nothing here. {such}"))
 }
 
-/// True if some of these names can be those of nodes of a cluster: what has no prefix can be anybody's.
+/// Whether any name can refer to a node of `cluster`. Unqualified names match every cluster.
 fn is_named(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> bool {
     let of = |name: &String| {
         name.split_once('.')
@@ -164,7 +162,7 @@ fn is_named(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> boo
     names.iter().any(of)
 }
 
-/// True where what a key belongs to can be laid on a node by hand.
+/// Whether partitions can be assigned to nodes manually.
 fn has_table(cluster: &ClusterSpec) -> bool {
     use Strategy::{Directory, Layered, List, Range, Slots};
     let strategy = &cluster.head.strategy;
@@ -189,7 +187,6 @@ fn weighs(cluster: &ClusterSpec) -> bool {
     cluster.kind.lab().places && cluster.head.strategy.weighs()
 }
 
-/// Why what is for stores comes to nothing where none is.
 fn no_store(scenario: &Scenario) -> String {
     let word = scenario
         .clusters
@@ -198,7 +195,7 @@ fn no_store(scenario: &Scenario) -> String {
     format!("\"{word}\" is no store of keys. One is, for example: ring 3 nodes")
 }
 
-/// The one tenant that a directory finds in all keys of the text, if their patterns tell that.
+/// The tenant prefix shared by all key patterns, if a cluster uses directory placement.
 fn only_tenant(scenario: &Scenario) -> Option<&str> {
     let is_directory =
         |it: &ClusterSpec| it.kind.lab().places && it.head.strategy == Strategy::Directory;
@@ -211,7 +208,7 @@ fn only_tenant(scenario: &Scenario) -> Option<&str> {
     (is_alone && scenario.clusters.iter().any(is_directory)).then_some(tenant)
 }
 
-/// Remarks keys that nobody takes, or that a directory cannot spread.
+/// Warns about keys that no cluster stores, or that a directory puts on one node.
 fn loads(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>) {
     let message = match only_tenant(scenario) {
         _ if scenario.loads.is_empty() => return,
@@ -230,7 +227,7 @@ fn loads(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>
     }
 }
 
-/// Remarks mistakes of another kind of cluster than those that run here.
+/// Warns about planted bugs of labs that the scenario does not use.
 fn bugs(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>) {
     for line in lines.iter().filter(|line| line.tokens.first().is_some_and(|it| it.raw == "bug")) {
         let Some(token) = line.tokens.get(1) else { continue };

@@ -1,4 +1,4 @@
-//! Statements about what must come of the run: `expect staleness(a) p99 < 200ms`.
+//! Parses expectations, such as `expect staleness(a) p99 < 200ms`.
 
 use super::command::{Claim, Comparison, Expectation, Expected, MetricName, Mood, Scenario};
 use super::word::{METRIC_ALIASES, further, invariants, is_duration, metrics};
@@ -10,7 +10,6 @@ use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{Read, Reader, Refused, range};
 use shardlab_base::text::token::Token;
 
-/// Reads what must come of the run.
 pub(super) fn expectation(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
     let (labs, span) = (scenario.labs, reader.whole());
     reader.take();
@@ -38,7 +37,7 @@ pub(super) fn expectation(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) 
         let Some(sign) = reader.take() else {
             return reader.refuse(format!("How should {word} be? Such as: {word} = 0"));
         };
-        // Signs of other languages are two marks here.
+        // Operators from other languages, such as `==`, lex as two tokens.
         let double = reader
             .peek()
             .filter(|next| next.start == sign.end() && matches!(next.raw, "=" | "<" | ">" | "!"));
@@ -128,7 +127,7 @@ fn expected(
     }
 }
 
-/// A time is compared with a time, and nothing else is; zero needs no unit.
+/// Durations, and only durations, need a time unit. Zero is exempt.
 fn fits(labs: Registry, reader: &mut Reader<'_, '_>, of: &str, number: Quantity) -> Read<()> {
     let (is, has) = (is_duration(labs, of), number.unit == Unit::Time);
     if is == has || number.millionths == 0 {
@@ -140,7 +139,7 @@ fn fits(labs: Registry, reader: &mut Reader<'_, '_>, of: &str, number: Quantity)
     })
 }
 
-/// The name of a measure, whose words may also be written apart: `staleness(a) p99`.
+/// Parses a metric name, whose parts may be separate words: `staleness(a) p99`.
 fn metric(labs: Registry, reader: &mut Reader<'_, '_>, token: Token<'_>) -> Read<MetricName> {
     let (word, mut of) = split_name(token.raw);
     let mut words = String::from(word);
@@ -174,7 +173,7 @@ fn known(labs: Registry, word: &str) -> bool {
     metrics(labs).chain(METRIC_ALIASES.iter().copied()).any(|(known, _)| known == word)
 }
 
-/// `moved(b)` is the word `moved` of `b`.
+/// Splits `moved(b)` into keyword and subject.
 fn split_name(raw: &str) -> (&str, Option<String>) {
     match raw.strip_suffix(')').and_then(|raw| raw.split_once('(')) {
         Some((word, of)) => (word, Some(String::from(of))),

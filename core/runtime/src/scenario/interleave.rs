@@ -1,15 +1,9 @@
-//! All orders in which the steps of a text's sessions can follow each other.
+//! Enumerates or uniformly samples the interleavings of a scenario's session steps.
 //!
-//! ```text
-//! t1: read x       t1: read x       t1: read x       t2: read x
-//! t1: write x = 2  t2: read x       t2: read x       t1: read x       …
-//! t2: read x       t1: write x = 2  …
-//! ```
+//! Each session keeps its program order. Captions and expectations are dropped, because they
+//! describe the original order.
 //!
-//! Each session keeps the order of its own steps. Captions and expectations go, as they speak of the order that was
-//! written. Where there are more orders than somebody wants to run, that many are drawn by chance, each as likely as any.
-//!
-//! **Invariant:** total; the same number gives the same text.
+//! Invariant: never panics, and the same number yields the same scenario.
 
 use super::command::Command;
 use super::parse::parse;
@@ -18,7 +12,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
-/// The steps of a text's sessions, and what stands around them.
 #[derive(Clone, Debug)]
 pub struct Interleavings {
     before: String,
@@ -28,13 +21,13 @@ pub struct Interleavings {
     total: u64,
 }
 
-/// How many orders there are for sessions of so many steps; as many as can be counted if there are more.
+/// The multinomial coefficient of the session lengths, saturating at `u64::MAX`.
 fn orders(steps: impl Iterator<Item = usize>) -> u64 {
     let (mut all, mut ways) = (0_u128, 1_u128);
     for count in steps {
         for place in 1..=count as u128 {
             all += 1;
-            // Each step of the way is a whole number: it counts the ways of a shorter session.
+            // The division is exact: each intermediate value is itself a multinomial coefficient.
             ways = ways.saturating_mul(all) / place;
             if ways > u128::from(u64::MAX) {
                 return u64::MAX;
@@ -45,7 +38,7 @@ fn orders(steps: impl Iterator<Item = usize>) -> u64 {
 }
 
 impl Interleavings {
-    /// Those of a text; nothing if it has problems, or fewer than two sessions whose steps have no time of their own.
+    /// Returns `None` if there are diagnostics, or fewer than two sessions with untimed steps.
     #[must_use]
     pub fn of(labs: Registry, text: &str) -> Option<Self> {
         let (scenario, problems) = parse(labs, text);
@@ -80,13 +73,13 @@ impl Interleavings {
         (sessions.len() > 1).then_some(Self { before, after, sessions, total })
     }
 
-    /// How many orders there are; [`u64::MAX`] if there are more.
+    /// The number of interleavings, saturating at `u64::MAX`.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.total
     }
 
-    /// The text of one order: by its number if all are to be run, or else drawn by that number.
+    /// The source of one interleaving. `number` is its rank, or the seed if `is_sampled`.
     #[must_use]
     pub fn text(&self, number: u64, is_drawn: bool) -> String {
         let mut left: Vec<usize> = self.sessions.iter().map(Vec::len).collect();

@@ -1,7 +1,6 @@
-//! A scenario in an address: compressed, with a mark for its version.
+//! Encodes a scenario in a URL: `1.` followed by the base64url of its zlib stream.
 //!
-//! `1.` and base64url of the zlib stream of the text. Links live for ever: a new version gets a new
-//! mark, and this one stays readable.
+//! Links are permanent. A new format needs a new version prefix, and old ones must stay readable.
 
 use super::parse::TEXT_MAX;
 use alloc::string::String;
@@ -10,16 +9,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use miniz_oxide::inflate::core::{DecompressorOxide, decompress, inflate_flags};
 
-/// Why a link cannot be read, and what can be saved of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkError {
-    /// What is wrong, in a sentence.
     pub message: String,
-    /// As much of the text as could be read.
+    /// The prefix of the scenario that could be decoded.
     pub saved: String,
 }
 
-/// The link that carries a text.
 #[must_use]
 pub fn link_of(text: &str) -> String {
     let packed = miniz_oxide::deflate::compress_to_vec_zlib(text.as_bytes(), 10);
@@ -28,7 +24,6 @@ pub fn link_of(text: &str) -> String {
     link
 }
 
-/// The text that a link carries.
 pub fn text_of(link: &str) -> Result<String, LinkError> {
     let broken =
         |message: &str, saved: String| Err(LinkError { message: String::from(message), saved });
@@ -47,7 +42,7 @@ pub fn text_of(link: &str) -> Result<String, LinkError> {
     if body.len() > TEXT_MAX * 2 {
         return broken("This link is longer than any scenario.", String::new());
     }
-    // What stands behind the last sound letter was lost on the way; what is before it can be saved.
+    // Recover everything before the first invalid character.
     let sound = body.bytes().take_while(|b| b.is_ascii_alphanumeric() || b"-_".contains(b)).count();
     let whole = sound == body.len();
     let mut usable = sound;
@@ -63,7 +58,7 @@ pub fn text_of(link: &str) -> Result<String, LinkError> {
     );
     let packed = lenient.decode(&body.as_bytes()[..usable]).unwrap_or_default();
     let (bytes, complete) = unpack(&packed);
-    // The stream has a checksum, but nothing covers what stands behind it: a link says its text in one way.
+    // The checksum does not cover trailing bits, so require the canonical encoding.
     let exact = whole && URL_SAFE_NO_PAD.encode(&packed) == body;
     match String::from_utf8(bytes) {
         Ok(text) if complete && exact => Ok(text),
@@ -78,7 +73,8 @@ pub fn text_of(link: &str) -> Result<String, LinkError> {
 
 const DAMAGED: &str = "This link is damaged: some of it was lost or changed on the way.";
 
-/// Unpacks as much as there is; true if it is whole, its checksum fits, and nothing stands behind it.
+/// Decompresses as much as possible. The flag is true for a complete stream with a valid checksum
+/// and no trailing data.
 fn unpack(packed: &[u8]) -> (Vec<u8>, bool) {
     let mut machine = DecompressorOxide::new();
     let flags = inflate_flags::TINFL_FLAG_PARSE_ZLIB_HEADER
@@ -121,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_letter_more_or_less_at_the_end_is_damage() {
-        // Texts of every length, so that links end at every place of a group of four letters.
+        // Vary the length to cover every base64 alignment.
         for length in 0..40 {
             let text = "ring b: 4 nodes, 150 vnodes, 3 replicas\n"[..length].to_string();
             let link = link_of(&text);
@@ -134,7 +130,7 @@ mod tests {
             for end in 2..link.len() {
                 assert!(text_of(&link[..end]).is_err(), "{}", &link[..end]);
             }
-            // Bits that stand for nothing are no other link of the same text.
+            // Nonzero trailing bits must be rejected.
             for letter in "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".chars()
             {
                 let other = alloc::format!("{}{letter}", &link[..link.len() - 1]);

@@ -1,21 +1,19 @@
-//! The language of scenarios: a short text that says what a world is, what happens to it, and what
-//! must come of it.
+//! The scenario language, which describes clusters, a schedule of commands and expectations.
 //!
 //! ```text
-//! title    Four shards become five        a header, a world, statements at times, expectations;
-//! seed     7                              one statement a line, `#` begins a comment,
-//! ring     b: 4 nodes, 150 vnodes         a line that starts with spaces goes on with the one above
-//! load     1000 keys "user:{n}", values 1kB
-//! at 1s    join n5
-//! when n5 joined   say "Only the keys that n5 took over have moved."
-//! expect   moved in 15%..25%
+//! title Four shards become five
+//! ring b: 4 nodes, 150 vnodes
+//! load 1000 keys "user:{n}", values 1kB
+//! at 1s join n5
+//! expect moved in 15%..25%
 //! ```
 //!
-//! A statement is `[when] [who:] verb things options`. [`parse`](fn@parse) gives what it understood and says
-//! what it did not, with the place; [`print`](fn@print) writes the same in its canonical form.
+//! Each line is a statement: `[when] [subject:] keyword arguments options`. `#` starts a comment,
+//! and an indented line continues the previous one. `parse` returns a scenario and diagnostics;
+//! `print` writes the canonical form.
 //!
-//! **Invariant:** both are total. No input panics, none takes more than linear time, and a text that
-//! is only half right runs half.
+//! Invariant: neither panics or takes more than linear time, and valid statements run even if
+//! others have errors.
 
 pub mod book;
 pub mod check;

@@ -1,10 +1,8 @@
-//! A nemesis: faults drawn by the seed, written out as the statements that somebody would have
-//! written by hand.
+//! Seeded random fault injection, after Jepsen's nemesis.
 //!
-//! `nemesis crash cut lose, every 500ms..2s, lasting 200ms..3s, until 20s` stands for a list of
-//! statements such as `at 1.204s crash n3` and `at 2.7s restart n3`. Because it unfolds into text, a
-//! bad day can be read, edited, and shrunk to the few statements that matter. When it ends, everything
-//! that it broke is mended.
+//! `nemesis crash cut, every 500ms..2s, until 20s` expands to ordinary statements such as `at
+//! 1.204s crash n3`, so a fault schedule can be read, edited and shrunk. Outages are healed by the
+//! time the nemesis ends.
 
 mod day;
 mod idle;
@@ -26,27 +24,23 @@ use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{Read, Reader, range};
 use shardlab_base::{Span, Time};
 
-/// What a nemesis does, and when.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NemesisSpec {
-    /// Which calamities, by their words.
+    /// Fault keywords.
     pub calamities: Vec<&'static str>,
-    /// How long from one to the next.
+    /// Minimum and maximum time between faults.
     pub every: (Span, Span),
-    /// How long one lasts.
+    /// Minimum and maximum duration of a fault.
     pub lasting: (Span, Span),
-    /// From when on.
     pub from: Time,
-    /// When all is mended.
     pub until: Time,
-    /// Every second fault befalls whoever leads by then, where it can.
+    /// Each eligible fault hits the current leader with probability 1/2.
     pub aims: bool,
 }
 
-/// One nemesis brings at most so many calamities.
 const CALAMITIES_MAX: usize = 2_000;
 
-/// The word for a mix that the seed draws.
+/// Keyword for a random subset of fault kinds.
 const MIX: &str = "mix";
 
 /// Reads `nemesis crash cut, every 500ms..2s, lasting 200ms..3s, from 1s, until 20s`.
@@ -130,7 +124,7 @@ fn spans(reader: &mut Reader<'_, '_>) -> Read<(Span, Span)> {
     Ok((span, span))
 }
 
-/// Puts the statements of every nemesis behind those of the text.
+/// Appends the statements that each nemesis generates.
 pub(super) fn unfold(scenario: &mut Scenario) {
     let prey = Prey::of(scenario);
     let mut unfolded: Vec<Statement> = Vec::new();
@@ -147,7 +141,7 @@ pub(super) fn unfold(scenario: &mut Scenario) {
     scenario.statements.extend(unfolded);
 }
 
-/// The text with the statements of every nemesis in its stead; nothing if there is none.
+/// The source with each nemesis replaced by its statements; `None` if there is no nemesis.
 #[must_use]
 pub fn written_out(labs: Registry, text: &str) -> Option<String> {
     let (scenario, _) = parse(labs, text);

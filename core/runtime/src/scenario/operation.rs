@@ -1,4 +1,4 @@
-//! What a client is told to do: operations on one key or several, and in which way.
+//! Parses client operations.
 
 use crate::client::Op;
 use crate::client::Verb;
@@ -10,7 +10,6 @@ use alloc::vec::Vec;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_storage::{Key, Value};
 
-/// One operation does at most so much at once.
 const OPS_MAX: usize = 16;
 
 /// `c1: cas x 1 2`, `c1: put x 1 and put y 2`, `c1: get x by lease`: what follows the client.

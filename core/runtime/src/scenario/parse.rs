@@ -1,4 +1,4 @@
-//! A text becomes a scenario, and a list of what was not understood.
+//! The parser's entry point.
 
 use super::check;
 use super::command::{Scenario, Statement, When};
@@ -16,16 +16,13 @@ use shardlab_base::text::reader::{Read, Reader, Refused};
 use shardlab_base::text::token::{TokenKind, lines};
 use shardlab_base::{Span, Time};
 
-/// A longer text is not read: it is no scenario.
 pub const TEXT_MAX: usize = 256 * 1024;
 
-/// More statements than this are not read.
 pub const STATEMENTS_MAX: usize = 5_000;
 
-/// More problems than this are not listed.
 pub(super) const PROBLEMS_MAX: usize = 200;
 
-/// Reads a scenario. What was understood runs, whatever else stands in the text.
+/// Parses and checks a scenario. Statements that fail to parse are reported and skipped.
 #[must_use]
 pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     let mut scenario = Scenario { labs, seed: 1, ..Scenario::default() };
@@ -70,7 +67,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     while scenario.printed.last().is_some_and(String::is_empty) {
         scenario.printed.pop();
     }
-    // Where a cluster was not understood, nothing can be known of its nodes.
+    // Node names cannot be resolved if a cluster failed to parse.
     let knows_all = !lines.iter().any(|line| {
         line.tokens.first().is_some_and(|it| scenario.labs.declares_cluster(it.raw))
             && problems.iter().any(|it| !it.mild && it.line == line.number)
@@ -97,7 +94,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     (scenario, problems)
 }
 
-/// How many tokens say when, in a line that was not looked into.
+/// Length of the timing clause of a line that was not parsed.
 fn head_of(first: &str) -> usize {
     if matches!(first, "at" | "after") { 2 } else { 0 }
 }
@@ -143,7 +140,6 @@ fn statement(
     Ok(())
 }
 
-/// Reads when a statement holds.
 fn when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Read<When> {
     match reader.ahead() {
         "at" => {
@@ -191,7 +187,7 @@ fn when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Read<When> 
             let (node, event) = if known(first.raw) {
                 (None, first)
             } else {
-                // What is done comes behind the event, so that must be the first word.
+                // If a command follows directly, the first word was meant as the event.
                 let is_verb = |word: &str| !known(word) && verbs(labs).any(|it| it.0 == word);
                 match reader.take().filter(|second| !is_verb(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
@@ -229,7 +225,7 @@ pub(super) fn unknown_verb<T>(labs: Registry, reader: &mut Reader<'_, '_>, named
         return reader.refuse(message);
     }
     match reader.take() {
-        // Behind `c1:` or `b:` stands an operation, unless something else is nearly written.
+        // After `c1:` or `b:`, assume an operation unless the word resembles a statement keyword.
         Some(token) if named && reader.near(token.raw, &Vec::from_iter(verbs(labs))).is_none() => {
             reader.unknown("operation", token, OPERATIONS)
         }
@@ -238,7 +234,7 @@ pub(super) fn unknown_verb<T>(labs: Registry, reader: &mut Reader<'_, '_>, named
     }
 }
 
-/// Reads a whole number that is a count of things.
+/// Parses a number without a unit, in millionths.
 pub(super) fn plain(reader: &mut Reader<'_, '_>, what: &str) -> Read<u64> {
     reader.amount(what, Unit::Plain)
 }

@@ -1,13 +1,11 @@
-//! The canonical form of a scenario: the same words, evenly set.
+//! Formats a scenario with canonical whitespace.
 
 use super::command::Scenario;
 use alloc::string::String;
 use shardlab_base::text::token::{Line, Token, TokenKind};
 
-/// What stands first is followed by blanks up to this column.
 const COLUMN: usize = 9;
 
-/// The text of a scenario in its canonical form.
 #[must_use]
 pub fn print(scenario: &Scenario) -> String {
     let mut text = String::new();
@@ -18,7 +16,7 @@ pub fn print(scenario: &Scenario) -> String {
     text
 }
 
-/// One line in its canonical form; `head` is how many tokens say when.
+/// Formats one line. `prefix_len` is the number of tokens in its timing clause.
 pub(super) fn print_line(line: &Line<'_>, head: usize) -> String {
     let mut text = String::new();
     if let Some(first) = line.tokens.first() {

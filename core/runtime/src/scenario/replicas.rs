@@ -1,4 +1,4 @@
-//! Names of groups of replicas, such as `g1` and `controller` in a sharded store. A group is no node, but `g1.leader` is one.
+//! Names of replica groups, such as `g1`. A group is not a node, but `g1.leader` is.
 
 use super::check::{LEADER, leader_of, names_of};
 use super::command::{Command, Scenario, Statement, When};
@@ -6,7 +6,7 @@ use crate::lab::ClusterSpec;
 use alloc::format;
 use alloc::string::String;
 
-/// True if a name is that of such a group in every cluster that it can be about.
+/// Whether `name` is a replica group in every cluster that it can refer to.
 pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
     let (of, short) = name.split_once('.').map_or((None, name), |(of, short)| (Some(of), short));
     let is_meant = |cluster: &&ClusterSpec| of.is_none_or(|of| of == cluster.name);
@@ -17,7 +17,6 @@ pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
         && scenario.parties().all(|party| party != name)
 }
 
-/// The group whose leader a name means.
 #[must_use]
 pub fn led_by<'n>(scenario: &Scenario, name: &'n str) -> Option<&'n str> {
     leader_of(name).filter(|group| is_group(scenario, group))
@@ -37,7 +36,7 @@ fn is_client(scenario: &Scenario, name: &str) -> bool {
     })
 }
 
-/// What to say of a statement that takes a group for a machine, or a machine for a group.
+/// A warning if the statement uses a group as a node, or a node as a group.
 #[must_use]
 pub fn mistaken(scenario: &Scenario, statement: &Statement) -> Option<String> {
     let is_no_node = |name: &str| is_group(scenario, name) && !is_client(scenario, name);

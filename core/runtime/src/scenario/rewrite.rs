@@ -1,10 +1,7 @@
-//! Edits of a text that are no statement at a moment: another seed, other keys, other parties.
+//! Structured edits of scenario source, for UI controls. Edits work on tokens, so they respect
+//! strings, comments and continuation lines.
 //!
-//! A screen that offers such a choice says what it wants as an [`Edit`], and the text is changed by the
-//! grammar that reads it: what stands in quotation marks or behind `#` is never taken for a word, and
-//! lines that go on with the one above go with it.
-//!
-//! **Invariant:** total; what the edit is not about stays as it was written.
+//! Invariant: never panics, and leaves unrelated text unchanged.
 
 use alloc::format;
 use alloc::string::String;
@@ -14,25 +11,22 @@ use shardlab_base::Time;
 use shardlab_base::text::quoted;
 use shardlab_base::text::token::{Line, Token, TokenKind, lines};
 
-/// A change of the text.
 #[derive(Clone, Debug)]
 pub enum Edit<'e> {
-    /// Another seed.
     Seed(u64),
-    /// The run ends then.
     End(Time),
-    /// The keys in a column of a file, in place of all that are loaded.
+    /// Replaces all loads with a file and column.
     LoadFile(&'e str, &'e str),
-    /// These keys likewise. One with a quotation mark cannot be spelled, and is left out.
+    /// Replaces all loads with these keys, skipping any that contain a quotation mark.
     LoadThese(&'e [&'e str]),
-    /// A nemesis of these calamities, or none. How often they come stays as it is written.
+    /// Sets the nemesis's faults and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
-    /// In statements with that first word, this number before that option's word.
+    /// Statement keyword, option, and the number that precedes the option.
     Option(&'e str, &'e str, u32),
-    /// In statements with that first word, this amount behind that option's word.
+    /// Statement keyword, option, and the quantity that follows the option.
     Amount(&'e str, &'e str, &'e str),
-    /// These statements in place of all with that first word, as `word statement` each. What spoke of
-    /// one that goes speaks of all, but for expectations about it, which go too.
+    /// Replaces all clusters declared with this keyword. Commands for the old clusters then apply
+    /// to all; expectations about removed ones are dropped.
     Parties(&'e str, Vec<String>),
 }
 
@@ -106,7 +100,7 @@ fn load(text: &str, keys: &str) -> String {
     put(text, "load", &[format!("load     {keys}")], happens)
 }
 
-/// The text with one more line behind all others.
+/// Appends a line.
 #[must_use]
 pub fn with_line(text: &str, line: &str) -> String {
     let before = text.trim_end();
@@ -114,7 +108,7 @@ pub fn with_line(text: &str, line: &str) -> String {
     format!("{before}{gap}{line}\n")
 }
 
-/// A text that places a file by one column as the choice of a key does: on so many nodes, and then on so many.
+/// A scenario that shards a file by `column`, then resizes from `nodes` to `final_nodes`.
 #[must_use]
 pub fn placing(file: &str, column: &str, (nodes, then): (u32, u32)) -> String {
     let mut text = format!("title    {column} as the key\n");
@@ -134,14 +128,14 @@ pub fn placing(file: &str, column: &str, (nodes, then): (u32, u32)) -> String {
     text
 }
 
-/// The number that stands before an option's word in the first statement that has it.
+/// The number before `option` in the first matching statement.
 #[must_use]
 pub fn option(text: &str, word: &str, option: &str) -> Option<u32> {
     let mut all = places(text).into_iter().filter(|place| place.word() == word);
     all.find_map(|place| number_before(&place.line, option)?.raw.parse().ok())
 }
 
-/// The calamities that a text calls for, if it has a nemesis.
+/// The fault keywords of the first nemesis.
 #[must_use]
 pub fn nemesis(text: &str) -> Option<String> {
     let place = places(text).into_iter().find(|place| place.word() == "nemesis")?;
@@ -158,7 +152,7 @@ fn number_before<'t>(line: &Line<'t>, option: &str) -> Option<Token<'t>> {
     line.tokens.get(at.checked_sub(1)?).copied()
 }
 
-/// The text with other words at some places, which are in order.
+/// The spans must be sorted and disjoint.
 fn replaced(text: &str, changes: impl Iterator<Item = (Range<usize>, String)>) -> String {
     let (mut out, mut done) = (String::with_capacity(text.len() + 16), 0);
     for (bytes, words) in changes {
@@ -170,8 +164,8 @@ fn replaced(text: &str, changes: impl Iterator<Item = (Range<usize>, String)>) -
     out
 }
 
-/// The text with these lines in place of the statements with that first word. If there are none, they
-/// come before the first statement whose word is `late`, or at the end.
+/// Replaces all `keyword` statements. If there are none, inserts at the first match of
+/// `insert_before`, or at the end.
 fn put(text: &str, word: &str, new: &[String], late: impl Fn(&str) -> bool) -> String {
     let all = places(text);
     let known = all.iter().position(|place| place.word() == word);
@@ -208,7 +202,7 @@ fn nemesis_line(text: &str, words: &str, end: Time) -> String {
     });
     match when {
         Some(when) => format!("nemesis  {words},{}", when.trim_end_matches('\n')),
-        // The last quarter of a run is left to mend.
+        // Leave the last quarter of the run for recovery.
         None => {
             let from = (end.0 / 8_000).clamp(1, 1_000);
             let until = (end.0 / 4_000 * 3).max(from + 1);
@@ -218,8 +212,8 @@ fn nemesis_line(text: &str, words: &str, end: Time) -> String {
     }
 }
 
-/// A text that spoke of one of the parties with that first word, as one that speaks of all: `at 1s join
-/// a.n5` as `at 1s join n5`, `load a: 9 keys` as `load 9 keys`. What is expected of one goes with it, unless its name stays.
+/// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`. Drops expectations
+/// whose subject is not in `retained`.
 fn meant_for_all(text: &str, word: &str, stay: &[&str]) -> String {
     let all = places(text);
     let mut names: Vec<&str> = Vec::new();
@@ -244,7 +238,7 @@ fn meant_for_all(text: &str, word: &str, stay: &[&str]) -> String {
         for (at, token) in tokens.iter().enumerate().filter(|(_, token)| plain(token)) {
             let next = tokens.get(at + 1);
             if names.contains(&token.raw) && next.is_some_and(|next| next.raw == ":") {
-                // With the blanks behind the colon.
+                // Include the whitespace after the colon.
                 let end = tokens.get(at + 2).map_or(span(*token).end + 1, |it| it.start as usize);
                 changes.push((token.start as usize..end, String::new()));
             } else if let Some((head, rest)) = token.raw.split_once('.')
@@ -285,7 +279,7 @@ mod tests {
         assert_eq!(option("place b: jump, 4 nodes", "place", "vnodes"), None);
         let text = edit(TEXT, &Edit::Option("place", "vnodes", 20));
         assert!(text.contains("place    a: ring, 10 nodes, 20 vnodes\nplace b: jump, 4 nodes\n"));
-        // In a line that goes on, and not in a comment.
+        // Continuation lines are edited; comments are not.
         let text = "place a: ring, 3 nodes, # 7 vnodes\n  5 vnodes\n";
         let edited = edit(text, &Edit::Option("place", "vnodes", 20));
         assert_eq!(edited, "place a: ring, 3 nodes, # 7 vnodes\n  20 vnodes\n");

@@ -1,4 +1,4 @@
-//! Statements about a table's columns: `table`, `groups`, `query` and `scan`.
+//! Parses the vertical partitioning statements: `table`, `groups`, `query` and `scan`.
 
 use super::command::Scenario;
 use alloc::format;
@@ -11,7 +11,6 @@ use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_placement::column::{Query, Reach, Table};
 
-/// What can be measured of a table.
 pub const METRICS: &[Entry] = &[
     ("read-before", "bytes that a query of a table reads while all columns lie together"),
     ("read-after", "bytes that a query of a table reads from its groups of columns"),
@@ -20,18 +19,14 @@ pub const METRICS: &[Entry] = &[
     ("stored-after", "bytes of the pages of a table's groups of columns"),
 ];
 
-/// A table with its columns' groups and the queries that are asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableSpec {
-    /// Its name.
     pub name: String,
-    /// The names of its columns; the first is the key.
+    /// The first column is the key.
     pub names: Vec<String>,
-    /// Its columns, rows and pages.
     pub table: Table,
-    /// Columns that lie together; empty if they all do.
+    /// Column groups; empty if the table is not partitioned.
     pub groups: Vec<Vec<usize>>,
-    /// What is asked.
     pub mix: Vec<Query>,
 }
 
@@ -42,11 +37,11 @@ const ROWS_MAX: u64 = 1_000_000_000;
 const COLUMN_MAX: u64 = 100_000_000;
 const PAGE_MAX: u64 = 1_000_000;
 
-/// What a row has beside its columns: as in PostgreSQL, 24 bytes.
+/// As in PostgreSQL.
 const HEADER: u64 = 24;
 
 impl TableSpec {
-    /// The groups as they are: those that were named, and one with every column that was not.
+    /// The declared groups, plus one for the remaining columns.
     #[must_use]
     pub fn grouped(&self) -> Vec<Vec<usize>> {
         let mut groups = self.groups.clone();
@@ -59,7 +54,6 @@ impl TableSpec {
     }
 }
 
-/// Reads one of the statements.
 pub(super) fn statement(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
     let verb = reader.word("table, groups, query or scan")?;
     let name = String::from(reader.word("the name of a table")?);
@@ -123,7 +117,6 @@ fn table(reader: &mut Reader<'_, '_>, scenario: &mut Scenario, name: String) -> 
     Ok(())
 }
 
-/// Columns by their names, up to a mark or to the end.
 fn columns(reader: &mut Reader<'_, '_>, spec: &TableSpec) -> Read<Vec<usize>> {
     let mut columns = Vec::new();
     while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Word) {
@@ -152,7 +145,7 @@ fn groups(reader: &mut Reader<'_, '_>, spec: &mut TableSpec) -> Read<()> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     loop {
         let mut group = columns(reader, spec)?;
-        // The key lies in every group, named or not.
+        // Every group implicitly contains the key.
         group.retain(|column| *column > 0);
         if let Some(twice) = group.iter().find(|at| groups.iter().any(|g| g.contains(at))) {
             let name = &spec.names[*twice];
@@ -178,7 +171,7 @@ fn query(reader: &mut Reader<'_, '_>, spec: &mut TableSpec, reach: Reach) -> Rea
     Ok(())
 }
 
-/// Complains about shares that do not make a whole.
+/// Warns if query shares do not sum to 100 %.
 pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Diagnostic>) {
     for spec in &scenario.tables {
         let sum: u64 = spec.mix.iter().map(|query| u64::from(query.share)).sum();

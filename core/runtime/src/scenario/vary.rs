@@ -1,6 +1,5 @@
-//! `vary nodes 1 2 4 8`: one quantity of a text takes several values in turn, and each gives a text of its own.
-//!
-//! The text itself runs as it is written; what stands behind `vary` is run beside it.
+//! Parameter sweeps: `vary nodes 1 2 4 8` derives one scenario per value. The original still runs
+//! as written.
 
 use super::command::Scenario;
 use crate::lab::Registry;
@@ -12,20 +11,14 @@ use shardlab_base::text::quantity::quantity;
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::text::token::{Line, Token, TokenKind, lines};
 
-/// So many values at most.
 pub const VALUES_MAX: usize = 24;
 
-/// Lines whose words are no quantities of the run.
 const SILENT: [&str; 5] = ["title", "summary", "tags", "expect", "vary"];
 
-/// What varies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VarySpec {
-    /// The word of the quantity.
     pub word: String,
-    /// Its values, in the order of the text.
     pub values: Vec<String>,
-    /// The line.
     pub line: u32,
 }
 
@@ -55,7 +48,6 @@ fn spread(word: &str) -> Vec<String> {
     values
 }
 
-/// Reads the rest of the line behind `vary`.
 pub(super) fn read(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
     let line = reader.line().number;
     reader.take();
@@ -80,7 +72,7 @@ pub(super) fn read(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read
     Ok(())
 }
 
-/// Where that quantity stands in a text: first and last byte of each value.
+/// Byte ranges of the parameter's values in the source.
 fn places(lines: &[Line<'_>], word: &str) -> Vec<(u32, u32)> {
     let mut places = Vec::new();
     for line in lines {
@@ -100,7 +92,7 @@ fn places(lines: &[Line<'_>], word: &str) -> Vec<(u32, u32)> {
             }
             let next = tokens.get(at + 1).filter(|next| next.kind != TokenKind::Mark);
             let before = at.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_amount(before));
-            // In `write 200us sync 2ms` the first amount is that of another word.
+            // In `write 200us sync 2ms`, the quantity before `sync` belongs to `write`.
             let taken =
                 at > 2 && tokens[at - 2].kind == TokenKind::Word && next.is_some_and(is_amount);
             let value = if taken { next } else { before.or(next) };
@@ -110,7 +102,7 @@ fn places(lines: &[Line<'_>], word: &str) -> Vec<(u32, u32)> {
     places
 }
 
-/// Complains about a quantity that the text does not have.
+/// Reports a parameter that does not occur in the scenario.
 pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>) {
     let Some(vary) = &scenario.vary else { return };
     let own = lines.iter().find(|line| line.number == vary.line);
@@ -125,7 +117,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<
     }
 }
 
-/// Each value of the quantity that varies, with the text that has it; nothing if none does.
+/// Each value with its scenario source; empty without a sweep.
 #[must_use]
 pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
     let (scenario, _) = super::parse(labs, text);
@@ -135,7 +127,7 @@ pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
     if places.is_empty() {
         return Vec::new();
     }
-    // The line itself goes: what is left is a text as any other.
+    // Variants omit the `vary` line.
     let own = lines.iter().position(|line| line.number == vary.line);
     let own = own.map_or((0, 0), |at| {
         let next = lines.get(at + 1).map_or(text.len(), |next| next.start as usize);

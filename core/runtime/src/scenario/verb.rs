@@ -1,4 +1,4 @@
-//! Statements that say what is the case or happens: faults, changes, operations, captions.
+//! Parses commands: faults, topology changes, client operations and captions.
 
 use super::command::{Command, DiskChange, OwnOrder, TrafficSpec};
 use super::parse::{plain, unknown_verb};
@@ -24,20 +24,15 @@ use shardlab_sim::disk::DEPTH_MAX;
 use shardlab_sim::{Change, Meddling, WorkChange};
 use shardlab_storage::Value;
 
-/// A cluster's traffic has at most so many clients.
 const CLIENTS_MAX: u64 = 1_000;
-/// Operations a second of one traffic.
 const RATE_MAX: u64 = 1_000_000;
-/// The longest caption.
 const CAPTION_MAX: usize = 1_000;
 
-/// Words that only stand at the head of a scenario.
 const SET_UP: [&str; 16] = [
     "title", "summary", "tags", "seed", "end", "vary", "load", "bug", "expect", "group", "rack",
     "region", "table", "groups", "query", "scan",
 ];
 
-/// Reads a command.
 pub(super) fn command(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
@@ -205,7 +200,7 @@ pub(super) fn command(
     }
 }
 
-/// What somebody at a node does: `t1: commit`, or `a.t1: commit` in one cluster only.
+/// A session step: `t1: commit`, or `a.t1: commit` for one cluster.
 fn step(
     reader: &mut Reader<'_, '_>,
     who: Option<&str>,
@@ -313,8 +308,7 @@ fn disk(reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, DiskChange)> {
     }
 }
 
-/// Takes one of these options, and refuses it if the statement has said that already: one of the two would
-/// not count.
+/// Parses an option, rejecting it if the statement already set the same property.
 fn once<'t>(reader: &mut Reader<'_, 't>, words: &[&str], said: &mut Vec<&'t str>) -> Read<&'t str> {
     let word = reader.option(words)?;
     let about = match word {
@@ -352,17 +346,14 @@ fn work(reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, WorkChange)> {
     }
 }
 
-/// A time that something takes, or `none`.
 fn cost(reader: &mut Reader<'_, '_>, what: &str) -> Read<Span> {
     if reader.accept("none") { Ok(Span::ZERO) } else { reader.time(what) }
 }
 
-/// How long something takes each time, or `none`.
 fn spread(reader: &mut Reader<'_, '_>, what: &str) -> Read<Spread> {
     if reader.accept("none") { Ok(Spread::Constant(Span::ZERO)) } else { reader.spread(what) }
 }
 
-/// A share, or `none`.
 fn share(reader: &mut Reader<'_, '_>, what: &str) -> Read<u32> {
     if reader.accept("none") { Ok(0) } else { reader.share(what) }
 }
@@ -391,7 +382,7 @@ fn link_change(reader: &mut Reader<'_, '_>) -> Read<Change> {
     }
 }
 
-/// How many times as long, in hundredths: `5x`, or `none`.
+/// Parses a slowdown such as `5x`, or `none`, in hundredths.
 fn factor(reader: &mut Reader<'_, '_>) -> Read<u32> {
     if reader.accept("none") {
         return Ok(100);
@@ -572,7 +563,7 @@ fn traffic(reader: &mut Reader<'_, '_>) -> Read<TrafficSpec> {
     Ok(spec)
 }
 
-/// `ycsb a`: one of the workloads of the Yahoo! Cloud Serving Benchmark, with keys as it draws them.
+/// `ycsb a`: the operation mix and key distribution of a YCSB core workload.
 fn ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> Read<()> {
     let word = reader.word("a, b, c, d, e or f")?;
     (spec.gets, spec.puts, spec.writes) = match word.to_ascii_lowercase().as_str() {

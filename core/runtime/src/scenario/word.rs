@@ -1,5 +1,4 @@
-//! The vocabulary: every word of the language with what it means, for the parser, the completion
-//! and the help alike.
+//! Keywords and their descriptions, shared by the parser, completion and the reference.
 
 pub use crate::lab::strategy::STRATEGIES;
 pub use shardlab_base::text::Entry;
@@ -7,7 +6,6 @@ pub use shardlab_base::text::Entry;
 use crate::client;
 use crate::lab::Registry;
 
-/// Words of the header, and of the world.
 const HEADER: &[Entry] = &[
     ("title", "the name of the scenario"),
     ("summary", "what it shows, in one line"),
@@ -35,7 +33,6 @@ const HEADER: &[Entry] = &[
     ("region", "nodes that stand in one region"),
 ];
 
-/// Words of tables and keys, and of what happens.
 const HAPPENINGS: &[Entry] = &[
     ("table", "the columns of a table, the key first, with their sizes"),
     ("groups", "columns of a table that lie together"),
@@ -93,13 +90,11 @@ const HAPPENINGS: &[Entry] = &[
     ("expect", "what must come of the run"),
 ];
 
-/// Words that a statement can begin with.
 pub fn verbs(labs: Registry) -> impl Iterator<Item = Entry> + Clone {
     let of_labs = labs.keywords(|lab| lab.statements).chain(labs.keywords(|lab| lab.commands));
     HEADER.iter().copied().chain(of_labs).chain(HAPPENINGS.iter().copied())
 }
 
-/// Words for what a client does.
 pub const OPERATIONS: &[Entry] = &[
     ("get", "read a key"),
     ("put", "write a key"),
@@ -109,7 +104,6 @@ pub const OPERATIONS: &[Entry] = &[
     ("append", "write behind what a key holds"),
 ];
 
-/// What a nemesis can do.
 pub const CALAMITIES: &[Entry] = &[
     ("crash", "a node is off for a while"),
     ("blackout", "all nodes are off for a while"),
@@ -140,7 +134,6 @@ pub const CALAMITIES: &[Entry] = &[
     ("snapshot", "a node compacts its log into a snapshot"),
 ];
 
-/// How clients can work.
 pub const TRAFFIC_OPTIONS: &[Entry] = &[
     ("clients", "how many share the work: 20 clients"),
     (
@@ -157,7 +150,6 @@ pub const TRAFFIC_OPTIONS: &[Entry] = &[
     ("ycsb", "the mix and the keys of a workload of that benchmark, a to f: ycsb b"),
 ];
 
-/// How a disk can behave.
 pub const DISK_OPTIONS: &[Entry] = &[
     ("write", "how long a write takes before its bytes move: write 50us, or none"),
     ("sync", "how long a sync takes: sync 1ms..3ms, or none"),
@@ -175,7 +167,6 @@ pub const DISK_OPTIONS: &[Entry] = &[
     ("honest", "it calls a write safe when it is"),
 ];
 
-/// What work on a node can cost.
 pub const NODE_OPTIONS: &[Entry] = &[
     ("message", "how long it works on a message; the others wait in line: message 50us, or none"),
     ("entry", "how long it works on each entry of a message, beside that: entry 5us, or none"),
@@ -183,19 +174,18 @@ pub const NODE_OPTIONS: &[Entry] = &[
     ("slow", "its work and its disk take so many times as long, its links do not: slow 10x"),
 ];
 
-/// What can happen to any node.
 const NODE_EVENTS: &[Entry] = &[
     ("crashed", "a node was turned off"),
     ("halted", "a node stopped its own process, as a write had failed"),
     ("started", "a node was turned on"),
 ];
 
-/// What `when` can wait for.
+/// Events that `when` can wait for.
 pub fn events(labs: Registry) -> impl Iterator<Item = Entry> + Clone {
     labs.keywords(|lab| lab.events).chain(client::words::EVENTS.iter().chain(NODE_EVENTS).copied())
 }
 
-/// What can be measured of the keys, the messages and the work of any cluster, or of a node.
+/// Metrics available for any cluster or node.
 const NODE_METRICS: &[Entry] = &[
     ("touched", "partitions that the last query reads"),
     ("keys", "keys that are acknowledged, or that a node holds"),
@@ -209,18 +199,16 @@ const NODE_METRICS: &[Entry] = &[
     ("lost-messages", "messages that never arrived"),
 ];
 
-/// What can be measured, of a whole cluster or of a node.
 pub fn metrics(labs: Registry) -> impl Iterator<Item = Entry> + Clone {
     let shared = client::words::METRICS.iter().chain(NODE_METRICS).chain(super::table::METRICS);
     labs.keywords(|lab| lab.metrics).chain(shared.copied())
 }
 
-/// Laws by name.
 pub fn invariants(labs: Registry) -> impl Iterator<Item = Entry> + Clone {
     client::words::LAWS.iter().copied().chain(labs.keywords(|lab| lab.invariants))
 }
 
-/// What can stand between `expect` and the claim.
+/// Modifiers that may follow `expect`.
 pub const MOODS: &[Entry] = &[
     ("not", "it must not be so"),
     ("always", "at every moment"),
@@ -228,7 +216,7 @@ pub const MOODS: &[Entry] = &[
     ("eventually", "from some moment on"),
 ];
 
-/// Words that a metric had in earlier versions or that people try first.
+/// Former and commonly guessed metric names.
 pub const METRIC_ALIASES: &[(&str, &str)] = &[
     ("median", "p50"),
     ("errors", "failed"),
@@ -247,7 +235,7 @@ pub fn is_duration(labs: Registry, metric: &str) -> bool {
         || labs.keywords(|lab| lab.duration_metrics).any(|word| word == metric)
 }
 
-/// What may follow the words of a measure that are written apart: `staleness p99` is `staleness-p99`.
+/// Suffixes that extend a metric name: `staleness p99` means `staleness-p99`.
 pub fn further(labs: Registry, words: &str) -> impl Iterator<Item = Entry> + '_ {
     let rest = move |(metric, meaning): Entry| -> Option<Entry> {
         Some((metric.strip_prefix(words)?.strip_prefix('-')?, meaning))

@@ -1,5 +1,5 @@
-//! How much a text asks to be placed. Five short lines can ask for hours of it: a table of five million
-//! slots, filled anew every millisecond. What is too much is left out, and said before anything runs.
+//! Estimates a scenario's placement cost before it runs. A few lines can demand hours of work, so
+//! statements over budget are reported and dropped.
 
 use super::command::{ClusterSpec, Command, LoadSource, Scenario, Statement, When};
 use super::parse::PROBLEMS_MAX;
@@ -13,19 +13,15 @@ use shardlab_base::text::reader::Reader;
 use shardlab_base::text::token::Line;
 use shardlab_placement::strategy::Work;
 
-/// All placing of a scenario together is at most so many steps: a look at a node, a point or a slot for
-/// a key is one. A step takes one to three nanoseconds, so that this is about ten seconds natively, and
-/// half a minute in a browser.
+/// Budget in steps, each one probe of a node, ring point or slot. At 1 to 3 ns per step, this is
+/// about 10 s natively and 30 s in a browser.
 pub const WORK_MAX: u64 = 5_000_000_000;
-/// To lay one copy of a key on a disk and to count it: memory is visited, here and there, which takes
-/// longer than to find out whose it is.
+/// Steps to preload one key replica; dominated by random memory access.
 const LAY: u64 = 1_000;
-/// To look at one copy of a key when the map of a running cluster changes.
+/// Steps to examine one key replica after a map change.
 const PASS: u64 = 300;
-/// A repeated statement happens at most so often.
 pub const REPEATS_MAX: u64 = 10_000;
 
-/// Leaves out what is too much work.
 pub(super) fn check(scenario: &mut Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>) {
     let mut all = start(scenario);
     if all > WORK_MAX {
@@ -92,7 +88,6 @@ fn tell(
     }
 }
 
-/// How many keys a cluster has to place at a time.
 fn keys(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
     let loads = scenario.loads.iter();
     let own = loads.filter(|load| load.cluster.as_ref().is_none_or(|name| *name == cluster.name));
@@ -107,12 +102,10 @@ fn work(cluster: &ClusterSpec) -> Option<Work> {
     cluster.kind.capabilities().work(&cluster.head)
 }
 
-/// How many copies of keys lie on the disks of a cluster.
 fn copies(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
     keys(scenario, cluster).saturating_mul(cluster.kind.capabilities().copies(&cluster.head).into())
 }
 
-/// What it takes to begin.
 fn start(scenario: &Scenario) -> u64 {
     let clusters = scenario.clusters.iter();
     let each = clusters.filter_map(|it| {
@@ -122,7 +115,7 @@ fn start(scenario: &Scenario) -> u64 {
     each.fold(0, u64::saturating_add)
 }
 
-/// What a statement takes each time: all keys of the clusters that it changes are placed again.
+/// Cost of one execution, which places all keys of the affected clusters again.
 fn change(scenario: &Scenario, command: &Command) -> u64 {
     let names: Vec<&str> = match command {
         Command::Join(names, _)
@@ -140,7 +133,7 @@ fn change(scenario: &Scenario, command: &Command) -> u64 {
         let known = scenario.clusters.iter().any(|it| !it.name.is_empty() && it.name == cluster);
         for it in scenario.clusters.iter().filter(|it| !known || it.name == cluster) {
             let again = match command {
-                // Who comes back changes no map, but is sent what it missed.
+                // A restart leaves the map unchanged, but the node must catch up.
                 Command::Restart(_) => 0,
                 _ => work(it).map_or(0, |work| work.again(keys(scenario, it))),
             };
@@ -151,11 +144,11 @@ fn change(scenario: &Scenario, command: &Command) -> u64 {
     all
 }
 
-/// How often a statement happens, as far as the text tells.
+/// Static estimate of how often a statement executes.
 fn repeats(scenario: &Scenario, statement: &Statement) -> u64 {
     let When::Every { every, from, until } = &statement.when else { return 1 };
     let end = scenario.end.unwrap_or(Time::NEVER);
-    // A run without an end of its own goes on for some seconds after its last statement.
+    // Without `end`, a run stops a few seconds after its last statement.
     let until = until.unwrap_or(if end == Time::NEVER { *from } else { end }).min(end);
     match until.0.checked_sub(from.0) {
         Some(span) => span / every.0.max(1) + 1,

@@ -1,4 +1,4 @@
-//! Statements that describe the world at the start: header, clusters, keys.
+//! Parses untimed declarations: metadata, clusters, loads and expectations.
 
 use super::cluster::cluster;
 use super::command::{LoadSource, LoadSpec, Scenario, SiteSpec};
@@ -10,16 +10,14 @@ use shardlab_base::text::quantity::{Unit, quantity};
 use shardlab_base::text::reader::{Read, Reader};
 use shardlab_base::{Span, Time};
 
-/// Keys that a load may bring, in all.
+/// Limit across all loads.
 pub const KEYS_MAX: u64 = 1_000_000;
-/// Keys that a sample may stand for.
+/// The largest key set that a sample may represent.
 const SAMPLED_MAX: u64 = 100_000_000_000;
-/// The largest value.
 pub const VALUE_MAX: u64 = 100_000_000;
-/// A run is at most this long.
 const END_MAX: Span = Span::seconds(24 * 3_600);
 
-/// Reads a statement of the header; false if it is none.
+/// Returns false if the next statement is not a declaration.
 pub(super) fn header(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<bool> {
     match reader.ahead() {
         "title" => {
@@ -140,7 +138,7 @@ fn load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
         }
         _ => {
             let left = KEYS_MAX.saturating_sub(loaded).max(1);
-            // One of several loads would lose its weight among them.
+            // Only the first load may be sampled: sampling distorts the proportions between loads.
             let count = reader.count(
                 "a number of keys",
                 1,
@@ -170,7 +168,6 @@ fn load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
     Ok(())
 }
 
-/// True if the word alone is a number.
 #[must_use]
 pub fn is_number(word: &str) -> bool {
     quantity(word).is_some_and(|quantity| quantity.unit == Unit::Plain)

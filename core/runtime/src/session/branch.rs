@@ -1,4 +1,4 @@
-//! What-ifs: a text kept beside this one, and where the two runs part.
+//! Saved variants of a scenario, and the search for the event at which two runs diverge.
 
 use super::{Difference, Session};
 use alloc::boxed::Box;
@@ -7,17 +7,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sim::Event;
 
-/// So many what-ifs are kept.
 const BRANCHES_MAX: usize = 12;
 
 impl Session {
-    /// What-ifs that are kept: a name and a text each.
+    /// The saved branches as `(name, source)`.
     #[must_use]
     pub fn branches(&self) -> Vec<(String, String)> {
         self.branches.clone()
     }
 
-    /// Keeps the text as it is now, so that what follows is a what-if beside it.
+    /// Saves the current source as a branch, evicting the oldest if necessary.
     pub fn fork(&mut self) {
         let name = format!("{} at {}", self.title(), self.now());
         if self.branches.len() == BRANCHES_MAX {
@@ -27,7 +26,7 @@ impl Session {
         self.revision += 1;
     }
 
-    /// Goes over to a what-if that was kept, and keeps this text in its place.
+    /// Swaps the current source with that of a saved branch.
     pub fn switch(&mut self, branch: u32) {
         let Some((name, text)) = self.branches.get(branch as usize).cloned() else { return };
         self.branches[branch as usize] = (name, self.text.clone());
@@ -36,41 +35,38 @@ impl Session {
     }
 }
 
-/// The search for the first event in which a what-if differs from a run. It goes in slices, as the what-if has to be
-/// worked out that far.
+/// Finds the first event that differs between a session and a branch. Incremental, because the
+/// branch must be simulated up to that event.
 #[derive(Debug)]
 pub struct Comparison {
     other: Session,
-    /// So many events are the same in both.
+    /// Number of leading events known to match.
     same: u32,
 }
 
-/// What a comparison has found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Compared {
-    /// So many events are the same, and there are more.
+    /// This many events match so far.
     SoFar(u32),
-    /// So many events are the same, and one of the runs halts behind them.
+    /// This many events match, after which one run halts.
     Halts(u32),
-    /// Both runs are the same to their end.
     Same,
-    /// They diverge.
     Differs(Box<Difference>),
 }
 
 impl Comparison {
-    /// Begins to compare a text with that of a session. An edit of the session needs a new comparison.
+    /// Starts comparing `text` with `session`. Editing the session invalidates the comparison.
     #[must_use]
     pub fn new(session: &Session, text: &str) -> Self {
         let mut other = session.beside(text);
-        // A fork has mostly the same statements.
+        // A branch shares most statements, so it would halt at the same slow event.
         if session.timeline.insists() {
             other.insist();
         }
         Self { other, same: 0 }
     }
 
-    /// Compares about so many more events, as far as the session knows its run.
+    /// Compares about `max_events` more events, up to the session's frontier.
     pub fn step(&mut self, session: &Session, most: u32) -> Compared {
         if session.text == self.other.text {
             return Compared::Same;

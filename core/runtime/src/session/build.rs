@@ -1,4 +1,4 @@
-//! A text becomes a world: what its parties may ask for while they are built, and their nodes.
+//! Builds the simulated world for a scenario and implements `BuildContext` for its labs.
 
 use super::name::full_name;
 use super::perform::perform;
@@ -22,16 +22,15 @@ use shardlab_storage::{Item, Value};
 
 pub(super) type Out<'o> = &'o mut Vec<Event<Process>>;
 
-/// So many of the keys that are loaded are shared with clients; to check more would hold a screen.
+/// Limit on loaded keys shared with clients. Checking more would stall the UI.
 const SHARED_MAX: usize = 10_000;
 
-/// How links behave before any statement about them.
 #[must_use]
 pub fn base_links(_: &Scenario) -> LinkProfile {
     LinkProfile::default()
 }
 
-/// Builds the world of a script. Its disks are empty and nothing is on; see `start`.
+/// Builds the world with empty disks and all nodes powered off. See `startup` for the next phase.
 pub(super) fn build(run: &mut Run, script: &Script, out: Out<'_>) {
     let scenario = &script.scenario;
     let mut built = Vec::new();
@@ -49,14 +48,14 @@ pub(super) fn build(run: &mut Run, script: &Script, out: Out<'_>) {
     }
 }
 
-/// Does what the text says of the start, once all nodes are on.
+/// Executes the untimed statements. Call once all nodes are running.
 pub(super) fn order(run: &mut Run, script: &Script, out: Out<'_>) {
     for (place, (_, statement)) in (0..).zip(script.at_start()) {
         run.carry_out(script, &statement.what, Occasion::Start(place), out);
     }
 }
 
-/// The weight that a `weight` statement without a time gives a node.
+/// The node's weight in hundredths, as set by untimed `weight` statements.
 pub(super) fn start_weight(scenario: &Scenario, cluster: usize, short: &str) -> u32 {
     let full = full_name(scenario, cluster, short);
     let mut weight = 100;
@@ -70,7 +69,7 @@ pub(super) fn start_weight(scenario: &Scenario, cluster: usize, short: &str) -> 
     weight
 }
 
-/// Adds a node of the table to the world.
+/// Adds a node to the world. The node must already be in the node table.
 fn add(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     let name = run.nodes.get(node).map_or(0, |actor| {
         let party = scenario.parties().nth(actor.cluster).unwrap_or("");
@@ -109,19 +108,18 @@ pub(super) fn change_disk(profile: &mut DiskProfile, change: &DiskChange) {
     profile.fails = change.fails.unwrap_or(profile.fails);
 }
 
-/// A party of a run while it is built, changed or asked.
+/// Gives a lab access to the run while it builds or reconfigures one cluster.
 pub(super) struct Site<'r> {
     run: &'r mut Run,
     script: &'r Script,
     spec: &'r ClusterSpec,
-    /// Its place among all.
+    /// Index of the cluster in the scenario.
     party: usize,
-    /// Where events go.
     out: Out<'r>,
 }
 
 impl<'r> Site<'r> {
-    /// The party of that number; nothing if there is none.
+    /// Returns `None` if there is no such cluster.
     pub(super) fn of(
         run: &'r mut Run,
         script: &'r Script,

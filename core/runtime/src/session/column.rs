@@ -1,4 +1,5 @@
-//! What a screen may know of a table's columns: what each query reads, before and after.
+//! View models for vertical partitioning: bytes read and stored before and after splitting a table
+//! into column groups.
 
 use super::script::Script;
 use crate::scenario::table::TableSpec;
@@ -6,54 +7,46 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_placement::column::Reach;
 
-/// A table on paper.
+/// A table's estimated costs. Pairs of byte counts are `(before, after)` the split.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct TableFact {
-    /// Its name.
     pub name: String,
-    /// Its columns with their bytes; the first is the key, which lies in every group.
+    /// Name and width in bytes. The first column is the key, which every group stores.
     pub columns: Vec<(String, u64)>,
-    /// Its rows, and the bytes of a page.
+    /// Row count and page size in bytes.
     pub size: (u64, u64),
-    /// The groups, the one group of before first.
+    /// The unsplit layout, followed by the groups after the split.
     pub groups: Vec<GroupFact>,
-    /// What is asked.
     pub queries: Vec<QueryFact>,
-    /// Bytes that a query reads in the mean: before, after.
+    /// Mean bytes read per query.
     pub read: (u64, u64),
-    /// Bytes of all pages: before, after.
+    /// Total size of all pages in bytes.
     pub stored: (u64, u64),
 }
 
-/// Columns that lie together.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct GroupFact {
-    /// Their names, without the key.
+    /// Column names, excluding the key.
     pub columns: Vec<String>,
-    /// Rows that share a page; 0 if a row takes several.
+    /// Zero if a row spans several pages.
     pub rows_in_page: u64,
-    /// Pages of a row.
     pub pages_in_row: u64,
-    /// Pages in all.
     pub pages: u64,
 }
 
-/// A query.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct QueryFact {
-    /// The columns that it wants.
     pub columns: Vec<String>,
-    /// True if it goes over all rows.
+    /// Whether this is a full table scan.
     pub scan: bool,
-    /// Its share of all queries, in millionths.
+    /// Share of the query mix, in millionths.
     pub share: u32,
-    /// Bytes that it reads: before, after.
+    /// Bytes read before and after the split.
     pub read: (u64, u64),
-    /// The places of the groups that it reads after, counted without the group of before.
+    /// Indexes of the groups read after the split, not counting the unsplit layout.
     pub groups: Vec<u32>,
 }
 
-/// The tables of a script.
 #[must_use]
 pub fn tables(script: &Script) -> Vec<TableFact> {
     script.scenario.tables.iter().map(fact).collect()

@@ -1,4 +1,4 @@
-//! What happened, in words.
+//! Formats trace events for display.
 
 use super::fact::{EventFact, Lane, What};
 use crate::client::tell;
@@ -12,7 +12,7 @@ use shardlab_base::text::direction::isolated;
 use shardlab_base::{NodeId, NodeTable, Span, Spread};
 use shardlab_sim::{Cut, Event, Fault, Kind, Loss, NO_CAUSE, Rule, Side, Sides};
 
-/// The word of the language for an event, and the node that it is about; nothing for the everyday.
+/// The keyword and node by which an `on` statement can match this event, if any.
 #[must_use]
 pub fn happening(event: &Event<Process>) -> Option<(&'static str, NodeId)> {
     match &event.kind {
@@ -31,7 +31,6 @@ pub fn happening(event: &Event<Process>) -> Option<(&'static str, NodeId)> {
     }
 }
 
-/// An event as a line.
 #[must_use]
 pub fn fact(event: &Event<Process>, nodes: &NodeTable) -> EventFact {
     let (lane, kind, text) = words(event, nodes);
@@ -92,7 +91,8 @@ fn words(event: &Event<Process>, nodes: &NodeTable) -> (Lane, &'static str, Stri
     }
 }
 
-/// One side of a cut or of some links. The names by which it was given tell who is still to come.
+/// Formats one side of a partition or link rule. `given` supplies the names of nodes that have not
+/// joined yet.
 fn side_text(side: &Side, given: &[String], nodes: &NodeTable) -> String {
     const NAMED: usize = 4;
     let Side::These(some) = side else { return String::from("the others") };
@@ -101,7 +101,6 @@ fn side_text(side: &Side, given: &[String], nodes: &NodeTable) -> String {
     if names.len() > NAMED { format!("{} nodes", names.len()) } else { names.join(" ") }
 }
 
-/// How which links behave from now on.
 #[must_use]
 pub fn rule_text((rule, (from, to)): (&Rule, Sides<'_>), nodes: &NodeTable) -> String {
     let is_all = |side: &Side| matches!(side, Side::AllBut(none) if none.is_empty());
@@ -141,7 +140,6 @@ pub fn rule_text((rule, (from, to)): (&Rule, Sides<'_>), nodes: &NodeTable) -> S
     format!("{whose}: {}", parts.join(", "))
 }
 
-/// Who cannot reach whom any more.
 #[must_use]
 pub fn cut_text((cut, (left, right)): (&Cut, Sides<'_>), nodes: &NodeTable) -> String {
     let left = side_text(&cut.left, left, nodes);
@@ -154,7 +152,7 @@ pub fn cut_text((cut, (left, right)): (&Cut, Sides<'_>), nodes: &NodeTable) -> S
     }
 }
 
-/// How fast a clock runs, in words: small drifts in millionths, as they are usually told.
+/// Formats a clock drift, using ppm below 1%.
 fn clock_text(drift: i32) -> String {
     let (size, way) = (drift.unsigned_abs(), if drift < 0 { "slow" } else { "fast" });
     match size {

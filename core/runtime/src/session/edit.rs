@@ -1,4 +1,4 @@
-//! Changing the text: written anew, a statement at the present moment, taken back, made again.
+//! Source edits, with undo and redo.
 
 use super::Session;
 use crate::scenario::{Edit, LoadSource, When, rewrite, rewritten};
@@ -7,43 +7,40 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 
-/// So many texts can be taken back.
 const UNDO_MAX: usize = 200;
-/// A run to whose end a statement is added becomes so much longer.
+/// Time added to a run when a statement is inserted at its end.
 const LONGER: Span = Span::seconds(5);
 
-/// A text with another seed.
 #[must_use]
 pub fn with_seed(text: &str, seed: u64) -> String {
     rewritten(text, &Edit::Seed(seed), Time::ZERO)
 }
 
 impl Session {
-    /// The text with another seed.
     #[must_use]
     pub fn text_with_seed(&self, seed: u64) -> String {
         with_seed(&self.text, seed)
     }
 
-    /// Changes the text in a way that is no statement at a moment.
+    /// Applies a structured edit to the source.
     pub fn rewrite(&mut self, edit: &Edit<'_>) {
         let text = rewritten(&self.text, edit, self.end());
         self.edit(&text);
     }
 
-    /// The calamities of the text's nemesis, if it has one.
+    /// The fault list of the scenario's nemesis, if any.
     #[must_use]
     pub fn nemesis(&self) -> Option<String> {
         rewrite::nemesis(&self.text)
     }
 
-    /// The number before an option's word in the first statement with that first word which has it.
+    /// The numeric value of `option` in the first `keyword` statement that sets it.
     #[must_use]
     pub fn option(&self, word: &str, option: &str) -> Option<u32> {
         rewrite::option(&self.text, word, option)
     }
 
-    /// The column that the text asks of a file with that name.
+    /// The column that the scenario loads from `file`.
     #[must_use]
     pub fn column_asked(&self, file: &str) -> Option<String> {
         self.script.scenario.loads.iter().find_map(|load| match &load.source {
@@ -52,7 +49,7 @@ impl Session {
         })
     }
 
-    /// Puts another text in place of this one and runs it again from where they part.
+    /// Replaces the source and reruns from the point at which the old and new scenarios diverge.
     pub fn edit(&mut self, text: &str) {
         if text == self.text {
             return;
@@ -65,20 +62,21 @@ impl Session {
         self.take_text(String::from(text));
     }
 
-    /// Writes a statement at the present moment into the text. At the end of a run with machines, where nothing would
-    /// come of it, the run becomes longer.
+    /// Inserts a statement at the playback position. At the end of a simulated run, also extends
+    /// the run so that the effect is visible.
     pub fn act(&mut self, statement: &str) {
         self.act_at(self.goal(), statement);
     }
 
-    /// The same at another moment. Behind the present one, nothing that has happened is worked out again.
+    /// Inserts a statement at time `now`. If that is after the playback position, no past event is
+    /// recomputed.
     pub fn act_at(&mut self, now: Time, statement: &str) {
         let mut text = self.text.clone();
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');
         }
         let line = format!("{:<8} {statement}\n", format!("at {now}"));
-        // Expectations stand at the end; what happens stands before them.
+        // Keep trailing expectations at the end of the source.
         let at =
             self.script.scenario.expectations.first().map_or(text.len(), |e| e.span.0 as usize);
         let at = if text.is_char_boundary(at) { at } else { text.len() };
@@ -92,9 +90,8 @@ impl Session {
         self.edit(&text);
     }
 
-    /// Takes out of the text what it has planned for after the present moment, so that the
-    /// viewer goes on from here: statements that have not begun, and those that wait for an event
-    /// that has not come.
+    /// Removes statements scheduled after the playback position and triggers that have not fired,
+    /// so that the user can continue manually.
     pub fn take_over(&mut self) {
         let now = self.now();
         let statements = (0..).zip(&self.script.scenario.statements);
@@ -112,7 +109,6 @@ impl Session {
         }
     }
 
-    /// Takes the last change of the text back.
     pub fn undo(&mut self) {
         if let Some(text) = self.past.pop() {
             let now = core::mem::take(&mut self.text);
@@ -121,7 +117,6 @@ impl Session {
         }
     }
 
-    /// Makes the last change that was taken back again.
     pub fn redo(&mut self) {
         if let Some(text) = self.future.pop() {
             let now = core::mem::take(&mut self.text);
@@ -130,13 +125,11 @@ impl Session {
         }
     }
 
-    /// True if there is a change to take back.
     #[must_use]
     pub fn can_undo(&self) -> bool {
         !self.past.is_empty()
     }
 
-    /// True if there is a change to make again.
     #[must_use]
     pub fn can_redo(&self) -> bool {
         !self.future.is_empty()

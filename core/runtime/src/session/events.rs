@@ -1,4 +1,4 @@
-//! What happened: events in words, their chains of causes, the marks of the timeline.
+//! Queries over the trace: events, causal chains and timeline markers.
 
 use super::{EventFact, Lane, Lanes, MarkFact, Session, What, describe};
 use crate::lab::{Forgery, Past, Step};
@@ -8,44 +8,42 @@ use shardlab_base::{Form, NodeId, Span, Time};
 use shardlab_sim::Kind;
 
 impl Session {
-    /// One number for the whole run, as far as it is known.
+    /// Hash of the trace computed so far.
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.timeline.front().world.hash()
     }
 
-    /// How many nodes there are at the present moment.
+    /// Number of nodes at the playback position.
     #[must_use]
     pub fn node_count(&self) -> usize {
         self.view.world.len()
     }
 
-    /// How many events are known.
+    /// Number of events computed so far.
     #[must_use]
     pub fn event_count(&self) -> u32 {
         self.timeline.trace().len()
     }
 
-    /// The number of the first event after a moment.
+    /// Sequence number of the first event after `time`.
     #[must_use]
     pub fn seq_after(&self, moment: Time) -> u32 {
         self.timeline.trace().before(moment + Span::micros(1))
     }
 
-    /// One event.
     #[must_use]
     pub fn event(&self, seq: u32) -> Option<EventFact> {
         self.timeline.trace().get(seq).map(|event| self.timeline.fact(event))
     }
 
-    /// So many events from a number on.
     #[must_use]
     pub fn events(&self, from: u32, count: u32) -> Vec<EventFact> {
         let events = self.timeline.trace().since(from).take(count as usize);
         events.map(|event| self.timeline.fact(event)).collect()
     }
 
-    /// The messages that were delivered among so many events from a number on: sender, receiver and form.
+    /// Sender, receiver and class of each message delivered in the given range of events.
     #[must_use]
     pub fn arrivals(&self, from: u32, count: u32) -> Vec<(NodeId, NodeId, Form)> {
         let trace = self.timeline.trace();
@@ -58,8 +56,8 @@ impl Session {
         (from..from.saturating_add(count)).filter_map(arrival).collect()
     }
 
-    /// What a client asked and heard up to the moment, the newest first: so many lines, of the last
-    /// hundred thousand events.
+    /// A client's requests and responses up to the playback position, newest first. Searches only
+    /// the last 100,000 events.
     #[must_use]
     pub fn asked(&self, client: NodeId, lines: usize) -> Vec<EventFact> {
         const BACK: u32 = 100_000;
@@ -69,19 +67,20 @@ impl Session {
             (end.saturating_sub(BACK)..end).rev().filter_map(|seq| self.timeline.trace().get(seq));
         let own = events.filter(|event| event.node == client);
         let facts = own.map(|event| describe::fact(event, nodes));
-        // That a client was told to ask says what its question says.
+        // The script's request would duplicate the client's own invocation event.
         let own = facts.filter(|fact| fact.lane == Lane::Operation && fact.what != What::Requested);
         own.take(lines).collect()
     }
 
-    /// The chain of causes that led to an event: the first cause first, the event itself last.
+    /// The events that led to event `seq`, root cause first and the event itself last.
     #[must_use]
     pub fn why(&self, seq: u32) -> Vec<EventFact> {
         const LONGEST: usize = 200;
         let mut chain = Vec::new();
         let mut next = Some(seq);
         while let Some(fact) = next.and_then(|seq| self.event(seq)) {
-            // A cause comes before its effect, so this ends; a long story is cut at its beginning.
+            // Terminates because causes precede their effects. Long chains lose their oldest
+            // events.
             next = fact.cause.filter(|_| chain.len() < LONGEST);
             chain.push(fact);
         }
@@ -89,7 +88,7 @@ impl Session {
         chain
     }
 
-    /// What a tenant tells of the run as far as it is known, step by step.
+    /// Runs a lab's `explainer` over the trace and returns its steps as events.
     #[must_use]
     pub fn story(&self, tell: impl FnOnce(Past<'_>) -> Vec<Step>) -> Vec<EventFact> {
         let past = Past { trace: self.timeline.trace(), nodes: &self.timeline.front().nodes };
@@ -100,8 +99,8 @@ impl Session {
         tell(past).into_iter().filter_map(told).collect()
     }
 
-    /// What led to an answer: the write that a stale read missed, and who answered without it; nothing if
-    /// there is nothing to be explained.
+    /// The lab's explanation of a response, such as the write that a stale read missed. Empty if
+    /// there is nothing to explain.
     #[must_use]
     pub fn story_of(&self, seq: u32) -> Vec<EventFact> {
         let asked = self.timeline.trace().get(seq).map(|event| event.node);
@@ -110,11 +109,11 @@ impl Session {
         spec.map_or_else(Vec::new, |spec| self.story(|past| spec.kind.story_of(past, seq)))
     }
 
-    /// The timeline as far as the run is known.
+    /// Timeline lanes up to the frontier, including verdicts.
     #[must_use]
     pub fn lanes(&self) -> Lanes {
         let mut lanes = self.timeline.lanes();
-        // What nothing put to the test was decided at no moment.
+        // An untested expectation has no decision time.
         for verdict in self.verdicts().into_iter().filter(|verdict| !verdict.is_untested()) {
             if let (Some(_), Some(at)) = (verdict.holds, verdict.at) {
                 let outcome = verdict.outcome();
@@ -127,14 +126,14 @@ impl Session {
         lanes
     }
 
-    /// Whether the forgery applies to the message in flight that the event `sent` has sent.
+    /// Whether `mutation` applies to the in-flight message sent by event `sent`.
     #[must_use]
     pub fn can_forge(&self, sent: u32, forgery: &Forgery) -> bool {
         let flight = self.view.world.flights().find(|(flight, _)| flight.sent == sent);
         flight.is_some_and(|(_, message)| message.forged(forgery).is_some())
     }
 
-    /// The last caption, note or fault up to the moment, to be read aloud.
+    /// The latest caption, trace event or fault up to the playback position, for screen readers.
     #[must_use]
     pub fn last_mark(&self) -> Option<MarkFact> {
         self.timeline.last_mark(self.now()).cloned()

@@ -1,6 +1,7 @@
-//! What a screen may know: plain facts about a moment of a run, in the words of the screen.
+//! View models shared by all labs.
 //!
-//! Facts say `n2: serving, 812 keys`; they never say red, left or 40 pixels.
+//! These are owned values that describe state, never presentation: no colors, positions or pixel
+//! sizes.
 
 pub use crate::lab::{Standing, StreamFact};
 use alloc::string::String;
@@ -10,478 +11,418 @@ pub use shardlab_base::Role;
 pub use shardlab_base::told::Lane;
 use shardlab_base::{Form, NodeId, Span, Time};
 
-/// Everything about one moment.
+/// The state of a run at one point in time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Snapshot {
-    /// The moment.
     pub now: Time,
-    /// The clusters that hold keys, by number.
+    /// The clusters that store keys, in scenario order.
     pub clusters: Vec<ClusterFact>,
-    /// All nodes that exist at this moment.
     pub nodes: Vec<NodeFact>,
-    /// Messages on their way, in the order of their arrival; at most [`FLIGHTS_MAX`].
+    /// In-flight messages by arrival time, at most `MAX_LISTED_MESSAGES`.
     pub flights: Vec<FlightFact>,
-    /// How many messages are on their way in all.
+    /// Total in-flight messages, including unlisted ones.
     pub flight_count: u32,
-    /// Data that moves between two nodes at this moment.
+    /// Active data transfers between nodes.
     pub streams: Vec<StreamFact>,
-    /// Cuts in force, each as the names on its two sides.
+    /// Active network partitions.
     pub cuts: Vec<CutFact>,
-    /// The caption in force, if one has been said.
     pub caption: Option<CaptionFact>,
 }
 
-/// More flights than this are counted, not listed.
+/// In-flight messages beyond this limit are counted but not listed.
 pub const FLIGHTS_MAX: usize = 2_000;
 
-/// One cluster: nodes that hold one set of keys.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ClusterFact {
-    /// Its name in the text.
     pub name: String,
-    /// How it places keys, such as `ring` or `modulo`; `raft` if every replica holds all of them.
+    /// Placement strategy, such as `ring` or `modulo`; `raft` if every replica holds all keys.
     pub strategy: String,
-    /// Points on the ring for a node of weight one; 0 where there are none.
+    /// Virtual nodes per unit of weight; zero without a ring.
     pub vnodes: u32,
-    /// Copies of each key.
+    /// Replication factor.
     pub replicas: u32,
-    /// The number of the map in force.
+    /// Version of the current placement map.
     pub epoch: u32,
-    /// What the cluster is doing: `joining n5`, `repairing n2` …; nothing while it is steady.
+    /// Current activity, such as `joining n5`; `None` in steady state.
     pub doing: Option<String>,
-    /// Different keys that the cluster has acknowledged.
+    /// Distinct acknowledged keys.
     pub keys: u64,
-    /// Keys that no running node can serve now.
+    /// Keys that no running node can serve.
     pub unavailable: u64,
-    /// Keys of which no copy is left.
+    /// Keys with no surviving replica.
     pub lost: u64,
-    /// Keys that a change of the map has moved so far.
+    /// Keys moved by rebalancing so far.
     pub moved: u64,
-    /// Bytes that changes of the map have moved so far.
+    /// Bytes streamed between nodes so far.
     pub moved_bytes: u64,
-    /// Points on the circle of 2^64 places, by position; empty where the strategy has none.
-    /// The node owns what lies before its point, up to the point before.
+    /// Ring points sorted by position; empty without a ring. A node owns the arc that ends at its
+    /// point.
     pub points: Vec<PointFact>,
-    /// Pieces of a table in their order, slots or ranges: the node of some neighbours, and how many
-    /// they are; empty where there are none, or too many to be told apart.
+    /// Run-length encoded owners of slots or ranges. Empty if there are none, or too many to draw.
     pub pieces: Vec<(NodeId, u32)>,
 }
 
-/// One point of a ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PointFact {
-    /// Where on the circle of 2^64 places.
+    /// Position on the 64-bit hash ring.
     pub position: u64,
-    /// Whose point.
     pub node: NodeId,
 }
 
-/// One node.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NodeFact {
-    /// Its number in this run.
     pub id: NodeId,
-    /// Its name in the text: `n3`, or `a.n3` where there are several clusters.
+    /// `n3`, or `a.n3` if there are several clusters.
     pub name: String,
-    /// The place of its cluster in [`Snapshot::clusters`].
+    /// Index into `Snapshot::clusters`.
     pub cluster: u32,
-    /// What it is for.
     pub role: Role,
-    /// Whether it runs: `up`, `paused` or `down`.
     pub power: Power,
-    /// What it is to the map; clients and controllers are [`Standing::Outside`].
+    /// Membership status. Clients and controllers are `Outside`.
     pub standing: Standing,
-    /// It can be told to hand over its keys and go.
+    /// Whether the node can be decommissioned.
     pub may_leave: bool,
-    /// Its weight in hundredths.
+    /// In hundredths.
     pub weight: u32,
-    /// Keys that it holds.
     pub keys: u64,
-    /// Bytes that it holds.
     pub bytes: u64,
-    /// Its share of all places, in millionths, by the map in force.
+    /// Owned share of the key space, in millionths.
     pub share: u32,
-    /// How far its clock is ahead, in microseconds.
+    /// Clock offset in microseconds; positive if ahead.
     pub clock_error: i64,
-    /// Writes that its disk has not yet made safe.
+    /// Writes that are not yet durable.
     pub unsafe_writes: u32,
-    /// Messages in line now, if work costs time here.
+    /// Queued messages; `None` unless processing cost is simulated.
     pub queue: Option<u32>,
-    /// The share of the time for which it has worked, in millionths.
+    /// Utilization, in millionths.
     pub busy: u32,
-    /// What is wrong with its machine now, in two words each: `disk full`, `slow 10×`, `disk lies`.
+    /// Labels for active hardware faults, such as `disk full` or `slow 10×`.
     pub ails: Vec<String>,
-    /// Whether its links have another speed than those of the others.
+    /// Whether a slowdown factor applies to the node's links.
     pub slowed: bool,
-    /// What its machine is about, in two or three words each: `2 hints`.
+    /// Short status badges, such as `2 hints`.
     pub signs: Vec<String>,
-    /// What it has to say about itself: a label and a value each.
+    /// Internal state as `(label, value)`.
     pub state: Vec<(String, String)>,
 }
 
 pub use shardlab_sim::Power;
 
-/// One message on its way.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct FlightFact {
-    /// The number of the event that sent it: its name for as long as it flies.
+    /// Sequence number of the send event, which identifies the message.
     pub seq: u32,
-    /// Who sent it.
     pub from: NodeId,
-    /// For whom.
     pub to: NodeId,
-    /// When it left.
+    /// Send time.
     pub left: Time,
-    /// When it arrives.
+    /// Arrival time.
     pub due: Time,
-    /// How long it is.
     pub bytes: u32,
-    /// What kind of message: `get`, `put`, `batch` …
+    /// Message type, such as `get` or `put`.
     pub kind: &'static str,
-    /// How it is drawn.
     pub form: Form,
-    /// What it says, in a line.
+    /// One-line summary of the payload.
     pub text: String,
-    /// Which one it is on its link, soonest first, from one: `drop n1 -> n2 2`.
+    /// One-based arrival order on the link, as used by `drop n1 -> n2 2`.
     pub number: u32,
 }
 
-/// Where one message on its way is, without what it says.
+/// The route and timing of an in-flight message, without its payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PathFact {
-    /// Who sent it.
     pub from: NodeId,
-    /// For whom.
     pub to: NodeId,
-    /// When it left.
+    /// Send time.
     pub left: Time,
-    /// When it arrives.
+    /// Arrival time.
     pub due: Time,
-    /// How it is drawn.
     pub form: Form,
 }
 
-/// One cut in the network.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CutFact {
-    /// The nodes on one side; empty for "all others".
+    /// Empty means all nodes not in `right`.
     pub left: Vec<NodeId>,
-    /// The nodes on the other side; empty for "all others".
+    /// Empty means all nodes not in `left`.
     pub right: Vec<NodeId>,
-    /// True if only the way from left to right is broken.
+    /// Whether only traffic from `left` to `right` is blocked.
     pub one_way: bool,
 }
 
-/// A caption.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CaptionFact {
-    /// Since when.
     pub at: Time,
-    /// What it says.
     pub text: String,
 }
 
-/// What an event is, in any tenant.
+/// Lab-independent classification of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum What {
-    /// A message left.
     Sent(Form),
-    /// A message arrived.
     Delivered,
-    /// A message was lost.
     Lost,
-    /// An alarm went off.
+    /// A timer fired.
     Rang,
-    /// A write is on the disk.
+    /// A disk write completed.
     Landed,
-    /// Somebody outside wanted something.
+    /// An external request arrived.
     Requested,
-    /// A request was answered.
     Replied,
-    /// A machine let something be seen.
+    /// A machine emitted a trace event.
     Noted,
-    /// The plan of a query was printed, in several lines.
+    /// A multi-line query plan was printed.
     Explained,
-    /// The world was changed from outside.
+    /// A fault was injected or healed.
     Fault,
 }
 
-/// One event, as a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct EventFact {
-    /// Its number in the run.
     pub seq: u32,
-    /// When.
     pub at: Time,
-    /// Where; [`NodeId::WORLD`] for none.
+    /// `NodeId::WORLD` for events that belong to no node.
     pub node: NodeId,
-    /// The name of that node, or `world`.
+    /// The node's name, or `world`.
     pub place: String,
-    /// The event that led to it.
+    /// Sequence number of the causing event.
     pub cause: Option<u32>,
-    /// Its lane.
     pub lane: Lane,
-    /// What it is, in any tenant.
     pub what: What,
-    /// A word for its kind: `sent`, `delivered`, `crashed`, `joined` …
+    /// A keyword such as `sent`, `crashed` or `joined`.
     pub kind: &'static str,
-    /// What happened, in a line.
+    /// Human-readable description.
     pub text: String,
 }
 
-/// A mark on the timeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MarkFact {
-    /// When.
     pub at: Time,
-    /// The event behind it, if there is one.
+    /// Sequence number of the underlying event, if any.
     pub seq: Option<u32>,
-    /// A short text: `crash n3`, `n5 joined`.
+    /// A short label, such as `n5 joined`.
     pub text: String,
-    /// Whether it ends a fault.
+    /// Whether this marks recovery from a fault.
     pub mends: bool,
 }
 
-/// The timeline as far as the run is known.
+/// Timeline contents up to the frontier.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Lanes {
-    /// What was done to the world.
     pub faults: Vec<MarkFact>,
-    /// Trace annotations of machines, but for the everyday.
+    /// Notable trace events emitted by machines.
     pub notes: Vec<MarkFact>,
-    /// Captions.
     pub captions: Vec<MarkFact>,
-    /// Terms of replicated stores, in the order in which their leaders came.
+    /// Leader terms in order of election.
     pub terms: Vec<TermFact>,
-    /// Operations that ended well and badly, in equal stretches from zero to the end of the script.
+    /// Operation counts per time bucket, from zero to the end of the script.
     pub operations: Vec<OperationBar>,
-    /// How long such a stretch is.
+    /// Bucket width.
     pub stretch: Span,
-    /// Verdicts at the moment that decided them.
+    /// Verdicts, each at its decision time.
     pub verdicts: Vec<(MarkFact, Outcome)>,
 }
 
-/// A term in which a replica led.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TermFact {
-    /// The place of its cluster.
+    /// Cluster index.
     pub cluster: u32,
-    /// The term.
     pub term: u32,
-    /// Who led.
     pub leader: NodeId,
-    /// Its name.
+    /// The leader's name.
     pub name: String,
-    /// Since when.
     pub from: Time,
-    /// Until it followed again, was turned off, or another led; nothing while it leads on.
+    /// When the leader stepped down or crashed; `None` while it still leads.
     pub until: Option<Time>,
-    /// The event with which it began.
+    /// Sequence number of the election event.
     pub seq: u32,
 }
 
-/// Client operations in one stretch of the timeline.
+/// Client operations completed in one time bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct OperationBar {
-    /// Ended well.
     pub good: u32,
-    /// Ended badly, or with a wrong answer.
+    /// Operations that failed or returned a wrong result.
     pub bad: u32,
 }
 
-/// What became of an expectation.
+/// The result of checking one expectation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Verdict {
-    /// The expectation as it stands in the text.
+    /// The expectation's source text.
     pub text: String,
-    /// Its place in the text: first byte and the byte behind the last.
+    /// Half-open byte range in the source.
     pub span: (u32, u32),
-    /// True if it held, false if not, nothing while the run has not decided it.
+    /// `None` while undecided.
     pub holds: Option<bool>,
-    /// What was measured: `18.9 %`.
+    /// The formatted measurement, such as `18.9 %`.
     pub measured: String,
-    /// A sentence about it.
+    /// One-sentence explanation.
     pub reason: String,
-    /// The same without what was measured, if it begins with that.
+    /// `reason` without its leading measurement, if it has one.
     pub gloss: Option<String>,
-    /// When it was decided.
+    /// Decision time.
     pub at: Option<Time>,
-    /// The events that prove it.
+    /// Sequence numbers of the supporting events.
     pub evidence: Vec<u32>,
-    /// On what it rests.
     pub ground: Ground,
-    /// Whether the text expects that the claim is false.
+    /// Whether the scenario expects the assertion to be false.
     pub negated: bool,
 }
 
-/// A verdict in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Outcome {
-    /// The expectation holds.
     Held,
-    /// The text expects a violation, and there was one.
+    /// An expected violation occurred.
     Caught,
-    /// The expectation does not hold.
     Failed,
-    /// Nothing put it to the test.
+    /// The run never exercised the expectation.
     Untested,
-    /// The run has not decided it.
     Undecided,
 }
 
-/// On what a verdict rests. Two failures on different grounds are different failures.
+/// The basis of a verdict. The shrinker treats failures with different bases as distinct.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub enum Ground {
-    /// On what was measured, or judged.
+    /// A metric value or a checker result.
     #[default]
     Measured,
-    /// The expectation is about a name or a number that is not there.
+    /// The expectation refers to a name or metric that does not exist.
     Missing,
-    /// Nothing happened that it could be judged by.
+    /// The check is vacuous: nothing relevant happened.
     Nothing,
-    /// The judge's budget was spent before it was clear.
+    /// The checker exhausted its budget.
     Budget,
-    /// The run was cut before it was clear.
+    /// The run was truncated before a decision.
     Truncated,
 }
 
-/// One measured number.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MetricFact {
-    /// Its name as the text knows it: `moved(b)`.
+    /// Name in scenario syntax, such as `moved(b)`.
     pub name: String,
-    /// The word in it.
+    /// The metric's keyword, such as `moved`.
     pub word: &'static str,
-    /// The party or the table in it, if there is one.
+    /// The cluster or table argument, if any.
     pub of: Option<String>,
-    /// The number in its unit, ready to be read: `18.9 %`.
+    /// Formatted value with unit, such as `18.9 %`.
     pub shown: String,
-    /// The number itself, in millionths of its base unit.
+    /// In millionths of the base unit.
     pub value: i64,
-    /// What it means, in a sentence.
+    /// One-sentence description.
     pub meaning: &'static str,
 }
 
-/// A number over time, in equal stretches from zero to the end of the run.
+/// A metric over time, in equal buckets starting at zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct SeriesFact {
-    /// Its name.
     pub name: String,
-    /// Its unit: `operations/s`, `keys`.
+    /// For example `/s` or `keys`.
     pub unit: &'static str,
-    /// How long a stretch is.
+    /// Bucket width.
     pub stretch: Span,
-    /// One number a stretch, as far as the run is known.
+    /// One value per bucket, up to the frontier.
     pub values: Vec<f64>,
-    /// The band that an expectation allows, if there is one.
+    /// The range that an expectation allows, if any.
     pub band: Option<(f64, f64)>,
 }
 
-/// How long the operations of a party's clients took, as far as the run is known.
+/// Client latency of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LatencyFact {
-    /// The party's place in the text.
+    /// Cluster index.
     pub party: usize,
-    /// Its name.
     pub name: String,
-    /// How long a stretch is.
+    /// Bucket width.
     pub stretch: Span,
-    /// For each stretch from zero on the time that half, 99 % and 99.9 % of the answers did not exceed; nothing where
-    /// there was no answer.
+    /// p50, p99 and p99.9 per bucket; `None` for buckets without a response.
     pub times: Vec<Option<[Span; 3]>>,
-    /// For each stretch the operations that were answered.
+    /// Answered operations per bucket.
     pub answered: Vec<u32>,
-    /// For each stretch the operations that nobody answered.
+    /// Unanswered operations per bucket.
     pub failed: Vec<u32>,
-    /// The operations that have waited for longer than the timeout and still do, with those in line behind them.
+    /// Operations pending past the timeout, plus those queued behind them.
     pub overdue: u64,
-    /// How many answers took no longer than a time, time by time.
+    /// Cumulative distribution as `(latency, count)`.
     pub steps: Vec<(Span, u64)>,
-    /// How long clients wait for an answer, if that is what the time of 99 % of the answers tells.
+    /// The client timeout, if it determines p99.
     pub waited: Option<Span>,
-    /// Its clients ask nothing while they wait for an answer.
+    /// Whether the workload is closed-loop.
     pub closed: bool,
 }
 
-/// How the operations of a party's clients fared before a moment and after it.
+/// A cluster's operation statistics on either side of a split time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HalvesFact {
-    /// The party's name.
     pub name: String,
-    /// What ended before it.
+    /// Operations completed before the split.
     pub before: HalfFact,
-    /// What ended from then on, as far as the run is known.
+    /// Operations completed between the split and the frontier.
     pub after: HalfFact,
 }
 
-/// How operations fared in a part of a run.
+/// Operation statistics for part of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct HalfFact {
-    /// How long the part is.
     pub span: Span,
-    /// Operations that were answered.
     pub answered: u64,
-    /// Operations that nobody answered.
+    /// Operations that got no response.
     pub failed: u64,
-    /// How long an answer took on average.
+    /// Mean latency.
     pub mean: Span,
-    /// The times that half, 99 % and 99.9 % of the answers did not exceed; nothing without an answer.
+    /// p50, p99 and p99.9; `None` without any response.
     pub times: Option<[Span; 3]>,
 }
 
-/// A time in which nodes were down, stood still or were cut off from others.
+/// An interval during which some node was down, paused, partitioned or slowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct TroubleFact {
-    /// Since when.
     pub from: Time,
-    /// Until when; nothing if it lasts.
+    /// `None` while ongoing.
     pub until: Option<Time>,
 }
 
-/// What a node had to do in a stretch.
+/// One node's load in one time bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct LoadCell {
-    /// Messages that came to it.
+    /// Messages received.
     pub messages: u32,
-    /// How long these were.
+    /// Bytes received.
     pub bytes: u64,
-    /// Operations of clients that it answered.
+    /// Client operations answered.
     pub answered: u32,
-    /// How long these took, all together.
+    /// Total latency of the answered operations.
     pub took: Span,
-    /// The longest line of messages that waited for it, with the one in hand; only if its work takes time.
+    /// Peak queue length, including the message in service. Zero unless processing cost is
+    /// simulated.
     pub line: u32,
 }
 
-/// What the nodes of a party had to do.
+/// Per-node load of one cluster over time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LoadFact {
-    /// The party's name.
     pub name: String,
-    /// How long a stretch is.
+    /// Bucket width.
     pub stretch: Span,
-    /// Each node, stretch by stretch from zero on.
+    /// Node names with one cell per bucket.
     pub nodes: Vec<(String, Vec<LoadCell>)>,
 }
 
-/// A key on the circle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KeyFact {
-    /// The key.
     pub key: String,
-    /// Where it lies among 2^64 places.
+    /// Position on the 64-bit hash ring.
     pub position: u64,
-    /// The nodes that hold it now.
+    /// Nodes that currently hold a replica.
     pub holders: Vec<NodeId>,
 }
 
-/// Where an edit of a run's text differs from another, by what happened.
+/// The first event that differs between two runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Difference {
-    /// The number of the first event that differs.
     pub seq: u32,
-    /// That event in this run, unless it ended before.
+    /// The event in this run; `None` if the run ended earlier.
     pub here: Option<EventFact>,
-    /// That event in the other run, unless it ended before.
+    /// The event in the other run; `None` if that run ended earlier.
     pub there: Option<EventFact>,
 }

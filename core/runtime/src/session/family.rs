@@ -1,4 +1,4 @@
-//! Texts that differ in one value, each run to its end: what a curve is read from.
+//! Parameter sweeps: runs variants of a scenario that differ in one value.
 
 use super::edit::with_seed;
 use super::source::Files;
@@ -10,7 +10,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::quantity;
 
-/// A family of texts on its way to the end of the last.
+/// Runs each variant to completion, incrementally.
 #[derive(Clone, Debug)]
 pub struct Family {
     labs: Registry,
@@ -20,29 +20,28 @@ pub struct Family {
     files: Rc<Files>,
 }
 
-/// One text of a family, run to its end.
+/// The result of one variant.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Member {
-    /// What is its own.
+    /// The parameter value as written.
     pub value: String,
-    /// The same as a number, if it is one, in its base unit; times in microseconds.
+    /// The value in its base unit (microseconds for durations), if numeric.
     pub amount: Option<f64>,
-    /// The text.
+    /// The variant's source.
     pub text: String,
-    /// What was measured.
     pub figures: Vec<MetricFact>,
-    /// That its run was cut before its end, in words.
+    /// A message, if the run was truncated.
     pub cut: Option<String>,
 }
 
 impl Family {
-    /// The texts of the quantity that varies in a text; empty if none does.
+    /// Sweeps the scenario's `vary` parameter. Empty if there is none.
     #[must_use]
     pub fn of(labs: Registry, text: &str) -> Self {
         Self { labs, texts: variants(labs, text), next: 0, running: None, files: Rc::default() }
     }
 
-    /// The same text with so many seeds, from one on.
+    /// Sweeps the seeds `1..=count`.
     #[must_use]
     pub fn seeds(labs: Registry, text: &str, count: u64) -> Self {
         let seeded = |seed: u64| (seed.to_string(), with_seed(text, seed));
@@ -55,31 +54,27 @@ impl Family {
         }
     }
 
-    /// The same of a text that reads keys from files.
     #[must_use]
     pub fn reading(self, files: Rc<Files>) -> Self {
         Self { files, ..self }
     }
 
-    /// How many texts there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.texts.len()
     }
 
-    /// True if there is none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.texts.is_empty()
     }
 
-    /// True once all have been run.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.next == self.texts.len()
     }
 
-    /// Works on by so many events; a member once it has been run to its end.
+    /// Simulates about `max_events` more events. Returns a point whenever a variant completes.
     pub fn step(&mut self, most: u32) -> Option<Member> {
         let (value, text) = self.texts.get(self.next)?;
         let session = self.running.get_or_insert_with(|| {

@@ -1,4 +1,4 @@
-//! Before and after a moment: the same measures over what ended on either side of it.
+//! Compares operation statistics before and after a point in time.
 
 use super::Session;
 use super::fact::{HalfFact, HalvesFact};
@@ -8,7 +8,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 
-/// An operation by when it ended, with how long it took if it was answered.
+/// Completion time and, if answered, latency.
 type Ended = (Time, Option<Span>);
 
 fn half(ended: &[Ended], span: Span) -> HalfFact {
@@ -24,8 +24,8 @@ fn half(ended: &[Ended], span: Span) -> HalfFact {
 }
 
 impl Session {
-    /// How the operations of each party's clients fared between `from` and a moment, and from then on, as far as [`Session::study`] has
-    /// read. An operation counts where it ended.
+    /// Per-cluster statistics for `from..split` and `split..`, by completion time. Covers the
+    /// events read by `update_time_series`.
     #[must_use]
     pub fn halves(&self, from: Time, moment: Time) -> Vec<HalvesFact> {
         let names = self.script.scenario.parties();

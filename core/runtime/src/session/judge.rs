@@ -1,4 +1,4 @@
-//! What the text expects, watched through the run and decided with evidence.
+//! Evaluates a scenario's expectations during a run and produces verdicts with evidence.
 
 use super::fact::{Ground, Verdict};
 use super::number::{Number, Source};
@@ -15,16 +15,16 @@ use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 use shardlab_check::{Mood, Watch};
 
-/// A law that an expectation is about, looked up once.
+/// An expectation's invariant, looked up once in the registry.
 #[derive(Clone, Debug)]
 struct Asked {
     law: Law,
-    /// Those of the parties meant that have it.
+    /// The targeted clusters that define the invariant.
     parties: Vec<usize>,
 }
 
 impl Asked {
-    /// The law of a claim; nothing if it is about a number.
+    /// Returns `None` for a metric assertion.
     fn new(scenario: &Scenario, claim: &Claim) -> Option<Self> {
         let Claim::Law(word, of) = claim else { return None };
         let parties = scenario.parties().enumerate();
@@ -33,7 +33,6 @@ impl Asked {
         Some(Self { law: scenario.labs.invariant(word)?, parties: having.collect() })
     }
 
-    /// What is known of each party that has it.
     fn each<'s>(&self, source: &Source<'s>) -> impl Iterator<Item = Party<'s>> {
         let (laws, measures, scenario) = (source.laws, source.measures, source.scenario);
         self.parties.iter().filter_map(move |at| {
@@ -44,7 +43,7 @@ impl Asked {
         })
     }
 
-    /// Whether it holds so far; nothing if no party has it.
+    /// Whether the invariant holds so far; `None` if no cluster defines it.
     fn holds(&self, source: &Source<'_>) -> Option<bool> {
         let mut each = self.each(source).peekable();
         each.peek()?;
@@ -65,19 +64,17 @@ impl Asked {
     }
 }
 
-/// All expectations of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Judge {
     watches: Vec<Watch>,
-    /// The law of each, if it is about one.
+    /// One entry per expectation; `None` for metric assertions.
     asked: Rc<[Option<Asked>]>,
-    /// What was measured when a number first was not as it must always be, by the place of the expectation.
+    /// Expectation index and measurement at the first violation of each `always` expectation.
     broke: Vec<(usize, Rc<str>)>,
     last: (Time, u32),
 }
 
 impl Judge {
-    /// The judge of a scenario.
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
         let expectations = scenario.expectations.iter();
@@ -88,15 +85,15 @@ impl Judge {
         Self { watches: watches.collect(), asked, broke: Vec::new(), last: (Time::ZERO, 0) }
     }
 
-    /// Something was done to the world.
+    /// Restarts the deadlines of `eventually` expectations.
     pub fn fault(&mut self, at: Time) {
         for watch in &mut self.watches {
             watch.fault(at);
         }
     }
 
-    /// Looks at how things stand before anything has happened: what is so from the start, and never changes,
-    /// has been so since then.
+    /// Observes the initial state, so that a condition that is true throughout counts from time
+    /// zero.
     pub fn begin(&mut self, source: Source<'_>) {
         let claims = self.asked.iter().zip(&source.scenario.expectations);
         for (watch, (asked, expectation)) in self.watches.iter_mut().zip(claims) {
@@ -107,16 +104,16 @@ impl Judge {
         }
     }
 
-    /// Looks at the numbers after an event.
+    /// Re-evaluates the expectations after event `seq`.
     pub fn look(&mut self, source: Source<'_>, seq: u32) {
         let now = source.now;
         self.last = (now, seq);
         let claims = self.asked.iter().zip(&source.scenario.expectations);
         for (at, (watch, (asked, expectation))) in self.watches.iter_mut().zip(claims).enumerate() {
-            // What counts at the end only is worked out at the end only.
+            // End-of-run expectations are evaluated only in `verdicts`.
             if watch.mood() != Mood::AtEnd {
                 let so = so(&source, &expectation.claim, asked.as_ref());
-                // A number that is not known yet contradicts nothing, and was not seen either.
+                // An undefined metric neither violates nor witnesses an assertion.
                 let seen = match watch.mood() {
                     Mood::Sometimes => so == Some(true),
                     Mood::Always | Mood::Eventually(_) | Mood::AtEnd => so != Some(false),
@@ -132,14 +129,14 @@ impl Judge {
         }
     }
 
-    /// The laws that the law of the expectation of that number is made of and that nothing has put to the
-    /// test, each with what never happened.
+    /// The conjuncts of expectation `number` that hold only vacuously, each with the reason.
     #[must_use]
     pub fn untried(&self, source: &Source<'_>, number: usize) -> Vec<(&'static str, &'static str)> {
         self.parts(source, number, |law, party| law.idle(party))
     }
 
-    /// What is found of the laws that the law of an expectation is made of, each with its name.
+    /// Applies `find` to each conjunct in each cluster. Returns the distinct results with the
+    /// conjuncts' names.
     fn parts<F: PartialEq>(
         &self,
         source: &Source<'_>,
@@ -164,23 +161,21 @@ impl Judge {
         found
     }
 
-    /// Whether the claim of the expectation of that number is so at the moment, whatever was so before; nothing
-    /// if it is about something that is not there.
+    /// Evaluates expectation `number` on the current state alone. `None` if its subject does not
+    /// exist.
     #[must_use]
     pub fn stands(&self, source: &Source<'_>, number: usize) -> Option<bool> {
         let expectation = source.scenario.expectations.get(number)?;
         so(source, &expectation.claim, self.asked.get(number)?.as_ref())
     }
 
-    /// The laws that the law of the expectation of that number is made of and that are broken.
     #[must_use]
     pub fn broken(&self, source: &Source<'_>, number: usize) -> Vec<&'static str> {
         let broken = self.parts(source, number, |law, party| (!law.holds(party)).then_some(()));
         broken.into_iter().map(|(part, ())| part).collect()
     }
 
-    /// What is decided; `ended` once the run has. What a truncated run has not decided by then stays
-    /// undecided, and says why.
+    /// The verdicts so far. Expectations still open when a run is truncated remain undecided.
     #[must_use]
     pub fn verdicts(
         &self,
@@ -202,26 +197,26 @@ impl Judge {
                 let end = ended.then_some((source.now, self.last.1));
                 let mut decision = watch.decision(end);
                 if claim.is_none() && ended {
-                    // A number of something that is not there holds nothing.
+                    // An expectation about a missing subject fails, negated or not.
                     decision = decision.map(|decision| shardlab_check::Decision {
                         holds: expectation.negated,
                         ..decision
                     });
                 }
                 let mut holds = decision.map(|decision| decision.holds != expectation.negated);
-                // A law that nothing put to the test says nothing, and so does its opposite.
-                // One party in which nothing happened is enough: the claim is about all of them.
-                // What was broken was put to the test, whatever came of the others.
+                // A vacuous invariant satisfies neither the expectation nor its negation. One
+                // vacuous cluster suffices, because the assertion covers all of them, unless
+                // another has a violation.
                 let unbroken = decision.is_some_and(|decision| decision.holds);
                 let idle = asked.filter(|_| ended && unbroken);
                 let idle = idle.and_then(|one| {
                     let mut each = one.parties.iter().zip(one.each(source));
                     each.find_map(|(party, of)| Some((Some(*party), one.law.idle(&of)?)))
                 });
-                // Of a number that nothing was measured for no comparison says anything, held or not.
+                // Any comparison of a metric without samples is vacuous too.
                 let nothing = nothing(source, &expectation.claim);
                 let idle = idle.or(nothing.filter(|_| ended).map(|why| (None, why)));
-                // Of several clusters it says which one.
+                // Name the cluster if there are several.
                 let of = idle.and_then(|(party, _)| source.scenario.party(party?));
                 let of = of.filter(|it| !it.name.is_empty() && asked.is_some_and(|it| it.parties.len() > 1));
                 let of = of.map_or_else(String::new, |it| format!(" by {}", it.name));
@@ -235,11 +230,11 @@ impl Judge {
                 };
                 let broke = self.broke.iter().find(|(at, _)| *at == number);
                 let broke = broke.map(|(_, measured)| &**measured).filter(|it| *it != measured);
-                // Of a law that is still broken what is so by now tells more.
+                // If the invariant is still violated, the current measurement is more informative.
                 let broke = broke.filter(|_| asked.is_none() || claim == Some(true));
                 let mut evidence = evidence(source, &expectation.claim, asked);
                 if evidence.is_empty() {
-                    // That the run has ended is no event that one could ask about.
+                    // The end of the run is not an event that can be inspected.
                     let shown = decision.filter(|one| end != Some((one.at, one.seq)));
                     evidence.extend(shown.map(|decision| decision.seq));
                 }
@@ -257,7 +252,7 @@ impl Judge {
                             },
                             idle.unwrap_or_default()
                         ),
-                        // The number is that of the end, and may be another than the one that counts.
+                        // The final value may differ from the one that decided the verdict.
                         (Mood::Always, Some(one)) if let Some(broke) = broke => {
                             let (at, meaning) = (Span(one.at.0), meaning(source.scenario.labs, &expectation.claim));
                             format!("It was {broke} at {at}. By now {measured}: {meaning}.")
@@ -307,7 +302,7 @@ impl Judge {
 
 fn mood(expectation: &Expectation, asked: Option<&Asked>) -> Mood {
     match expectation.mood {
-        // A law without a mood is one that always holds.
+        // Invariants default to `always`.
         scenario::Mood::AtEnd if asked.is_some_and(|one| !one.law.is_at_end()) => Mood::Always,
         scenario::Mood::AtEnd => Mood::AtEnd,
         scenario::Mood::Always => Mood::Always,
@@ -316,7 +311,7 @@ fn mood(expectation: &Expectation, asked: Option<&Asked>) -> Mood {
     }
 }
 
-/// Whether a claim would be so of a number that is just what it is compared with.
+/// Whether a value equal to the bound satisfies the comparison.
 fn at_bound(comparison: Comparison) -> bool {
     match comparison {
         Comparison::AtMost | Comparison::Equal | Comparison::AtLeast | Comparison::Within => true,
@@ -324,7 +319,7 @@ fn at_bound(comparison: Comparison) -> bool {
     }
 }
 
-/// Whether a claim is so now; nothing if it is about something that is not there.
+/// Evaluates an assertion on the current state. `None` if its subject does not exist.
 fn so(source: &Source<'_>, claim: &Claim, asked: Option<&Asked>) -> Option<bool> {
     match claim {
         Claim::Law(..) => asked?.holds(source),
@@ -348,7 +343,7 @@ fn so(source: &Source<'_>, claim: &Claim, asked: Option<&Asked>) -> Option<bool>
     }
 }
 
-/// Why a claim about numbers says nothing: what one of them is about never happened.
+/// The reason a metric assertion is vacuous, if either operand has no samples.
 fn nothing(source: &Source<'_>, claim: &Claim) -> Option<&'static str> {
     match claim {
         Claim::Law(..) => None,
@@ -371,7 +366,8 @@ fn measured(source: &Source<'_>, claim: &Claim, asked: Option<&Asked>) -> String
     match claim {
         Claim::Measure { metric, comparison, expected } => {
             let value = source.number(metric);
-            // Rounded, it may read like a bound that it is not; that matters where the bound would do.
+            // Rounding can make a value look equal to the bound. Avoid that where equality would
+            // change the result.
             let beside = |number: Option<Number>, bound: Option<i64>| {
                 let bound =
                     bound.filter(|_| so(source, claim, asked) != Some(at_bound(*comparison)));
@@ -400,7 +396,7 @@ fn measured(source: &Source<'_>, claim: &Claim, asked: Option<&Asked>) -> String
     }
 }
 
-/// The events that show a claim best.
+/// Sequence numbers of the events that best support the verdict.
 fn evidence(source: &Source<'_>, claim: &Claim, asked: Option<&Asked>) -> Vec<u32> {
     let metric = match claim {
         Claim::Law(..) => return asked.map_or_else(Vec::new, |asked| asked.evidence(source)),
@@ -412,7 +408,7 @@ fn evidence(source: &Source<'_>, claim: &Claim, asked: Option<&Asked>) -> Vec<u3
     events
 }
 
-/// True if a claim is about operations of clients, so that it says nothing where there are none.
+/// Whether the assertion is vacuous without client operations.
 #[must_use]
 pub fn is_about_operations(labs: Registry, claim: &Claim) -> bool {
     let about = |word: &str| {
@@ -420,7 +416,7 @@ pub fn is_about_operations(labs: Registry, claim: &Claim) -> bool {
             || labs.keywords(|lab| lab.operation_metrics).any(|metric| metric == word)
     };
     match claim {
-        // `durable` is about keys too, which are there without any operation.
+        // `durable` also covers preloaded keys, so it needs no operations.
         Claim::Law(word, _) => labs.invariant(word).is_some_and(|law| law.is_about_operations()),
         Claim::Measure { metric, expected: Expected::Metric(other), .. } => {
             about(&metric.word) || about(&other.word)
@@ -429,7 +425,6 @@ pub fn is_about_operations(labs: Registry, claim: &Claim) -> bool {
     }
 }
 
-/// What the language says of the word that a claim is about.
 fn meaning(labs: Registry, claim: &Claim) -> &'static str {
     let matches = |(known, _): &(&str, &str)| *known == word(claim);
     let meaning = match claim {
@@ -446,7 +441,7 @@ fn word(claim: &Claim) -> &str {
     }
 }
 
-/// The reason for no verdict in a truncated run.
+/// Explains the lack of a verdict in a truncated run.
 #[must_use]
 pub fn undecided(truncated: &Truncation, so_far: &str) -> String {
     format!("Not decided. {} {so_far}", truncated.words())
@@ -484,7 +479,7 @@ fn reason(
     }
 }
 
-/// What a claim is about, behind what was measured.
+/// The description that follows the measurement in a verdict's reason.
 fn gloss(labs: Registry, claim: &Claim) -> String {
     let law = if matches!(claim, Claim::Law(..)) { "The law: " } else { "" };
     format!("{law}{}.", meaning(labs, claim))

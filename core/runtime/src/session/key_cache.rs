@@ -1,7 +1,7 @@
-//! What surveys have before they begin: their keys, and where each of them places those at the start.
+//! Caches the key sets and initial placements of placement analyses.
 //!
-//! A million keys take a moment to be written down and to be placed, so a key_cache is filled in steps that
-//! a screen can do between frames, and what an edit of the text leaves as it was is taken over.
+//! Generating and placing a million keys takes longer than a frame, so the cache is built
+//! incrementally, and entries unaffected by an edit are reused.
 
 use super::build::start_weight;
 use super::source::{Files, Gathering, loads_of};
@@ -13,15 +13,14 @@ use shardlab_placement::Strategy;
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::placing::{Given, Placing, Start};
 
-/// So much work is done at once; a text with more is filled in steps.
+/// A cache that needs more work than this is built incrementally.
 const AT_ONCE: u64 = 1_200_000;
-/// What it takes to write a key down.
+/// Work units to generate one key.
 const GATHER: u64 = 8;
 
-/// The nodes of a survey at its start: their names and their weights in hundredths.
+/// Node names and weights in hundredths.
 pub type Nodes = Vec<(Rc<str>, u32)>;
 
-/// Keys and first placings.
 #[derive(Clone, Debug, Default)]
 pub struct KeyCache {
     files: Rc<Files>,
@@ -31,7 +30,7 @@ pub struct KeyCache {
 }
 
 impl KeyCache {
-    /// All that a scenario needs, taken over from another key_cache where that has it.
+    /// Builds the whole cache, reusing entries from `previous`.
     #[must_use]
     pub fn full(scenario: &Scenario, files: &Rc<Files>, other: &Self) -> Self {
         let mut filling = Filling::new(scenario, files, other);
@@ -39,7 +38,6 @@ impl KeyCache {
         filling.key_cache
     }
 
-    /// True unless it waits to be filled.
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.full
@@ -57,7 +55,7 @@ impl KeyCache {
         self.starts.iter().find(fits).map(|(.., start)| start.clone())
     }
 
-    /// What the survey of that place begins with; as if there were no keys, if they are not there yet.
+    /// The initial input of a cluster's placement analysis. The key set is empty if not cached yet.
     #[must_use]
     pub fn survey(&self, scenario: &Scenario, cluster: usize) -> Given {
         let spec = &scenario.clusters[cluster];
@@ -80,49 +78,46 @@ pub(super) fn surveys(scenario: &Scenario) -> impl Iterator<Item = usize> {
     clusters.filter(|(_, spec)| spec.kind.lab().is_surveyed).map(|(at, _)| at)
 }
 
-/// About how many keys a load brings.
 fn guess(load: &LoadSpec, files: &Files) -> u64 {
     match &load.source {
         LoadSource::Pattern(_) => u64::from(load.count),
         LoadSource::These(keys) => keys.len() as u64,
-        // A line of a table has a dozen letters or more.
+        // Assume at least 12 bytes per row.
         LoadSource::File { name, .. } => files.get(name).map_or(0, |file| file.len() as u64 / 12),
     }
 }
 
-/// How far a key_cache is filled.
+/// Progress of long-running work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// How much work is done.
+    /// Work units completed.
     pub done: u64,
-    /// About how much there is.
+    /// Estimated total work units.
     pub all: u64,
-    /// Surveys whose keys are placed.
+    /// Number of clusters whose keys are placed.
     pub surveys: usize,
-    /// The keys of the next one are written down, and on their way to their places.
+    /// Whether the next cluster's keys are generated and now being placed.
     pub placing: bool,
 }
 
-/// A key_cache while it is filled.
 #[derive(Clone, Debug)]
 pub struct Filling {
     key_cache: KeyCache,
     other: KeyCache,
     gathering: Gathering,
-    /// The survey that is seen to, and how many are done.
+    /// Index into `precomputed_clusters`.
     survey: usize,
-    /// The keys of that survey on their way to their places, and its nodes.
+    /// The placement in progress for that cluster.
     placing: Option<(Placing, Nodes)>,
-    /// Work done so far, and about how much there is.
+    /// Work units completed, out of an estimated `total`.
     done: u64,
     all: u64,
 }
 
 impl Filling {
-    /// An empty key_cache to be filled.
     #[must_use]
     pub fn new(scenario: &Scenario, files: &Rc<Files>, other: &KeyCache) -> Self {
-        // Keys of another file of the same name are other keys.
+        // A file may have been replaced under the same name.
         let other =
             if Rc::ptr_eq(files, &other.files) { other.clone() } else { KeyCache::default() };
         let mut filling = Self {
@@ -155,27 +150,26 @@ impl Filling {
         filling
     }
 
-    /// True if it takes so long that it should be done in steps.
+    /// Whether the cache should be built incrementally.
     #[must_use]
     pub fn is_long(&self) -> bool {
         self.all > AT_ONCE
     }
 
-    /// How far it is.
     #[must_use]
     pub fn progress(&self) -> Progress {
-        // What is guessed too low is not done before it is.
+        // The estimate may be low; never report completion early.
         let done = self.done.min(self.all.saturating_sub(1));
         Progress { done, all: self.all, surveys: self.survey, placing: self.placing.is_some() }
     }
 
-    /// The key_cache as far as it is filled.
+    /// Returns the cache, which may be incomplete.
     #[must_use]
     pub fn into_stock(self) -> KeyCache {
         self.key_cache
     }
 
-    /// Gathers keys or places them until so much work is done, or a little more; true once all is done.
+    /// Generates or places keys for about `budget` work units. Returns true when done.
     pub fn step(&mut self, scenario: &Scenario, most: u64) -> bool {
         let Some(cluster) = surveys(scenario).nth(self.survey) else {
             self.key_cache.full = true;
@@ -199,7 +193,8 @@ impl Filling {
             }
             return false;
         };
-        // Steps are short: a thousand nodes named anew in each would take longer than the keys.
+        // Keep the node list between steps: rebuilding a thousand names would dominate a short
+        // step.
         let Some((mut placing, nodes)) = self.placing.take() else {
             let nodes = nodes(scenario, cluster);
             match self.other.start(&spec.head.strategy, &nodes, &keys) {
@@ -223,7 +218,7 @@ impl Filling {
         false
     }
 
-    /// Keeps where the keys of a survey are placed at the start, and goes over to the next one.
+    /// Stores the initial placement and advances to the next cluster.
     fn begins(&mut self, strategy: Strategy, nodes: Nodes, keys: Rc<KeySet>, start: Rc<Start>) {
         self.key_cache.starts.push((strategy, nodes, keys, start));
         self.survey += 1;

@@ -1,5 +1,4 @@
-//! The kernel under the stopwatch: the smallest machine that talks, so that natively and in a page
-//! the very same work is measured.
+//! Simulator benchmarks, shared so that native and browser builds measure the same work.
 
 use super::Session;
 use crate::lab::Registry;
@@ -8,13 +7,13 @@ use shardlab_base::{NodeId, Span};
 use shardlab_sim::ping::{Ping, PingConfig};
 use shardlab_sim::{DiskProfile, LinkProfile, World};
 
-/// Events that are taken out of the world at a stretch.
+/// Events buffered before the output is cleared.
 const STRETCH: usize = 4_096;
 
-/// Events that are computed at a stretch: as the page does it, with room for a few frames.
+/// Events per call to `Session::compute`.
 const STEP: u32 = 50_000;
 
-/// A cluster under enough traffic for a million events and more.
+/// A ring with enough traffic for over a million events.
 pub const MILLION: &str = "\
 title    A million events
 seed     7
@@ -24,7 +23,7 @@ load     10000 keys \"user:{n}\"
 traffic  c: 2000/s, 80% get 20% put
 ";
 
-/// A replicated store of five under as much traffic as its clients get answered.
+/// A five-node Raft group under saturating load.
 pub const GROUP: &str = "\
 title    A replicated store at work
 seed     7
@@ -34,7 +33,7 @@ load     1000 keys \"user:{n}\"
 traffic  c: 5000/s, 50% get 50% put, 20 clients
 ";
 
-/// Opens a text and computes it until at least so many events are known, or its end; the session.
+/// Runs a scenario for at least `events` events, or to its end.
 #[must_use]
 pub fn computed(labs: Registry, text: &str, events: u32) -> Session {
     let mut session = Session::open(labs, text);
@@ -42,8 +41,8 @@ pub fn computed(labs: Registry, text: &str, events: u32) -> Session {
     session
 }
 
-/// Lets nodes call each other in a ring, each as soon as it has its answer, until at least so many
-/// events have happened; gives how many there were, and the hash over them.
+/// Runs back-to-back pings around a ring for at least `events` events. Returns the event count and
+/// trace hash.
 #[must_use]
 pub fn ping(nodes: u32, events: u64) -> (u64, u64) {
     let nodes = nodes.clamp(2, 10_000);

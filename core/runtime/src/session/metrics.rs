@@ -1,4 +1,4 @@
-//! Everything measured: numbers at a moment, and numbers over time.
+//! Metric values and series for display.
 
 use super::number;
 use super::run::Run;
@@ -11,13 +11,13 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 impl MetricFact {
-    /// What the text calls a figure of a party, or of all.
+    /// The metric's name in scenario syntax, such as `moved(b)`.
     #[must_use]
     pub fn named(word: &str, of: Option<&str>) -> String {
         of.map_or_else(|| word.to_string(), |of| format!("{word}({of})"))
     }
 
-    /// Whether it is that figure of that party, or of the only one.
+    /// Whether this is metric `keyword` of `cluster`. An unqualified metric matches any cluster.
     #[must_use]
     pub fn is(&self, word: &str, party: &str) -> bool {
         self.word == word && self.of.as_ref().is_none_or(|of| of == party)
@@ -25,13 +25,13 @@ impl MetricFact {
 }
 
 impl Session {
-    /// Everything measured up to the moment.
+    /// All metrics at the playback position.
     #[must_use]
     pub fn metrics(&self) -> Vec<MetricFact> {
         self.numbers(&self.view)
     }
 
-    /// Everything measured, as far as the run is known.
+    /// All metrics at the frontier.
     #[must_use]
     pub fn final_metrics(&self) -> Vec<MetricFact> {
         self.numbers(self.timeline.front())
@@ -43,7 +43,8 @@ impl Session {
         let several = scenario.parties().count() > 1;
         let mut facts = Vec::new();
         for (word, meaning) in scenario::word::metrics(scenario.labs) {
-            // Asked for by name only: a share of all is all, and every disk has a line.
+            // Available only by name: a whole cluster's share is always 100%, and every disk has a
+            // queue.
             if matches!(word, "share" | "disk-queue" | "card-queue") {
                 continue;
             }
@@ -65,7 +66,7 @@ impl Session {
                 continue;
             }
             for (at, spec) in scenario.clusters.iter().enumerate() {
-                // Who holds no keys has its own numbers only.
+                // Labs that store no keys report only their own metrics.
                 if !spec.kind.lab().holds_keys && !scenario.has_metric(at, word) {
                     continue;
                 }
@@ -88,8 +89,8 @@ impl Session {
         facts
     }
 
-    /// A number over time: `throughput`, `failed`, `unavailable`, `moved-bytes`, `latency`, `committed`,
-    /// `log` or `elections`, of a cluster if it is named so: `latency(b)`.
+    /// The series `throughput`, `failed`, `unavailable`, `moved-bytes`, `latency`, `committed`,
+    /// `log` or `elections`, optionally for one cluster: `latency(b)`.
     #[must_use]
     pub fn series(&self, name: &str) -> Option<SeriesFact> {
         let (word, of) = match name.strip_suffix(')').and_then(|name| name.split_once('(')) {
@@ -106,14 +107,14 @@ impl Session {
         let stretch = front.measures.clusters().first()?.common.series.stretch();
         let seconds = stretch.0 as f64 / 1e6;
         let len = chosen.iter().map(|stretches| stretches.len()).max()?;
-        // Nothing happened after the last stretch; time went on nevertheless.
+        // Include the empty buckets after the last event.
         let reached = self.front().0.checked_div(stretch.0).unwrap_or(0) as usize;
         let len = len.max(reached).min(STRETCHES as usize);
         let mut carried = 0.0;
         let mut values = Vec::with_capacity(len);
         for at in 0..len {
             let here = || chosen.iter().filter_map(|stretches| stretches.get(at));
-            // What is a state and no count stays as it was.
+            // Gauges keep their last value.
             let held =
                 || chosen.iter().filter_map(|stretches| stretches.get(at).or(stretches.last()));
             values.push(match word {
@@ -131,7 +132,7 @@ impl Session {
                     carried
                 }
                 "latency" => {
-                    // What nobody answered took no time that could be told.
+                    // Unanswered operations have no latency.
                     let count: u32 = here().map(|s| s.good + s.wrong).sum();
                     let sum: u64 = here().map(|s| s.latency_sum).sum();
                     if count == 0 { 0.0 } else { sum as f64 / f64::from(count) / 1e3 }
@@ -151,13 +152,13 @@ impl Session {
         Some(SeriesFact { name: String::from(name), unit, stretch, values, band })
     }
 
-    /// What an expectation allows for a time over the whole run, in microseconds: of a party, or of all.
+    /// The range that an expectation allows for a duration metric, in microseconds.
     #[must_use]
     pub fn allowed(&self, word: &str, of: Option<&str>) -> Option<(f64, f64)> {
         self.band(word, of).map(|(low, high)| (low * 1e6, high * 1e6))
     }
 
-    /// The band that an expectation allows for a number.
+    /// The range that an expectation allows for a metric, in the unit of its series.
     fn band(&self, word: &str, of: Option<&str>) -> Option<(f64, f64)> {
         let scale = match word {
             "moved-bytes" => 1e12,

@@ -1,17 +1,12 @@
-//! A run for a screen: open a text, move through time, act, look.
+//! An interactive simulation: open a scenario, seek through time, edit it and inspect its state.
 //!
-//! ```text
-//! text ─parse─▶ script ─▶ timeline (trace, checkpoints, front) ─▶ facts
-//!                              ▲                    │
-//!                      view: a run at some moment ◀─┘ seek, step, advance
-//! ```
+//! The source is parsed into a `Script`, which a `Timeline` simulates while recording the trace and
+//! checkpoints. The *frontier* is the furthest state computed; the *view* is the state at the
+//! playback position. Both are runs of the same script, so seeking backward restores a checkpoint
+//! and replays from it. Every user action is an edit of the source.
 //!
-//! The *front* is the furthest moment that has been worked out; the *view* is the moment that is
-//! looked at. Both are runs of the same script, so looking back costs a checkpoint and a short walk.
-//! Every change is a change of the text: [`Session::act`] writes a statement at the present moment.
-//!
-//! **Invariant:** a session knows no screen, no signal, and no callback but the clock of who waits for it. [`Session::revision`] goes up
-//! whenever a fact may have changed.
+//! Invariant: a session has no UI dependency and no callback except the execution budget's clock.
+//! `Session::revision` increases whenever a view model may have changed.
 
 mod branch;
 pub mod build;
@@ -82,7 +77,7 @@ use script::Script;
 use study::Study;
 use timeline::Timeline;
 
-/// A text and its run.
+/// A scenario's source, simulation and playback position.
 #[derive(Clone, Debug)]
 pub struct Session {
     text: String,
@@ -94,25 +89,25 @@ pub struct Session {
     past: Vec<String>,
     future: Vec<String>,
     branches: Vec<(String, String)>,
-    /// What charts show, as far as it has been read off the trace.
+    /// Chart data, derived lazily from the trace.
     study: Study,
-    /// What the clients saw, judged when somebody asks after the run has ended.
+    /// Linearizability results, computed on demand after the run ends.
     judged: Option<Rc<Vec<Judged>>>,
-    /// What is still being judged.
+    /// The linearizability check in progress.
     judging: Option<history::Judging>,
-    /// True once a screen has asked for it.
+    /// Whether the UI has requested the check.
     judges: bool,
-    /// Whether long work is done in steps, between which a screen can be drawn.
+    /// Whether long work is split up so that the UI can render in between.
     stepwise: bool,
-    /// What is made ready for the run, if that is not done yet.
+    /// Present until the key cache is complete.
     filling: Option<Filling>,
-    /// The moment to go to, if it is not reached yet.
+    /// A seek target that has not been reached yet.
     wanted: Option<Time>,
-    /// The moment that was asked for last, if it lies behind a halt.
+    /// The last seek target, if it lies beyond a halt.
     denied: Option<Time>,
 }
 
-/// The text that a link carries, or what can be saved of it and what is wrong.
+/// Decodes a share link. Errors are `(recovered source, message)`.
 pub fn text_of(link: &str) -> Result<String, (String, String)> {
     scenario::text_of(link).map_err(|error| (error.saved, error.message))
 }
@@ -142,19 +137,18 @@ impl Session {
         &self.view
     }
 
-    /// The text.
+    /// The scenario source.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// Whether the text says captions.
     #[must_use]
     pub fn has_captions(&self) -> bool {
         self.scenario().statements.iter().any(|it| matches!(it.what, scenario::Command::Say(_)))
     }
 
-    /// The first party or node of which the text expects a number.
+    /// The first cluster or node named by a metric expectation.
     #[must_use]
     pub fn first_expected(&self) -> Option<&str> {
         self.scenario().expectations.iter().find_map(|it| match &it.claim {
@@ -163,61 +157,60 @@ impl Session {
         })
     }
 
-    /// The text in its canonical form.
     #[must_use]
     pub fn printed(&self) -> String {
         scenario::print(&self.script.scenario)
     }
 
-    /// What was understood.
     #[must_use]
     pub fn scenario(&self) -> &Scenario {
         &self.script.scenario
     }
 
-    /// What was not understood.
+    /// Errors and warnings from parsing and static checks.
     #[must_use]
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
         self.problems.clone()
     }
 
-    /// Files that the text reads and that were not given.
+    /// Files that the scenario loads but that have not been supplied.
     #[must_use]
     pub fn missing_files(&self) -> Vec<String> {
         source::missing(&self.script.scenario, &self.script.files)
     }
 
-    /// The files that were given, by name.
+    /// The supplied input files.
     #[must_use]
     pub fn files(&self) -> Rc<source::Files> {
         self.script.files.clone()
     }
 
-    /// Files that are there, each with a column that the text names and that has nothing in it.
+    /// Each `(file, column)` that the scenario loads but the supplied file lacks.
     #[must_use]
     pub fn missing_columns(&self) -> Vec<(String, String)> {
         source::missing_columns(&self.script.scenario, &self.script.files)
     }
 
-    /// The tables whose columns are weighed on paper.
+    /// Cost estimates for the scenario's vertically partitioned tables.
     #[must_use]
     pub fn tables(&self) -> Vec<TableFact> {
         column::tables(&self.script)
     }
 
-    /// How many parties have all of their keys placed before the run begins.
+    /// Number of clusters whose keys are placed before the run starts.
     #[must_use]
     pub fn surveyed(&self) -> usize {
         key_cache::surveys(&self.script.scenario).count()
     }
 
-    /// Where a key goes at this moment: in every cluster, and by the rules of products.
+    /// Locates `key` in each cluster at the playback position, and under real systems' hash
+    /// functions.
     #[must_use]
     pub fn where_is(&self, key: &str) -> Vec<WhereFact> {
         whereis::where_is(&self.view, &self.script, key)
     }
 
-    /// The title, or a stand-in.
+    /// The title, or "Untitled".
     #[must_use]
     pub fn title(&self) -> String {
         match self.script.scenario.title.as_str() {
@@ -226,39 +219,36 @@ impl Session {
         }
     }
 
-    /// What the scenario shows, in a line.
+    /// The scenario's one-line summary.
     #[must_use]
     pub fn summary(&self) -> String {
         self.script.scenario.summary.clone()
     }
 
-    /// The link that carries the text.
+    /// A share link that encodes the source.
     #[must_use]
     pub fn link(&self) -> String {
         link_of(&self.text)
     }
 
-    /// The link that carries the text with another seed.
     #[must_use]
     pub fn link_with_seed(&self, seed: u64) -> String {
         link_of(&self.text_with_seed(seed))
     }
 
-    // --- Facts -----------------------------------------------------------------------------------
-
-    /// The facts of the moment.
+    /// The state at the playback position.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         snapshot::snapshot(&self.view, &self.script)
     }
 
-    /// Where the messages on their way are at this moment, for who draws a great many of them.
+    /// In-flight messages without payloads. Cheaper than `snapshot` when there are many.
     #[must_use]
     pub fn paths(&self) -> Vec<PathFact> {
         snapshot::paths(&self.view)
     }
 
-    /// The places of the parties whose nodes are such machines.
+    /// Indexes of the clusters of lab `P`.
     #[must_use]
     pub fn of<P: Lab>(&self) -> Vec<usize> {
         let scenario = &self.script.scenario;
@@ -267,18 +257,18 @@ impl Session {
             .collect()
     }
 
-    /// The party of that number, at the moment, as one with such machines.
+    /// One cluster at the playback position, typed as lab `P`.
     #[must_use]
     pub fn site<P: Lab>(&self, party: usize) -> Site<'_, P> {
         Site::new(&self.view.world, &self.view.nodes, party)
     }
 
-    /// The parties with such machines, at the moment, with what was counted of them.
+    /// The clusters of lab `P` with their metrics, at the playback position.
     pub fn views<P: Lab>(&self) -> impl Iterator<Item = View<'_, P>> {
         self.views_of(&self.view)
     }
 
-    /// The same at the furthest moment that is known.
+    /// Like `views`, but at the frontier.
     pub fn final_views<P: Lab>(&self) -> impl Iterator<Item = View<'_, P>> {
         self.views_of(self.timeline.front())
     }
@@ -297,46 +287,43 @@ impl Session {
         })
     }
 
-    /// The parties whose nodes are such machines, at the moment.
+    /// The clusters of lab `P` at the playback position.
     pub fn sites<P: Lab>(&self) -> impl Iterator<Item = Site<'_, P>> {
         let (world, nodes) = (&self.view.world, &self.view.nodes);
         self.of::<P>().into_iter().map(move |party| Site::new(world, nodes, party))
     }
 
-    /// Up to so many keys of a cluster with their holders, evenly picked along the circle.
+    /// Up to `limit` keys with their replicas, sampled evenly in ring order.
     #[must_use]
     pub fn keys(&self, cluster: u32, most: usize) -> Vec<KeyFact> {
         snapshot::keys(&self.view, cluster as usize, most)
     }
 
-    /// How many keys lie in each of so many equal stretches of the circle.
+    /// Key counts in `buckets` equal arcs of the ring.
     #[must_use]
     pub fn density(&self, cluster: u32, stretches: usize) -> Vec<u32> {
         let measures = self.view.measures.clusters().get(cluster as usize);
         measures.map(|measures| measures.common.ledger.density(stretches)).unwrap_or_default()
     }
 
-    /// The name of a node.
     #[must_use]
     pub fn name(&self, node: NodeId) -> String {
         self.timeline.front().nodes.name(node)
     }
 
-    // --- The editor ------------------------------------------------------------------------------
-
-    /// The kinds of the words of a text.
+    /// Syntax highlighting as `(start, end, token class)`.
     #[must_use]
     pub fn highlight(&self, text: &str) -> Vec<(u32, u32, &'static str)> {
         scenario::highlight(self.labs(), text)
     }
 
-    /// Words that could stand at a place of a text.
+    /// Completions at byte offset `cursor`.
     #[must_use]
     pub fn complete(&self, text: &str, cursor: u32) -> Vec<Completion> {
         scenario::complete(self.labs(), text, cursor)
     }
 
-    /// The line of the last statement that has happened, from one.
+    /// One-based line of the last scheduled statement up to the playback position.
     #[must_use]
     pub fn line_at_now(&self) -> Option<u32> {
         let happened = self.script.schedule.partition_point(|due| due.at <= self.now());

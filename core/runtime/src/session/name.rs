@@ -1,4 +1,4 @@
-//! What names of nodes mean before there is a run, and which are free.
+//! Resolves and allocates node names.
 
 use super::Session;
 use crate::scenario::{Command, Scenario};
@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A node's name in the run.
+/// Qualifies a node name with its cluster if the scenario has several.
 #[must_use]
 pub(super) fn full_name(scenario: &Scenario, cluster: usize, short: &str) -> String {
     match scenario.parties().nth(cluster) {
@@ -15,7 +15,7 @@ pub(super) fn full_name(scenario: &Scenario, cluster: usize, short: &str) -> Str
     }
 }
 
-/// The clusters that a name's prefix means, and the name without it.
+/// The clusters selected by a name's prefix (all, without one), and the unqualified name.
 #[must_use]
 pub(super) fn split<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n str) {
     if let Some((prefix, short)) = name.split_once('.')
@@ -27,7 +27,8 @@ pub(super) fn split<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n 
 }
 
 impl Session {
-    /// The name for one more node of a party, or of all: `n6` after `n5`. One that the text lets come later is taken.
+    /// The next unused node name in one cluster or all: `n6` after `n5`. Skips nodes scheduled to
+    /// join later.
     #[must_use]
     pub fn next_name(&self, party: Option<usize>) -> String {
         let scenario = self.scenario();

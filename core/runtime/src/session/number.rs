@@ -1,4 +1,4 @@
-//! The numbers that the language can ask for, by name, and how they read.
+//! Evaluates the scenario language's metrics by name.
 
 use super::fact::Role;
 use crate::client;
@@ -16,20 +16,15 @@ use shardlab_sim::{Load, World};
 
 pub use shardlab_base::number::{Number, Reading};
 
-/// Where a number is taken from.
+/// The run state from which metrics and invariants are evaluated.
 #[derive(Clone, Copy, Debug)]
 pub struct Source<'r> {
-    /// The numbers of the run.
     pub measures: &'r Measures,
-    /// What its laws watch, party by party.
+    /// Invariant monitors, indexed by cluster.
     pub laws: &'r [Option<Laws>],
-    /// Its nodes.
     pub nodes: &'r NodeTable,
-    /// Its nodes at this moment.
     pub world: &'r World<Process>,
-    /// Its text.
     pub scenario: &'r Scenario,
-    /// The moment.
     pub now: Time,
 }
 
@@ -37,15 +32,13 @@ fn is_of(words: &[Entry], word: &str) -> bool {
     words.iter().any(|(known, _)| *known == word)
 }
 
-/// True if the number is about the columns of tables.
 #[must_use]
 pub fn is_of_tables(word: &str) -> bool {
     is_of(scenario::table::METRICS, word)
 }
 
 impl Source<'_> {
-    /// Why the number of that name says nothing though it is of something that is there: what it is about
-    /// never happened. Of several clusters one in which it happened is enough.
+    /// The reason an existing metric has no samples. `None` if any targeted cluster has samples.
     #[must_use]
     pub fn nothing(&self, name: &MetricName) -> Option<&'static str> {
         let word = name.word.as_str();
@@ -99,7 +92,7 @@ impl Source<'_> {
             let mut none = || !keyed.any(|has| has);
             (is_of_keys && none()).then_some("there was no key, and nobody wrote one")
         };
-        // Clients of a tenant's own are none of those that are counted here.
+        // Lab-specific clients do not appear in the shared client metrics.
         let own = |at: &usize| {
             self.scenario.party(*at).is_some_and(|it| it.kind.capabilities().counts(word))
         };
@@ -108,7 +101,7 @@ impl Source<'_> {
         of_clients.or_else(of_tenants).or_else(of_keys)
     }
 
-    /// The number of that name; nothing if it is of something that is not there.
+    /// The metric's value; `None` if it is undefined for its subject.
     #[must_use]
     pub fn number(&self, name: &MetricName) -> Option<Number> {
         if is_of_tables(&name.word) {
@@ -122,7 +115,7 @@ impl Source<'_> {
                 None => return self.of_node(word, of),
             },
         };
-        // A judge asks at every change: nothing is gathered here.
+        // Hot path: called on every metric change, so avoid allocating.
         let each = self.measures.clusters().get(clusters.clone()).unwrap_or_default();
         if client::measure::is_of_reads(word)
             && each.iter().all(|m| m.client.read_latency.total() == 0)
@@ -138,9 +131,9 @@ impl Source<'_> {
         match word {
             "touched" if each.iter().all(|m| m.touched.is_none()) => return None,
             "touched" => {}
-            // What only machines have.
+            // The remaining metrics need simulated machines.
             _ if !has_machines => return None,
-            // What nothing here counts is not zero.
+            // A metric that no cluster reports is undefined, not zero.
             _ if (self.scenario.labs.metric_owner(word).is_some()
                 || is_of(client::words::METRICS, word))
                 && !clusters.clone().any(|at| self.scenario.has_metric(at, word)) =>
@@ -161,14 +154,14 @@ impl Source<'_> {
             .or_else(|| self.of_keys(word, clusters, each))
     }
 
-    /// How many operations of a party have waited for longer than its timeout, with those in line behind them.
+    /// Operations pending past the cluster's timeout, plus those queued behind them.
     pub(super) fn overdue(&self, party: usize) -> u64 {
         let in_line = |client| self.world.machine(client).map_or(0, |process| process.in_line());
         let both = self.scenario.party(party).zip(self.measures.clusters().get(party));
         both.map_or(0, |(it, of)| of.client.overdue(self.now, it.head.timeout.0, &in_line))
     }
 
-    /// A number of the keys and the messages of clusters.
+    /// A key or message metric, aggregated over `clusters`.
     fn of_keys(
         &self,
         word: &str,
@@ -214,14 +207,14 @@ impl Source<'_> {
         })
     }
 
-    /// A number of what has a name in a cluster and is no node.
+    /// A metric of a named lab object other than a node.
     fn of_holding(&self, word: &str, name: &str) -> Option<Number> {
         let (clusters, short) = super::name::split(self.scenario, name);
         let of = |at: usize| self.measures.clusters().get(at)?.tenants.of_name(word, short);
         clusters.into_iter().find_map(of)
     }
 
-    /// A number of one table, or of all of them.
+    /// A metric of one table, or summed over all.
     fn of_tables(&self, word: &str, of: Option<&str>) -> Option<Number> {
         let tables = self.scenario.tables.iter();
         let tables: Vec<_> = tables.filter(|t| of.is_none_or(|name| t.name == name)).collect();
@@ -246,7 +239,7 @@ impl Source<'_> {
         Some(Number::bytes(bytes))
     }
 
-    /// A number of one node, or of the nodes of that name in all clusters.
+    /// A metric summed over all nodes that `name` matches.
     fn of_node(&self, word: &str, name: &str) -> Option<Number> {
         let nodes = self.nodes.meant(name);
         if nodes.is_empty() {
@@ -281,8 +274,7 @@ impl Source<'_> {
         }
     }
 
-    /// How long the line was, or how busy they were, at the worst of some nodes; nothing if work costs
-    /// none of them time.
+    /// The highest queue length or utilization among `nodes`; `None` if that cost is not simulated.
     fn of_work(&self, word: &str, nodes: impl Iterator<Item = NodeId>) -> Option<Number> {
         match word {
             "disk-queue" => {
@@ -322,8 +314,8 @@ impl Source<'_> {
         (holding.keys, holding.bytes)
     }
 
-    /// The fullest node over the mean, and the deviation over the mean, of nodes that hold keys or belong where
-    /// keys are placed.
+    /// Max-to-mean ratio and coefficient of variation of key counts, over nodes that hold keys or
+    /// are placement members.
     fn balance(&self, cluster: usize) -> (i64, i64) {
         let Some(spec) = self.scenario.party(cluster) else { return (0, 0) };
         let belongs = |node: NodeId| {

@@ -1,4 +1,4 @@
-//! Opening a text and going on with another: at once, or in steps between which a screen is drawn.
+//! Opens, reloads and computes a session, either synchronously or incrementally.
 
 use super::Session;
 use super::key_cache::{Filling, KeyCache, Progress};
@@ -14,10 +14,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Patience, Time, Watch};
 
-/// What is to be done before a run counts as events, by the time it takes: so much work is one.
+/// Startup work units that take about as long as one event.
 const WORK_AN_EVENT: u64 = 64;
 
-/// The timeline of a script: begun, or still to be begun if that takes long and is done in steps.
+/// Creates the timeline, deferring an expensive startup in incremental mode.
 fn timeline(script: &Script, stepwise: bool) -> Timeline {
     match stepwise && start::is_long(&script.scenario) {
         true => Timeline::begin(script),
@@ -26,38 +26,38 @@ fn timeline(script: &Script, stepwise: bool) -> Timeline {
 }
 
 impl Session {
-    /// Opens a text. Whatever it is, there is a session; [`Self::diagnostics`] says what is wrong.
+    /// Opens a scenario. Never fails; errors are reported by `diagnostics`.
     #[must_use]
     pub fn open(labs: Registry, text: &str) -> Self {
         Self::open_with(labs, text, Rc::default())
     }
 
-    /// Opens a text that reads keys from files.
+    /// Like `open`, with input files.
     #[must_use]
     pub fn open_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
         Self::begin(labs, text, files, &KeyCache::default(), (false, None))
     }
 
-    /// Opens a text for a screen: what takes long is left for [`Self::compute`], and until then
-    /// surveys have no keys. [`Self::preparing`] tells how far it is.
+    /// Opens a scenario, deferring expensive work to `compute`. Placement analyses have no keys
+    /// until then; see `startup_progress`.
     #[must_use]
     pub fn open_in_steps(labs: Registry, text: &str) -> Self {
         Self::open_in_steps_with(labs, text, Rc::default())
     }
 
-    /// The same of a text that reads keys from files.
+    /// Like `open_incremental`, with input files.
     #[must_use]
     pub fn open_in_steps_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
         Self::begin(labs, text, files, &KeyCache::default(), (true, None))
     }
 
-    /// Opens a text in steps for somebody who does not wait long for one event: see [`Self::halted`].
+    /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted`.
     #[must_use]
     pub fn open_for(labs: Registry, text: &str, patience: &'static Patience) -> Self {
         Self::begin(labs, text, Rc::default(), &KeyCache::default(), (true, Some(patience)))
     }
 
-    /// Another text with the same files and the same keys at hand.
+    /// Opens another scenario that shares this session's files and key cache.
     #[must_use]
     pub fn beside(&self, text: &str) -> Self {
         let Script { files, key_cache, watch, .. } = &self.script;
@@ -100,7 +100,7 @@ impl Session {
         }
     }
 
-    /// How far it is with what comes before the run; nothing once the run goes.
+    /// Returns `None` once the run has started.
     #[must_use]
     pub fn preparing(&self) -> Option<Progress> {
         let filling = self.filling.as_ref().map(Filling::progress);
@@ -111,12 +111,11 @@ impl Session {
         })
     }
 
-    /// How far it is with what stands between the present moment and the one that was asked for; nothing
-    /// if time stands where it should.
+    /// Returns `None` if no seek is pending.
     #[must_use]
     pub fn working(&self) -> Option<Progress> {
         let wanted = self.wanted?;
-        // Where the run is known already, it is the present moment that has a way to go.
+        // If the frontier is already past the target, the view is the run doing the work.
         let ahead = self.timeline.front().preparing().or_else(|| self.view.preparing());
         let (done, all) = ahead.map_or((self.front().min(wanted).0, wanted.0), |(done, all)| {
             (done as u64, all as u64)
@@ -124,8 +123,8 @@ impl Session {
         Some(Progress { done, all: all.max(1), surveys: self.surveyed(), placing: false })
     }
 
-    /// Gives up what takes long: stays at the present moment, or takes the last edit back if nothing
-    /// can be shown of its text yet. False if there is nothing to go back to.
+    /// Cancels a pending seek or, during startup, undoes the last edit. Returns false if neither is
+    /// possible.
     pub fn cancel(&mut self) -> bool {
         if self.preparing().is_none() {
             return self.wanted.take().is_some();
@@ -135,18 +134,17 @@ impl Session {
         undone
     }
 
-    /// True if the present moment will be another one without anybody asking.
+    /// Whether startup or a seek is still in progress.
     #[must_use]
     pub fn is_underway(&self) -> bool {
         self.filling.is_some() || self.wanted.is_some() || self.is_starting()
     }
 
-    /// True until the run has begun.
     pub(super) fn is_starting(&self) -> bool {
         self.timeline.starting().is_some()
     }
 
-    /// Gives a file that the text may read, and runs it anew.
+    /// Adds an input file and restarts the run.
     pub fn give_file(&mut self, name: &str, bytes: &[u8]) {
         let mut files = (*self.script.files).clone();
         files.insert(String::from(name), Rc::from(bytes));
@@ -155,7 +153,7 @@ impl Session {
         self.revision += 1;
     }
 
-    /// Runs another text, from where it parts from the one before.
+    /// Replaces the source, keeping the part of the run that both scenarios share.
     pub(super) fn take_text(&mut self, text: String) {
         self.go_on(text, self.script.files.clone());
     }
@@ -190,8 +188,8 @@ impl Session {
         self.seek(now.min(self.script.end));
     }
 
-    /// Works out so many further events beyond the front, or what is to be done before; true once the
-    /// run has ended or halts, and what its clients saw is judged if that is wanted.
+    /// Advances startup or the frontier by about `max_events` events. Returns true once the run has
+    /// ended or halted and any pending seek or history check is done.
     pub fn compute(&mut self, most: u32) -> bool {
         if let Some(filling) = &mut self.filling {
             let work = u64::from(most).saturating_mul(WORK_AN_EVENT);
@@ -223,13 +221,11 @@ impl Session {
         is_over && self.wanted.is_none() && self.judging.is_none()
     }
 
-    /// Works out all of the run for somebody who wants to know how it went. No checkpoints are made on the way: any moment
-    /// can still be looked at, but is played from the start.
+    /// Computes the whole run without checkpoints. Seeking still works, but replays from the start.
     pub fn run_through(&mut self) {
         while !self.compute_onwards(100_000) {}
     }
 
-    /// [`Self::compute`] without checkpoints.
     pub(super) fn compute_onwards(&mut self, most: u32) -> bool {
         self.timeline.is_one_way = true;
         let is_over = self.compute(most);
@@ -237,7 +233,7 @@ impl Session {
         is_over
     }
 
-    /// Begins the run, now that all is there.
+    /// Starts the run once the key cache is complete.
     fn start(&mut self) {
         if let Some(filling) = self.filling.take() {
             let now = self.goal();

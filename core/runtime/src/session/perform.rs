@@ -1,4 +1,4 @@
-//! A statement of the script, done to a run.
+//! Executes scenario commands against a run.
 
 mod fault;
 mod network;
@@ -23,8 +23,7 @@ use shardlab_placement::Strategy;
 use shardlab_placement::prune::{Condition, prune};
 use shardlab_storage::{Key, Value};
 
-/// Carries out a command at the present moment. What few scenarios have stands in functions of its own, which the first
-/// view of the page does without.
+/// Executes `command` at the current simulation time.
 pub(super) fn perform(run: &mut Run, script: &Script, command: &Command, out: Out<'_>) {
     let means =
         Means { scenario: &script.scenario, leaders: leaders(run, &script.scenario, command) };
@@ -33,10 +32,10 @@ pub(super) fn perform(run: &mut Run, script: &Script, command: &Command, out: Ou
             each(run, &means.nodes(run, names), |run, node| run.world.crash(node, out));
         }
         Command::Restart(names) => each(run, &means.nodes(run, names), |run, node| {
-            // To restart a node that runs is to turn it off and on.
+            // Restarting a running node power-cycles it.
             run.world.crash(node, out);
             run.world.start(node, out);
-            // To mend is to change the world, too: what must come of it has its time from then on.
+            // Recovery also restarts the deadlines of `eventually` expectations.
             run.judge.fault(run.world.now());
         }),
         Command::Pause(names)
@@ -96,14 +95,14 @@ pub(super) fn perform(run: &mut Run, script: &Script, command: &Command, out: Ou
         Command::Own(order) => own(run, &means, order, out),
         Command::Traffic(spec) => traffic(run, script, spec, out),
         Command::Quiet(name) => quiet(run, name, out),
-        // What it stands for are statements of their own.
+        // Already expanded into individual statements.
         Command::Nemesis(_) => {}
         Command::Say(text) => run.say(text, out),
         Command::Stop => run.stop(out),
     }
 }
 
-/// Whom the names of a command mean.
+/// Resolves the names in a command to nodes.
 struct Means<'s> {
     scenario: &'s Scenario,
     leaders: Vec<NodeId>,
@@ -125,7 +124,6 @@ impl Means<'_> {
     }
 }
 
-/// An order that only nodes of one tenant understand.
 fn own(run: &mut Run, means: &Means<'_>, order: &OwnOrder, out: Out<'_>) {
     let OwnOrder { of, names, own, .. } = order;
     let nodes = match names.is_empty() {
@@ -145,7 +143,6 @@ fn own(run: &mut Run, means: &Means<'_>, order: &OwnOrder, out: Out<'_>) {
     });
 }
 
-/// Ends the traffic of that name.
 fn quiet(run: &mut Run, name: &str, out: Out<'_>) {
     let fits = |short: &str| {
         let number = short.strip_prefix(name).unwrap_or("x");
@@ -159,14 +156,14 @@ fn quiet(run: &mut Run, name: &str, out: Out<'_>) {
     each(run, &clients, |run, node| ask(run, node, &Order::Work(None), out));
 }
 
-/// Changes the table by which keys are placed, or asks it.
+/// Executes `split`, `merge`, `move` or `explain`.
 fn table(run: &mut Run, script: &Script, command: &Command, of: Option<&str>, out: Out<'_>) {
     let scenario = &script.scenario;
     let change = match command {
         Command::Split(_, key) => Change::Split(key.as_str().into()),
         Command::Merge(_, key) => Change::Merge(key.as_str().into()),
         Command::Move(_, key, node) => {
-            // Where a group stands, it has one node: the text was checked.
+            // Static checks guarantee that a group here has exactly one node.
             let nodes = scenario.stand_for(node);
             let (_, short) = split(scenario, nodes.first().copied().unwrap_or(node));
             Change::Move(key.as_str().into(), short.into())
@@ -179,7 +176,7 @@ fn table(run: &mut Run, script: &Script, command: &Command, of: Option<&str>, ou
     }
 }
 
-/// Says which parts of a layered table a question touches.
+/// Traces the partitions of a multi-level table that remain after pruning by `predicates`.
 fn explain(
     run: &mut Run,
     scenario: &Scenario,
@@ -198,8 +195,8 @@ fn explain(
     }
 }
 
-/// Who leads each cluster, if a command is about leaders. What mends means those that something befell last under
-/// that name, as others lead by then.
+/// Resolves `leader` to the highest-term leader of each cluster. `restart` and `resume` reuse the
+/// previous resolution, because another node has been elected since the fault.
 fn leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
     let mends = matches!(command, Command::Restart(_) | Command::Resume(_));
     for name in names_of(command).filter(|name| !mends && leader_of(name).is_some()) {
@@ -219,7 +216,7 @@ fn leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId>
     run.led.clone()
 }
 
-/// Keeps under a name who leads a group in each of these clusters.
+/// Binds `name` to the leader of `group` in each of `clusters`.
 fn find_leaders(run: &mut Run, name: &str, (clusters, group): (Vec<usize>, &str)) {
     run.led_groups.retain(|it| it.0 != name);
     for cluster in clusters {
@@ -230,14 +227,14 @@ fn find_leaders(run: &mut Run, name: &str, (clusters, group): (Vec<usize>, &str)
     }
 }
 
-/// The clusters that a name means; all of them if there is none.
+/// Indexes of the clusters named `of`, or all clusters for `None`.
 pub(super) fn chosen(scenario: &Scenario, of: Option<&str>) -> Vec<usize> {
     let fits = |name: &str| of.is_none_or(|of| of == name);
     let clusters = scenario.clusters.iter().enumerate();
     clusters.filter(|(_, spec)| fits(&spec.name)).map(|(at, _)| at).collect()
 }
 
-/// Changes, for each node that the names stand for, the clusters that its prefix means.
+/// Applies `change` for each named node to the clusters that its prefix selects.
 fn change_named(
     run: &mut Run,
     script: &Script,
@@ -267,7 +264,7 @@ pub(super) fn each(run: &mut Run, nodes: &[NodeId], mut order: impl FnMut(&mut R
     }
 }
 
-/// Finds a client, or makes it; nothing if the cluster can have none.
+/// Finds or creates a client. Returns `None` if the lab has no clients.
 pub(super) fn client(
     run: &mut Run,
     script: &Script,
@@ -306,7 +303,7 @@ pub(super) fn operate(
     }
 }
 
-/// Gives a machine an order, if it is of a kind that understands it.
+/// Does nothing if the node's machine does not support the command.
 fn ask(run: &mut Run, node: NodeId, order: &Order, out: Out<'_>) {
     if let Some(request) = run.world.config(node).and_then(|config| config.asked(order)) {
         run.world.request(node, request, out);

@@ -1,8 +1,8 @@
-//! Remarks on a run that has ended: statements that changed nothing when they came, orders that were
-//! refused, and orders that still wait.
+//! Warnings about a finished run: statements without effect, and commands that were rejected or
+//! never completed.
 //!
-//! What the text alone tells is remarked when it is read (`scenario/effect`). Whether a message was on its
-//! way to be doubled, or anybody led who could carry out an order, only the run can say.
+//! Statically detectable cases are reported by `scenario::no_effect`. These depend on run state,
+//! such as whether a message was in flight or a leader existed.
 
 use super::Session;
 use super::name::split;
@@ -17,11 +17,9 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_sim::Meddling;
 
-/// At most so many remarks are made on one run.
 const REMARKS_MAX: usize = 100;
 
-/// An order of the text: its statement, the party that it is about, and what is to come of it, if it is about
-/// nodes.
+/// An administrative command to one cluster. `goal` is `None` if its target node does not exist.
 struct Ordered<'s> {
     statement: &'s Statement,
     party: usize,
@@ -29,7 +27,7 @@ struct Ordered<'s> {
 }
 
 impl Session {
-    /// What is to be remarked on the run; nothing before it has ended.
+    /// Empty until the run has ended.
     #[must_use]
     pub fn remarks(&self) -> Vec<Diagnostic> {
         let mut found = Vec::new();
@@ -42,14 +40,14 @@ impl Session {
         found
     }
 
-    /// The line in which a place of the text is.
+    /// One-based line on which a source span starts.
     fn line_of(&self, (start, _): (u32, u32)) -> u32 {
         let before = self.text.bytes().take(start as usize);
         before.filter(|byte| *byte == b'\n').count() as u32 + 1
     }
 
-    /// Expectations that compare with a share what is none: `failed < 100%` reads like a share of all
-    /// operations, and means less than one of them.
+    /// Warns when percentages and plain numbers are confused: `failed < 100%` means fewer than one
+    /// operation.
     fn shares(&self, found: &mut Vec<Diagnostic>) {
         let source = self.source(self.timeline.front());
         for expectation in &self.script.scenario.expectations {
@@ -62,7 +60,7 @@ impl Session {
             };
             let number = source.number(metric);
             if !parts.any(is_share) {
-                // Twice as much as there is can only be meant otherwise.
+                // A share of 200% or more is almost certainly a missing `%`.
                 if number.is_some_and(|it| it.unit == Reading::Share) && bound >= 2_000_000 {
                     let (word, bound) = (&metric.word, bound / 1_000_000);
                     let message =
@@ -85,12 +83,12 @@ impl Session {
         }
     }
 
-    /// Statements that changed nothing, whenever they came. What a nemesis does of one kind counts as one.
+    /// Warns about statements that never had an effect. Nemesis faults are grouped by kind.
     fn idle(&self, found: &mut Vec<Diagnostic>) {
         let statements = &self.script.scenario.statements;
         let nemeses = self.nemeses();
         let tally = self.timeline.front().tally(&self.script);
-        // By line and word: how often, how often in vain, and a statement to show.
+        // (line, keyword, executions, no-ops, representative statement)
         let mut kinds: Vec<(u32, &'static str, u32, u32, &Statement)> = Vec::new();
         for (statement, (times, idle)) in statements.iter().zip(tally) {
             let drawn = nemeses.contains(&statement.line);
@@ -118,19 +116,19 @@ impl Session {
         }
     }
 
-    /// The lines of nemeses.
     fn nemeses(&self) -> Vec<u32> {
         let all = self.script.scenario.statements.iter();
         all.filter(|it| matches!(it.what, Command::Nemesis(_))).map(|it| it.line).collect()
     }
 
-    /// Orders that somebody refused. A refusal names no line: it is about the last order before it, or one of the last second whose names it quotes.
+    /// A rejection carries no source line. Attributes it to the command of the last second whose
+    /// names it quotes, or else to the latest command.
     fn refused(&self, found: &mut Vec<Diagnostic>) {
         let refusals = self.timeline.refusals();
         if refusals.is_empty() {
             return;
         }
-        // What a nemesis draws is refused now and then; that is no slip of who wrote the text.
+        // Rejections of nemesis commands are expected and not the author's error.
         let drawn = self.nemeses();
         let by_hand = |ordered: &&Ordered<'_>| !drawn.contains(&ordered.statement.line);
         let orders = self.orders();
@@ -150,7 +148,7 @@ impl Session {
                 let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
                 (names.filter(|word| quoted.split(' ').any(|it| it == *word)).count(), at)
             });
-            // Several nodes may refuse the same.
+            // Drop the node name, since several nodes may reject the same command.
             let why = refusal.text.split_once(' ').map_or("", |(_, why)| why);
             let is_told = |line: u32| {
                 found
@@ -165,7 +163,7 @@ impl Session {
         }
     }
 
-    /// Orders that have not been carried out by the end, with what they wait for.
+    /// Warns about commands still pending at the end of the run.
     fn waiting(&self, found: &mut Vec<Diagnostic>) {
         let run = self.timeline.front();
         let orders = self.orders();
@@ -174,7 +172,7 @@ impl Session {
             let Some(given) = self.last_time(ordered.statement, run.now()) else { continue };
             let Some(wish) = &ordered.wish else { continue };
             let about = about(wish);
-            // What another order took back is not waited for, nor what was refused or not even heard.
+            // Skip commands that were superseded, rejected or never received.
             let ended = told.contains(&ordered.statement.line);
             let overruled = orders.iter().enumerate().any(|(other, later)| {
                 let time = self.last_time(later.statement, run.now());
@@ -199,7 +197,7 @@ impl Session {
         }
     }
 
-    /// The orders of the text whose coming about can be seen, in its order.
+    /// The commands whose completion is observable, in source order.
     fn orders(&self) -> Vec<Ordered<'_>> {
         let (scenario, run) = (&self.script.scenario, self.timeline.front());
         let mut orders = Vec::new();
@@ -256,8 +254,8 @@ impl Session {
         orders
     }
 
-    /// When a statement came last, up to a moment; nothing if it did not. Of one that waits for an event it is
-    /// only known that it came.
+    /// The statement's last execution time up to `upto`. Fired triggers report zero, because their
+    /// time is not recorded.
     fn last_time(&self, statement: &Statement, upto: Time) -> Option<Time> {
         match &statement.when {
             When::Start => Some(Time::ZERO),
@@ -277,7 +275,7 @@ impl Session {
     }
 }
 
-/// The node whose coming or going is wished for; nothing if it is about a whole cluster, or a weight.
+/// The node that is to join or leave, if any.
 fn about(wish: &Wish) -> Option<NodeId> {
     match wish {
         Wish::Join(node) | Wish::Leave(node) => Some(*node),
@@ -285,22 +283,22 @@ fn about(wish: &Wish) -> Option<NodeId> {
     }
 }
 
-/// True if nobody waits for what was wished for any more once the other is.
+/// Whether `later` makes `earlier` obsolete.
 fn overrules(later: &Wish, earlier: &Wish) -> bool {
     match (later, earlier) {
         (Wish::Weight(later, _), Wish::Weight(earlier, _)) => later == earlier,
-        // What was done to a range once is not looked for after it has been changed again.
+        // Only the latest change to a range is checked.
         (
             Wish::Split(later) | Wish::Merge(later) | Wish::Move(later, _),
             Wish::Split(earlier) | Wish::Merge(earlier) | Wish::Move(earlier, _),
         ) => later == earlier,
-        // A cluster keeps one order of its own in mind.
+        // A cluster tracks one lab-specific command at a time.
         (Wish::Own(_), Wish::Own(_)) => true,
         _ => about(earlier).is_some() && about(later) == about(earlier),
     }
 }
 
-/// Makes a remark on a statement, once.
+/// Adds a warning on `statement`, unless it is a duplicate.
 fn say(found: &mut Vec<Diagnostic>, statement: &Statement, message: String) {
     remark(found, (statement.span, statement.line), message);
 }
@@ -312,8 +310,8 @@ fn remark(found: &mut Vec<Diagnostic>, ((start, end), line): ((u32, u32), u32), 
     }
 }
 
-/// The word by which a statement is told that may change nothing, or the word of the nemesis that drew it;
-/// nothing for one that always does what it says.
+/// The statement or nemesis keyword under which to report a no-op; `None` for commands never
+/// reported.
 fn word(command: &Command, drawn: bool) -> Option<&'static str> {
     Some(match command {
         Command::Meddle { .. } if drawn => "double",
@@ -335,7 +333,7 @@ fn word(command: &Command, drawn: bool) -> Option<&'static str> {
         Command::Quiet(_) => "quiet",
         Command::Own(it) => it.word,
         Command::Heal if !drawn => "heal",
-        // They are told as soon as the text is read, or leave an event behind whatever comes of them.
+        // These are checked statically or always emit an event.
         Command::Restart(_)
         | Command::Wipe(_)
         | Command::Tear(_)
@@ -359,7 +357,6 @@ fn word(command: &Command, drawn: bool) -> Option<&'static str> {
     })
 }
 
-/// Why a statement changed nothing.
 fn why(command: &Command, drawn: bool) -> String {
     let meddles = matches!(command, Command::Meddle { .. } | Command::Forge { .. });
     if !meddles && names_of(command).any(|name| leader_of(name).is_some()) {

@@ -1,6 +1,6 @@
-//! One run of a scenario: the world, the schedule, and everything that watches.
+//! One run of a scenario: the simulated world, its position in the script, and its observers.
 //!
-//! A run is a plain value. A copy of it is a checkpoint, and goes on exactly as the original would.
+//! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
 
 use super::build;
 use super::describe::happening;
@@ -22,27 +22,24 @@ use shardlab_sim::trace::EVENTS_MAX;
 use shardlab_sim::{Event, Fault, Kind, Power, World};
 use shardlab_storage::Key;
 
-/// Which time a statement was carried out. Like [`Pending`] it names no statement by its number: a run is
-/// kept over an edit, and the numbers shift with every line that comes or goes above.
+/// Identifies an execution of a statement. Avoids statement indexes, because a run survives edits
+/// that shift them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Occasion {
-    /// At the start, as so many others without a time before it.
+    /// Index into `Script::initial_statements`.
     Start(u32),
-    /// The one of that place in [`Script::schedule`].
+    /// Index into `Script::schedule`.
     Scheduled(u32),
-    /// When its event happened, by its place in [`Script::triggers`].
+    /// Index into `Script::triggers`.
     Triggered(u32),
 }
 
-/// So many occasions are kept on which a statement changed nothing.
 const IDLE_MAX: usize = 10_000;
 
-/// What is done next by the script.
 #[derive(Clone, Copy, Debug)]
 enum Order {
-    /// The next one of the schedule.
     Scheduled(Due),
-    /// The first one that was delayed.
+    /// The earliest delayed trigger.
     Delayed(Pending),
 }
 
@@ -55,31 +52,28 @@ impl Order {
     }
 }
 
-/// One thing that happens sets off at most so many statements at once.
+/// Limit on statements that one step can trigger without time advancing.
 const CASCADE_MAX: u32 = 64;
 
-/// All placing on paper in one run together is at most so much work; see [`Run::work`].
+/// Limit on placement work per run. See `Run::work`.
 pub const WORK_MAX: u64 = crate::scenario::WORK_MAX;
-/// A step of a run does so much work before others may look: less than a frame of a screen.
+/// Work units per step, chosen to take less than a frame.
 const WORK_AT_ONCE: u64 = 250_000;
-/// So much work is as long as an event.
+/// Work units that take about as long as one event.
 const WORK_AN_EVENT: u64 = 64;
-/// A row that is gone through is as long as so much work.
+/// Work units that take about as long as processing one row.
 const WORK_A_ROW: u64 = 8;
 
-/// That a run was cut before its end, because a limit was reached.
+/// Records that a run hit a resource limit before its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Truncation {
-    /// True if it was the limit of work on paper, and not that of events.
+    /// True for the placement work limit, false for the event limit.
     pub by_work: bool,
-    /// How many events there were by then.
     pub events: u32,
-    /// When.
     pub at: Time,
 }
 
 impl Truncation {
-    /// A sentence about it.
     #[must_use]
     pub fn words(&self) -> String {
         let (events, at) = (self.events, Span(self.at.0));
@@ -95,63 +89,56 @@ impl Truncation {
     }
 }
 
-/// What was said of the clocks that bear some names.
+/// Accumulated `skew` and `drift` settings for a list of node names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClockWord {
-    /// The names.
     names: Rc<[String]>,
-    /// By how much their wall clocks are ahead.
+    /// Wall clock offset in microseconds.
     skew: i64,
-    /// How fast their clocks run, if that was said.
+    /// Clock drift in ppm, if set.
     drift: Option<i32>,
 }
 
-/// One run.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// The world.
     pub world: World<Process>,
-    /// Its nodes.
     pub nodes: NodeTable,
-    /// Its clusters.
     pub built: Rc<Vec<Built>>,
-    /// Its numbers.
     pub measures: Measures,
-    /// What its laws watch, party by party; nothing of a party without any node.
+    /// Invariant monitors by cluster; `None` for a cluster without nodes.
     pub laws: Vec<Option<Laws>>,
-    /// What is expected of it.
     pub judge: Judge,
-    /// What was said of clocks by name so far, for nodes that enter later.
+    /// Kept for nodes that join later.
     pub clocks: Vec<ClockWord>,
-    /// The caption in force, and since when.
+    /// The current caption and its start time.
     pub caption: Option<(Time, Rc<str>)>,
     /// Set once the run has ended.
     pub ended: Option<Time>,
-    /// Set if it ended because a limit was reached: what was undecided by then stays undecided.
+    /// Set if a limit ended the run. Open expectations then remain undecided.
     pub truncated: Option<Truncation>,
-    /// The keys that were last given to a store, for clients to share.
+    /// The most recently loaded keys, whose allocations clients share.
     pub(super) loaded: Rc<[Key]>,
-    /// Whom the word `leader` meant last, when something befell it.
+    /// The nodes that `leader` last resolved to.
     pub(super) led: Vec<NodeId>,
-    /// And whom names such as `g1.leader` meant.
+    /// The nodes that names such as `g1.leader` last resolved to.
     pub(super) led_groups: Vec<(String, NodeId)>,
-    /// The occasions on which a statement changed nothing.
+    /// Statement executions that had no effect.
     idle: Vec<Occasion>,
-    /// How often each trigger had its statement carried out.
+    /// Execution count per trigger.
     carried: Vec<u32>,
     next: usize,
     delayed: Vec<Pending>,
-    /// Triggers that have been set off, by their place in [`Script::triggers`].
+    /// Indexes into `Script::triggers`.
     fired: Vec<u32>,
-    /// Requests for which machines prepare themselves, the first of them now.
+    /// Requests awaiting incremental preparation. The first is in progress.
     awaited: VecDeque<(NodeId, Request)>,
     work: u64,
-    /// Work that was told to who waits for the run. It decides how the run is cut into slices, and nothing else.
+    /// Row work reported through the execution budget. Affects only time slicing, never results.
     watched: u64,
 }
 
 impl Run {
-    /// The world of a run, in which nothing is on; `session::start` lets it begin.
+    /// Builds the world with all nodes powered off. `Startup` starts them.
     #[must_use]
     pub fn new(script: &Script, out: &mut Vec<Event<Process>>) -> Self {
         let scenario = &script.scenario;
@@ -190,13 +177,12 @@ impl Run {
         run
     }
 
-    /// The time.
     #[must_use]
     pub fn now(&self) -> Time {
         self.world.now()
     }
 
-    /// When the next thing happens; nothing once the run has ended.
+    /// Returns `None` if nothing more is due before the end of the run.
     #[must_use]
     #[inline]
     pub fn due(&self, script: &Script) -> Option<Time> {
@@ -219,7 +205,8 @@ impl Run {
         }
     }
 
-    /// Does the next thing; false once there is none. What happens is added to `out`.
+    /// Executes the next statement or event, appending to `out`. Returns false if the run has
+    /// ended.
     pub fn step(&mut self, script: &Script, out: &mut Vec<Event<Process>>) -> bool {
         let first = out.len();
         if self.due(script).is_none() || self.is_full() {
@@ -263,7 +250,7 @@ impl Run {
         true
     }
 
-    /// Carries out a statement, and remembers whether it changed anything.
+    /// Executes a command and records whether it was a no-op.
     #[cold]
     pub(super) fn carry_out(
         &mut self,
@@ -282,12 +269,12 @@ impl Run {
         }
         let heard = |event: &Event<Process>| self.world.power(event.node) != Power::Down;
         let changed = match command {
-            // An order that nobody hears is no more than written down.
+            // A request to a crashed node is traced but has no effect.
             Command::Own(_) | Command::Split(..) | Command::Merge(..) | Command::Move(..) => {
                 out[first..].iter().any(heard) || self.is_working()
             }
             Command::Heal => !uncut,
-            // What it stands for are statements of their own.
+            // Already expanded into individual statements.
             Command::Nemesis(_) => true,
             _ => out.len() > first || self.is_working(),
         };
@@ -296,13 +283,12 @@ impl Run {
         }
     }
 
-    /// The occasions on which a statement changed nothing.
     #[must_use]
     pub fn idle(&self) -> &[Occasion] {
         &self.idle
     }
 
-    /// How often each statement was carried out so far, and how often it changed nothing; by its number.
+    /// Returns `(executions, no-ops)` for each statement.
     #[must_use]
     pub fn tally(&self, script: &Script) -> Vec<(u32, u32)> {
         let statements = &script.scenario.statements;
@@ -335,11 +321,11 @@ impl Run {
         tally
     }
 
-    /// Remembers what was said of clocks, for nodes that enter later under such a name.
+    /// Records a clock setting for nodes that later join under one of `names`.
     pub(super) fn set_clocks(&mut self, names: &[String], skew: i64, drift: Option<i32>) {
         let known = self.clocks.iter().position(|word| *word.names == *names);
         let mut word = match known {
-            // The drift that was said last is the one that counts, so it comes last.
+            // The latest drift wins, so an entry that sets one moves to the end.
             Some(at) => self.clocks.remove(at),
             None => ClockWord { names: names.into(), skew: 0, drift: None },
         };
@@ -351,7 +337,7 @@ impl Run {
         }
     }
 
-    /// Sets the clocks of a node that has just entered as was said of its name.
+    /// Applies matching clock overrides to a new node.
     pub(super) fn furnish_clocks(&mut self, node: NodeId) {
         for word in &self.clocks {
             if word.names.iter().any(|name| self.nodes.means(name, node)) {
@@ -364,38 +350,38 @@ impl Run {
         self.world.seq() >= EVENTS_MAX || self.work >= WORK_MAX
     }
 
-    /// How much has been worked out on paper so far: a look at a node, a point or a slot for a key is
-    /// one. Where somebody waits for the run, rows count too.
+    /// Work units spent so far: one per node, ring point or slot examined for a key. Includes row
+    /// work if there is an execution budget.
     #[must_use]
     pub fn work(&self) -> u64 {
         self.work + self.watched
     }
 
-    /// How far the run is, counted in events; work on paper counts as events by the time it takes.
+    /// Computation so far, measured in events, with work units converted by cost.
     #[must_use]
     pub fn progress(&self) -> u64 {
         u64::from(self.world.seq()) + self.work() / WORK_AN_EVENT
     }
 
-    /// True while a machine prepares itself for a request: time stands still.
+    /// Whether a machine is preparing a request. Simulated time does not advance meanwhile.
     #[must_use]
     pub fn is_working(&self) -> bool {
         !self.awaited.is_empty()
     }
 
-    /// How far the machine is that prepares itself: so much of so much.
+    /// Returns `(done, total)` for the request being prepared.
     #[must_use]
     pub fn preparing(&self) -> Option<(usize, usize)> {
         let (node, _) = self.awaited.front()?;
         self.world.machine(*node)?.preparing()
     }
 
-    /// Asks a machine once it has prepared itself for it, in parts, before anything else happens.
+    /// Queues a request to be prepared incrementally and delivered before any other event.
     pub(super) fn prepare(&mut self, node: NodeId, request: Request) {
         self.awaited.push_back((node, request));
     }
 
-    /// Lets the next machine go on with what it prepares; once it is ready, it is asked.
+    /// Advances preparation of the first deferred request and delivers it when ready.
     #[cold]
     fn work_out(&mut self, out: &mut Vec<Event<Process>>) {
         let Some((node, request)) = self.awaited.front() else { return };
@@ -428,7 +414,7 @@ impl Run {
         }
     }
 
-    /// Lets everything that watches read the events from a place on.
+    /// Observes `out[first..]`, including events appended by triggers.
     fn read(&mut self, script: &Script, out: &mut Vec<Event<Process>>, first: usize) {
         let (mut at, mut cascade) = (first, 0);
         while at < out.len() {
@@ -436,8 +422,8 @@ impl Run {
         }
     }
 
-    /// Lets everything that watches read the event at a place. Statements that it sets off add events;
-    /// `cascade` counts them.
+    /// Feeds `out[*at]` to metrics, monitors and triggers, and advances `at`. Triggered statements
+    /// append to `out` and increment `cascade`.
     #[inline]
     pub(super) fn read_one(
         &mut self,
@@ -455,7 +441,7 @@ impl Run {
         if let Some((cluster, role)) = actor {
             if let (Kind::Delivered { from }, Role::Storage | Role::Replica) = (&event.kind, role) {
                 self.measures.arrived(cluster, *from);
-                // It was in line until now, with those that still are.
+                // Count the delivered message, which was queued until now.
                 if let Some(load) = self.world.load(node) {
                     self.measures.lines.see(node, now, load.queue + 1);
                 }
@@ -474,14 +460,14 @@ impl Run {
             self.rewired(event);
         }
         let has_changed = self.measures.changes() != before;
-        // Most events are messages and alarms that nobody waits for.
+        // Fast path: most messages and timers affect no expectation or trigger.
         let is_plain = !matches!(event.kind, Kind::Noted(_) | Kind::Fault(_));
         if !is_plain || broken || has_changed || !script.triggers.is_empty() {
             self.react(script, (out, *at - 1), (broken, has_changed), cascade);
         }
     }
 
-    /// Links were cut or mended: that is of no node, and may count for every party.
+    /// Partition events belong to no node, so every cluster's monitor sees them.
     #[cold]
     fn rewired(&mut self, event: &Event<Process>) {
         for (party, laws) in self.laws.iter_mut().enumerate() {
@@ -491,7 +477,7 @@ impl Run {
         }
     }
 
-    /// Lets the judge and the triggers see the event at a place, which may have broken a law or changed a number.
+    /// Updates expectations and fires triggers for `out[at]`.
     #[inline(never)]
     fn react(
         &mut self,
@@ -528,7 +514,7 @@ impl Run {
         for mut pending in fired {
             *cascade += 1;
             if pending.at <= now && *cascade > CASCADE_MAX {
-                // Statements that set each other off go on, but not all in one moment.
+                // Delay mutually triggering statements so that time advances.
                 pending.at = now + Span::millis(1);
             }
             if pending.at > now {
@@ -541,7 +527,6 @@ impl Run {
         }
     }
 
-    /// Lets the judge look at how things stand.
     fn look(&mut self, script: &Script, now: Time, seq: u32) {
         let (measures, laws, nodes) = (&self.measures, &self.laws[..], &self.nodes);
         let world = &self.world;
@@ -549,20 +534,20 @@ impl Run {
             .look(Source { measures, laws, nodes, world, scenario: &script.scenario, now }, seq);
     }
 
-    /// What the triggers have left in this run: the delayed statements, and those set off so far.
+    /// The delayed triggers and the indexes of all triggers fired so far.
     #[must_use]
     pub fn pending(&self) -> (&[Pending], &[u32]) {
         (&self.delayed, &self.fired)
     }
 
-    /// Whether a statement that waits for an event has been set off.
+    /// Whether the `on` statement with this index has fired.
     #[must_use]
     pub fn has_fired(&self, script: &Script, statement: u32) -> bool {
         let trigger = script.triggers.iter().position(|number| *number == statement);
         trigger.is_some_and(|trigger| self.fired.contains(&(trigger as u32)))
     }
 
-    /// The triggers that an event sets off.
+    /// Marks the triggers that match an event as fired and returns their pending executions.
     fn triggered(
         &mut self,
         script: &Script,
@@ -580,7 +565,7 @@ impl Run {
                 if !self.fired.contains(&trigger) {
                     self.fired.push(trigger);
                 }
-                // A storm of events may not set off a storm of statements without end.
+                // Bound the backlog that a burst of events can create.
                 if self.delayed.len() < REPEATS_MAX {
                     fired.push(Pending { at: at + *delay, trigger });
                 }
@@ -589,12 +574,11 @@ impl Run {
         fired
     }
 
-    /// Shows a caption.
     pub(super) fn say(&mut self, text: &str, out: &mut Vec<Event<Process>>) {
         self.world.note(NodeId::WORLD, Note::Script(ScriptNote::Said(text.into())), out);
     }
 
-    /// Ends the run here.
+    /// Ends the run at the current time.
     pub(super) fn stop(&mut self, out: &mut Vec<Event<Process>>) {
         self.world.note(NodeId::WORLD, Note::Script(ScriptNote::Stopped), out);
     }

@@ -1,4 +1,4 @@
-//! What a scenario says, made ready to run: its statements by their times, and those that wait for something.
+//! A scenario compiled into a time-ordered schedule and a list of triggers.
 
 use super::key_cache::KeyCache;
 use super::source::Files;
@@ -7,57 +7,48 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Time, Watch};
 
-/// A statement that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Due {
-    /// When.
     pub at: Time,
-    /// Which.
+    /// Index into `Scenario::statements`.
     pub statement: u32,
 }
 
-/// A triggered statement whose delay has not passed yet.
+/// A triggered statement whose delay has not elapsed.
 ///
-/// It names its trigger by its place among the triggers, not by the number of its statement: a run
-/// is kept over an edit only if the triggers stay as they are, while the numbers of statements shift
-/// with every line that comes or goes above them.
+/// Stores a trigger index because edits shift statement indexes, whereas a run survives an edit
+/// only if its triggers are unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Pending {
-    /// When it is due.
     pub at: Time,
-    /// The place of its statement in [`Script::triggers`].
+    /// Index into `Script::triggers`.
     pub trigger: u32,
 }
 
-/// What a scenario says, made ready to run.
 #[derive(Clone, Debug)]
 pub struct Script {
-    /// The scenario.
     pub scenario: Scenario,
-    /// Statements with a time, in order.
+    /// Timed statements in order, with repetitions expanded.
     pub schedule: Vec<Due>,
-    /// Statements that wait for something.
+    /// Indexes of the `on` statements.
     pub triggers: Vec<u32>,
-    /// When the run ends.
     pub end: Time,
-    /// Files that it reads keys from.
+    /// Input files for `load` statements.
     pub files: Rc<Files>,
-    /// What its surveys begin with.
     pub key_cache: Rc<KeyCache>,
-    /// Who waits for its runs.
+    /// Real-time limit per event, for interactive sessions.
     pub watch: Watch,
 }
 
-/// A repeated statement happens at most so often.
+/// Limit on repetitions of one statement.
 pub(super) const REPEATS_MAX: usize = crate::scenario::work::REPEATS_MAX as usize;
-/// All repeated statements together happen at most so often.
+/// Repetitions are no longer expanded once the schedule has this length.
 const SCHEDULE_MAX: usize = 200_000;
-/// After its last statement a run goes on for so long, if the text names no end.
+/// Time simulated after the last statement if the scenario sets no end.
 const AFTERMATH: u64 = 5_000_000;
 const END_LEAST: u64 = 10_000_000;
 
 impl Script {
-    /// Makes a scenario ready.
     #[must_use]
     pub fn new(scenario: Scenario, files: Rc<Files>, key_cache: KeyCache) -> Self {
         let last = scenario.statements.iter().filter_map(|statement| match &statement.when {
@@ -92,14 +83,13 @@ impl Script {
         Self { scenario, schedule, triggers, end, files, key_cache, watch: None }
     }
 
-    /// A statement.
     #[must_use]
     pub fn statement(&self, number: u32) -> Option<&Statement> {
         self.scenario.statements.get(number as usize)
     }
 
-    /// The statements that are carried out at the start, in the order of the text, with their numbers. What
-    /// only describes the world is none of them: that is so from the start.
+    /// The untimed statements with their indexes, excluding settings already applied while building
+    /// the world.
     pub fn at_start(&self) -> impl Iterator<Item = (u32, &Statement)> {
         let all = (0..).zip(&self.scenario.statements);
         all.filter(|(_, it)| {
@@ -109,13 +99,12 @@ impl Script {
         })
     }
 
-    /// The statement of a trigger.
     #[must_use]
     pub fn triggered(&self, trigger: u32) -> Option<&Statement> {
         self.statement(*self.triggers.get(trigger as usize)?)
     }
 
-    /// Until when a run of `other` is a run of this script too; nothing if it never is.
+    /// The time before which both scripts produce the same run; `None` if nothing can be reused.
     #[must_use]
     pub fn agrees_until(&self, other: &Self) -> Option<Time> {
         let (a, b) = (&self.scenario, &other.scenario);
@@ -130,7 +119,7 @@ impl Script {
             let kept = scenario.expectations.iter();
             kept.map(|e| (e.negated, e.mood, e.claim.clone())).collect::<Vec<_>>()
         };
-        // Numbers over time are kept in stretches of the whole run, so its end counts too.
+        // The end time matters because it determines the bucket width of metric series.
         let same = a.seed == b.seed
             && self.end == other.end
             && a.clusters == b.clusters
@@ -158,7 +147,7 @@ impl Script {
     }
 }
 
-/// True if the statement only describes the world and is applied before anything starts.
+/// Whether the command, if untimed, is applied before any node starts.
 #[must_use]
 pub fn is_ground(command: &Command) -> bool {
     matches!(

@@ -1,12 +1,11 @@
-//! From a long text that fails to the shortest one that fails in the same way.
+//! Minimizes a failing scenario, in the style of delta debugging (Zeller and Hildebrandt, 2002).
 //!
-//! What a nemesis stands for is written out first; then statements are taken away, many at once and
-//! then one by one, as long as the same expectation still fails; then the end is drawn near, and
-//! numbers are made smaller. Each step tries one text, so that a screen can show how it goes and stop.
+//! Expands the nemesis, removes statements in chunks of halving size, shortens the run, and finally
+//! reduces counts. Works in steps so that the UI can show progress and cancel.
 //!
-//! The words of an expectation are not enough to tell one failure from another: a text without clients
-//! has no throughput either. See `Failure` for what must stay. What else is expected and holds must go on
-//! to hold, and what mends a fault stays as long as the fault does (`mend`).
+//! A candidate must match the original `FailureSignature`, not merely fail the same expectation:
+//! removing all clients would fail any throughput bound. Passing expectations must still pass, and
+//! a recovery statement stays as long as its fault does (see `recovery`).
 
 mod failure;
 pub mod mend;
@@ -24,54 +23,60 @@ use alloc::vec::Vec;
 use failure::{Away, Failure};
 use shardlab_base::Time;
 
-/// A text on its way to the shortest that fails.
 #[derive(Clone, Debug)]
 pub struct Shrink {
     labs: Registry,
     best: Vec<String>,
-    /// For the place of each line of it that mends something, the places of what it mends.
+    /// Maps each recovery line in `best` to the lines of the faults it undoes.
     mends: BTreeMap<usize, Vec<usize>>,
     expectation: String,
     stage: Stage,
     tried: u32,
-    /// When the expectation was decided in the best text so far, and when its run ended.
+    /// Decision time and end time of the best scenario's run.
     decided: Option<(Time, Time)>,
-    /// The failure that is to be kept; nothing before the first text was run.
+    /// The failure to preserve; `None` before the first run.
     failure: Option<Failure>,
-    /// The last text that was run without its faults, and whether the expectation held in it.
+    /// The last fault-free variant run, and whether the expectation held in it.
     calm: Option<(String, bool)>,
     files: Rc<Files>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// Is there anything to shrink?
+    /// Confirm that the original scenario fails.
     First,
-    /// Take so many lines away at once, from that removable line on.
-    Remove { size: usize, from: usize, gone: bool },
-    /// End soon after the failure, by so much later than as soon as can be: a share of what is left.
-    End { later: u64 },
-    /// Make the numbers of a line smaller.
-    Numbers { line: usize, word: usize },
-    /// Nothing is left to try.
+    /// Remove `size` removable lines, starting at `from`.
+    Remove {
+        size: usize,
+        from: usize,
+        gone: bool,
+    },
+    /// Shorten the run, keeping this many eighths of the time after the earliest possible end.
+    End {
+        later: u64,
+    },
+    /// Reduce the count at this position.
+    Numbers {
+        line: usize,
+        word: usize,
+    },
     Done,
 }
 
-/// So many texts are tried at most.
 const TRIES_MAX: u32 = 2_000;
 
-/// Words without which there is nothing to fail.
+/// Lines that start with these keywords are never removed or changed.
 const KEPT: [&str; 6] = ["title", "summary", "tags", "seed", "expect", "bug"];
 
 impl Shrink {
-    /// Begins with a text in which that expectation fails.
+    /// Starts from a scenario in which `expectation` fails.
     #[must_use]
     pub fn new(labs: Registry, text: &str, expectation: &str) -> Self {
         let text = written_out(labs, text).unwrap_or_else(|| String::from(text));
         let mut best: Vec<String> = Vec::new();
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             match best.last_mut().filter(|above| !above.contains('#')) {
-                // A line that goes on with the one above comes and goes with it.
+                // Join continuation lines so that a statement is removed as a unit.
                 Some(above) if line.starts_with([' ', '\t']) => {
                     above.push(' ');
                     above.push_str(line.trim());
@@ -94,37 +99,34 @@ impl Shrink {
         }
     }
 
-    /// The same of a text that reads keys from files.
     #[must_use]
     pub fn reading(self, files: Rc<Files>) -> Self {
         Self { files, ..self }
     }
 
-    /// The shortest text that fails, as far as it is known.
+    /// The smallest failing scenario found so far.
     #[must_use]
     pub fn text(&self) -> String {
         joined(&self.best)
     }
 
-    /// How many texts were tried.
     #[must_use]
     pub fn tried(&self) -> u32 {
         self.tried
     }
 
-    /// How many statements are left that could go.
+    /// Number of statements that are still candidates for removal.
     #[must_use]
     pub fn left(&self) -> usize {
         self.removable().len() + self.mends.len()
     }
 
-    /// True once nothing is left to try.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.stage == Stage::Done
     }
 
-    /// Tries one text; true once nothing is left to try.
+    /// Tries the next reduction. Returns true when done.
     pub fn step(&mut self) -> bool {
         if self.tried >= TRIES_MAX {
             self.stage = Stage::Done;
@@ -145,13 +147,13 @@ impl Shrink {
         self.is_done()
     }
 
-    /// Goes on with a text that fails.
+    /// Makes a failing candidate the new best.
     fn take(&mut self, text: Vec<String>) {
         self.mends = mends(self.labs, &text);
         self.best = text;
     }
 
-    /// The places of lines that could go. What mends something goes with what it mends.
+    /// Indexes of the removable lines. Recovery lines are removed only with their faults.
     fn removable(&self) -> Vec<usize> {
         let kept = |line: &str| {
             let first = line.split_whitespace().next().unwrap_or("");
@@ -187,8 +189,8 @@ impl Shrink {
         self.stage = Stage::Remove { size, from, gone: gone || fails };
     }
 
-    /// Ends the run soon after the failure: at first as soon as everything has been done that the text does,
-    /// then later and later, as what else is expected may need time.
+    /// Tries ending right after the failure and the last statement, then progressively later, since
+    /// other expectations may need time.
     fn draw_near(&mut self, later: u64) {
         self.stage = Stage::Numbers { line: 0, word: 0 };
         let Some((decided, ended)) = self.decided else { return };
@@ -214,7 +216,7 @@ impl Shrink {
         }
     }
 
-    /// `5 nodes`, `5 clients`, `of 100`: fewer will often do.
+    /// Tries smaller values for counts such as `5 nodes`, `5 clients` or `of 100`.
     fn make_smaller(&mut self, line: usize, word: usize) {
         let Some(text) = self.best.get(line).cloned() else {
             self.stage = Stage::Done;
@@ -255,12 +257,12 @@ impl Shrink {
         }
     }
 
-    /// True if the expectation fails in a text in the way in which it fails in the first one.
+    /// Whether the candidate fails like the original. The first call records the signature.
     fn fails(&mut self, lines: &[String]) -> bool {
         self.tried += 1;
         let text = joined(lines);
         let session = Session::open_with(self.labs, &text, self.files.clone());
-        // Where the first text was understood, a shorter one must be.
+        // Reject candidates with errors or new warnings.
         let first = self.failure.clone();
         let known =
             |message: &String| first.as_ref().is_none_or(|first| first.problems.contains(message));
@@ -292,7 +294,6 @@ impl Shrink {
         true
     }
 
-    /// Whether the expectation holds in the same world with the same clients, if nothing goes wrong.
     fn holds_when_calm(&mut self, lines: &[String]) -> bool {
         let text = calm(self.labs, lines);
         if let Some((_, holds)) = self.calm.as_ref().filter(|(known, _)| *known == text) {
@@ -318,7 +319,7 @@ fn run(mut session: Session) -> Session {
     session
 }
 
-/// The lines without mistakes, and without what is done to the world while it runs.
+/// The source without planted bugs and timed faults.
 fn calm(labs: Registry, lines: &[String]) -> String {
     let (scenario, _) = parse(labs, &joined(lines));
     let harmless = |command: &Command| {
@@ -345,7 +346,7 @@ fn calm(labs: Registry, lines: &[String]) -> String {
     joined(&kept)
 }
 
-/// For the place of each line that mends something, the places of what it mends.
+/// Maps each recovery line's index to the indexes of the faults it undoes.
 fn mends(labs: Registry, lines: &[String]) -> BTreeMap<usize, Vec<usize>> {
     let (scenario, _) = parse(labs, &joined(lines));
     let place = |line: u32| (line as usize).saturating_sub(1);

@@ -1,4 +1,4 @@
-//! A moment of a run as plain facts.
+//! Builds view models from the current state of a run.
 
 use super::fact::{
     CaptionFact, ClusterFact, CutFact, FLIGHTS_MAX, FlightFact, KeyFact, NodeFact, PathFact,
@@ -18,7 +18,6 @@ use shardlab_base::{NodeId, Span, Time};
 use shardlab_placement::Strategy;
 use shardlab_sim::{Flight, Power, Side};
 
-/// The facts of the moment at which a run stands.
 #[must_use]
 pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
     let (flights, flight_count) = flights(run);
@@ -72,7 +71,6 @@ fn cluster(run: &Run, at: usize, spec: &ClusterSpec, map: Option<&MapFact>) -> C
     }
 }
 
-/// Which of these nodes do not run.
 fn away(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option<String> {
     let mut down = nodes.filter(|node| run.world.power(*node) != Power::Up);
     let name = |node| run.nodes.get(node).map_or("", |entry| &*entry.short);
@@ -87,7 +85,7 @@ fn away(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option<String> {
 
 fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
     let cost = |id: NodeId| run.world.load(id).map_or(0, |load| load.message.0);
-    // What a message costs the quickest node that holds keys, in each cluster.
+    // The lowest per-message cost among each cluster's storage nodes.
     let mut least = alloc::vec![u64::MAX; run.built.len()];
     for (number, actor) in (0..).zip(run.nodes.all()) {
         if let (Role::Storage | Role::Replica, Some(least)) =
@@ -103,7 +101,7 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
             let map = maps.get(actor.cluster).and_then(Option::as_ref);
             let member = map.and_then(|map| map.members.get(&id));
             let standing = match (actor.role, map) {
-                // Where there is no map, all nodes that hold keys serve them, always.
+                // Without a placement map, every storage node is serving.
                 (Role::Storage, None) => Standing::Serving,
                 _ => member.map_or(Standing::Outside, |member| member.standing),
             };
@@ -134,8 +132,8 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
         .collect()
 }
 
-/// What is wrong with a node's machine, that its protocol does not know of. A message costs it so much, and the
-/// quickest of its peers so much.
+/// Labels for a node's hardware faults. `cost` is its per-message cost and `peer_cost` the lowest
+/// in its cluster.
 fn ails(run: &Run, node: NodeId, cost: u64, peers: u64) -> Vec<String> {
     let over_peers = cost.saturating_mul(100).checked_div(peers).unwrap_or(0).max(100);
     let costly = (cost > 0 && peers == 0).then(|| format!("{} a message", Span(cost)));
@@ -158,12 +156,12 @@ fn ails(run: &Run, node: NodeId, cost: u64, peers: u64) -> Vec<String> {
     [refused, lies, fails, costly, slow, links].into_iter().flatten().collect()
 }
 
-/// A span's share of the time until a moment, in millionths.
+/// `span` as a share of the elapsed time, in millionths.
 fn share_of(span: Span, now: Time) -> u32 {
     (u128::from(span.0) * 1_000_000 / u128::from(now.0.max(1))).min(1_000_000) as u32
 }
 
-/// What a node has to say about itself.
+/// The machine's state as `(label, value)`, or its disk contents if it is down.
 fn state(run: &Run, node: NodeId) -> Vec<(String, String)> {
     if let Some(machine) = run.world.machine(node) {
         return machine.rows(&run.nodes);
@@ -202,7 +200,7 @@ fn flights(run: &Run) -> (Vec<FlightFact>, u32) {
     (flights, count)
 }
 
-/// The messages on their way that arrive first, at most [`FLIGHTS_MAX`], and how many there are.
+/// The next `MAX_LISTED_MESSAGES` messages to arrive, and the total in flight.
 fn soonest(run: &Run) -> (Vec<(Flight, &<Process as Machine>::Message)>, u32) {
     let all: Vec<_> = run.world.flights().collect();
     let places = all.iter().enumerate();
@@ -213,7 +211,7 @@ fn soonest(run: &Run) -> (Vec<(Flight, &<Process as Machine>::Message)>, u32) {
     (soonest.collect(), all.len() as u32)
 }
 
-/// Where the messages on their way are, without what they say; in no order, and at most [`FLIGHTS_MAX`].
+/// Up to `MAX_LISTED_MESSAGES` in-flight messages, unordered and without payloads.
 #[must_use]
 pub fn paths(run: &Run) -> Vec<PathFact> {
     let path = |(flight, message): (Flight, &<Process as Machine>::Message)| PathFact {
@@ -240,7 +238,7 @@ fn cuts(run: &Run) -> Vec<CutFact> {
     .collect()
 }
 
-/// Up to so many keys of a cluster, evenly picked along the circle.
+/// Up to `limit` keys of a cluster, sampled evenly in ring order.
 #[must_use]
 pub fn keys(run: &Run, cluster: usize, most: usize) -> Vec<KeyFact> {
     let Some(measures) = run.measures.clusters().get(cluster) else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! Where keys come from: a pattern, the text itself, or a file that is kept beside it.
+//! Key sources for `load` statements: patterns, inline lists and CSV files.
 
 use crate::client::pattern::Pattern;
 use crate::scenario::{LoadSource, LoadSpec, Scenario};
@@ -13,13 +13,12 @@ use shardlab_placement::keys::{Filling, KeySet};
 use shardlab_placement::site::Site;
 use shardlab_storage::Key;
 
-/// Files by name, as they were given.
+/// Input file contents by name.
 pub type Files = BTreeMap<String, Rc<[u8]>>;
 
-/// More keys of one file than this are not read.
+/// Keys beyond this limit in one file are ignored.
 pub const FILE_KEYS_MAX: usize = 2_000_000;
 
-/// The keys that a load brings, as bytes.
 pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
     let (mut pattern, mut these, mut lines) = (None, [].iter(), None);
     match &load.source {
@@ -37,10 +36,11 @@ pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Co
     made.chain(these.map(|key| Cow::Borrowed(key.as_bytes()))).chain(read)
 }
 
-/// Of a larger file, traffic knows so many rows, evenly spread over it.
+/// Approximate number of evenly spaced rows sampled from a large file.
 const ROWS_MAX: usize = 20_000;
 
-/// The keys that files bring, row by row, so that what stands there often comes often. Nothing if no file is there.
+/// Samples file keys for traffic. Keeps duplicates, so that key frequency follows the file. Empty
+/// without files.
 pub fn rows(scenario: &Scenario, files: &Files) -> Vec<Key> {
     let mut rows = Vec::new();
     for load in &scenario.loads {
@@ -48,7 +48,7 @@ pub fn rows(scenario: &Scenario, files: &Files) -> Vec<Key> {
         let Some(bytes) = files.get(name) else { continue };
         let mut reader = Column::new(bytes, column);
         let mut rest = &bytes[..];
-        // Whoever skips a part goes on with the row behind it.
+        // Bytes to skip between samples. Reading resumes at the next row boundary.
         let skipped = (bytes.len() / ROWS_MAX).saturating_sub(ROW);
         while let Some(cell) = reader.next(&mut rest, true) {
             rows.push(Key::new(&String::from_utf8_lossy(cell)));
@@ -63,13 +63,12 @@ pub fn rows(scenario: &Scenario, files: &Files) -> Vec<Key> {
     rows
 }
 
-/// About how long a row is.
 const ROW: usize = 64;
 
-/// A place among the keys of several loads, to go on from.
+/// A resumable position in the keys of several loads.
 #[derive(Clone, Debug, Default)]
 pub struct Cursor {
-    /// The load that is read, how many of its keys were, and what reads it.
+    /// Index of the current load.
     load: usize,
     taken: usize,
     reader: Option<Reader>,
@@ -77,7 +76,7 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    /// The next key: the place of its load, its number among that load's keys, and its bytes.
+    /// Returns `(load index, key index within the load, key)`.
     pub fn next<'c>(
         &'c mut self,
         loads: &[&'c LoadSpec],
@@ -117,13 +116,12 @@ impl Cursor {
         Some((load, number, key))
     }
 
-    /// Goes over to the next load.
     pub fn skip_load(&mut self) {
         (self.load, self.taken, self.reader) = (self.load + 1, 0, None);
     }
 }
 
-/// The keys of a survey while they are gathered, some at a time.
+/// Builds a `KeySet` incrementally.
 #[derive(Clone, Debug, Default)]
 pub struct Gathering {
     set: Filling,
@@ -134,7 +132,7 @@ pub struct Gathering {
 enum Reader {
     Pattern(Pattern),
     These,
-    /// The file, how far it is read, and what reads it.
+    /// A CSV file, read up to byte offset `at`.
     File {
         bytes: Rc<[u8]>,
         at: usize,
@@ -143,13 +141,12 @@ enum Reader {
 }
 
 impl Gathering {
-    /// How many keys there are so far.
     #[must_use]
     pub fn count(&self) -> usize {
         self.set.len()
     }
 
-    /// Gathers at most so many further keys; the whole set once there are no more.
+    /// Collects up to `max_keys` more keys. Returns the set once the loads are exhausted.
     pub fn more(&mut self, loads: &[&LoadSpec], files: &Files, most: usize) -> Option<KeySet> {
         for _ in 0..most {
             let Some((.., key)) = self.cursor.next(loads, files) else {
@@ -180,14 +177,13 @@ impl Reader {
     }
 }
 
-/// The loads that bring a cluster its keys.
+/// The loads that apply to `cluster`.
 #[must_use]
 pub fn loads_of<'s>(scenario: &'s Scenario, cluster: &str) -> Vec<&'s LoadSpec> {
     let fits = |load: &&LoadSpec| load.cluster.as_ref().is_none_or(|name| name == cluster);
     scenario.loads.iter().filter(fits).collect()
 }
 
-/// All keys of a cluster.
 #[must_use]
 pub fn key_set(scenario: &Scenario, cluster: &str, files: &Files) -> KeySet {
     let mut gathering = Gathering::default();
@@ -199,7 +195,7 @@ pub fn key_set(scenario: &Scenario, cluster: &str, files: &Files) -> KeySet {
     }
 }
 
-/// Where a node of that name stands.
+/// The region and rack of a node.
 #[must_use]
 pub fn site(scenario: &Scenario, short: &str, full: &str) -> Site {
     let mut site = Site::default();
@@ -211,17 +207,16 @@ pub fn site(scenario: &Scenario, short: &str, full: &str) -> Site {
     site
 }
 
-/// So much of a file says whether a column is there.
+/// Length of the file prefix searched for a column.
 const HEAD: usize = 65_536;
 
-/// True if a table has no cell in a column.
 #[must_use]
 pub fn lacks(table: &[u8], column: &str) -> bool {
     let mut head = &table[..table.len().min(HEAD)];
     Column::new(head, column).next(&mut head, true).is_none()
 }
 
-/// Files that are there, each with a column that a scenario needs and that it lacks.
+/// Each `(file, column)` that the scenario loads but the supplied file lacks.
 #[must_use]
 pub fn missing_columns(scenario: &Scenario, files: &Files) -> Vec<(String, String)> {
     let missing = |load: &LoadSpec| {
@@ -231,7 +226,7 @@ pub fn missing_columns(scenario: &Scenario, files: &Files) -> Vec<(String, Strin
     scenario.loads.iter().filter_map(missing).collect()
 }
 
-/// Files that a scenario needs and that are not there.
+/// Files that the scenario loads but that have not been supplied.
 #[must_use]
 pub fn missing(scenario: &Scenario, files: &Files) -> Vec<String> {
     let mut names = Vec::new();

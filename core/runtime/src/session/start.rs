@@ -1,5 +1,5 @@
-//! The beginning of a run, in parts: keys are laid on disks, nodes are turned on, and what was loaded
-//! is counted. A million keys with copies take seconds, and a screen wants to be drawn between.
+//! Incremental startup of a run: preloads disks, starts nodes and records the loaded keys in the
+//! metrics. A million replicated keys take seconds, so the UI must be able to render in between.
 
 use super::build::{Out, order};
 use super::run::Run;
@@ -14,34 +14,33 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_storage::{Batch, Item, Value};
 
-/// A cluster with machines holds at most so many keys of one load; a survey holds more.
+/// Key limit per load for simulated clusters. Placement analyses allow more.
 const RUNNING_KEYS_MAX: usize = 1_000_000;
-/// What is loaded onto a node is laid on its disk, and counted, so many items at a time.
+/// Items per preloaded batch.
 const ITEMS_AT_ONCE: usize = 50_000;
-/// What it takes to make an item, and to lay it on a disk or to count it.
+/// Work units to create, store or count one item.
 const ITEM: u64 = 64;
-/// A start with more work is done in parts where there is a screen.
+/// Interactive sessions start incrementally above this much work.
 const AT_ONCE: u64 = 10_000_000;
 
-/// A cluster with more nodes than this starts in parts, too.
+/// Interactive sessions also start incrementally above this cluster size.
 const NODES_AT_ONCE: u32 = 150;
 
-/// How far the start of a run is.
 #[derive(Clone, Debug, Default)]
 pub struct Start {
     stage: Stage,
-    /// What lies on each node, in the order in which it is told.
+    /// Preloaded batches, in the order in which they are traced.
     loaded: Vec<(NodeId, Rc<Batch>)>,
     done: u64,
 }
 
 #[derive(Clone, Debug)]
 enum Stage {
-    /// The keys of a cluster are dealt out to its nodes.
+    /// Assigning the keys of this cluster to its nodes.
     Deal(usize, Cursor, BTreeMap<NodeId, Vec<Item>>),
-    /// They are laid on the disks, from that batch on.
+    /// Writing batches to disk, from this index on.
     Lay(usize),
-    /// Everything that has happened is read, from that event on.
+    /// Observing the startup events: next event index and cascade count.
     Read(usize, u32),
 }
 
@@ -51,7 +50,7 @@ impl Default for Stage {
     }
 }
 
-/// About how much work it is to lay the keys of a scenario on disks, and to count them.
+/// Estimated work units to preload and count all keys.
 #[must_use]
 pub fn work(scenario: &Scenario) -> u64 {
     let laid = scenario.clusters.iter().filter(|cluster| deals(cluster));
@@ -69,17 +68,16 @@ pub fn work(scenario: &Scenario) -> u64 {
     .fold(0, u64::saturating_add)
 }
 
-/// True if keys of a cluster are dealt out to its nodes.
 fn deals(cluster: &ClusterSpec) -> bool {
     cluster.kind.capabilities().copies(&cluster.head) > 0
 }
 
-/// What it takes to find out where a key of a cluster lies.
+/// Work units to find one key's replicas.
 fn lookup(cluster: &ClusterSpec) -> u64 {
     cluster.kind.capabilities().work(&cluster.head).map_or(0, |work| work.lookup)
 }
 
-/// True if the start takes so long that it should be done in parts.
+/// Whether startup should be incremental.
 #[must_use]
 pub fn is_long(scenario: &Scenario) -> bool {
     work(scenario) > AT_ONCE
@@ -87,14 +85,13 @@ pub fn is_long(scenario: &Scenario) -> bool {
 }
 
 impl Start {
-    /// How much work is done.
     #[must_use]
     pub fn done(&self) -> u64 {
         self.done
     }
 
-    /// Goes on until so much work is done, or a little more; true once the run has begun. What happens
-    /// is added to `out`, which is not to be changed until then.
+    /// Spends about `work` units. Returns true once the run has started; until then the caller must
+    /// not modify `out`.
     pub(super) fn step(
         &mut self,
         run: &mut Run,
@@ -148,7 +145,7 @@ impl Start {
         false
     }
 
-    /// Turns everything on, tells what is there, and does what the text says of the start.
+    /// Starts all nodes, traces the preloaded batches and executes the untimed statements.
     fn turn_on(&self, run: &mut Run, script: &Script, out: Out<'_>) {
         let mut preloaded = Vec::new();
         for node in (0..run.world.len() as u32).map(NodeId) {
@@ -166,7 +163,7 @@ impl Start {
     }
 }
 
-/// Deals keys of a cluster out to those that own them; true once there are no more.
+/// Assigns keys to their replicas until `work` runs out. Returns true when all are assigned.
 fn deal(
     run: &Run,
     script: &Script,
@@ -197,7 +194,7 @@ fn deal(
     false
 }
 
-/// The items of each node, in parts of at most [`ITEMS_AT_ONCE`].
+/// Splits each node's items into batches of at most `BATCH_SIZE`.
 fn batches(items: BTreeMap<NodeId, Vec<Item>>) -> Vec<(NodeId, Rc<Batch>)> {
     let mut batches = Vec::new();
     for (node, mut items) in items {

@@ -1,7 +1,6 @@
-//! What the charts of a run show: how long operations took, stretch by stretch, and how busy nodes were.
+//! Chart data: latency and per-node load in time buckets.
 //!
-//! It is read off the trace when somebody looks, and goes on where it stopped as the run gets known; a run that nobody
-//! looks at this way pays nothing for it.
+//! Derived from the trace lazily and incrementally, so runs without charts pay nothing.
 
 use super::Session;
 use super::fact::{LatencyFact, LoadCell, LoadFact, Role, TroubleFact};
@@ -18,36 +17,33 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_sim::{Kind, Trace};
 
-/// What has been read so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Study {
-    /// The next event to read.
+    /// Sequence number of the next event to read.
     next: u32,
     stretch: u64,
-    /// How many stretches are read to their ends.
     whole: usize,
     pub(super) parties: Vec<Party>,
-    /// What each node had to do, stretch by stretch.
+    /// Indexed by node, then bucket.
     loads: Vec<Vec<LoadCell>>,
     trouble: Trouble,
 }
 
-/// The operations of one party's clients.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Party {
-    /// Since when they are under way: since they were due, not since the client got to them; and whether the client
-    /// has tried again.
+    /// Scheduled start, kind and retry flag of each pending operation. Measuring from the scheduled
+    /// start avoids coordinated omission.
     open: BTreeMap<(NodeId, u32), (Time, Verb, bool)>,
     all: Histogram,
-    /// Answers that came only after a further try.
+    /// Operations that succeeded only after a retry.
     again: u64,
     stretches: Vec<Histogram>,
     failed: Vec<u32>,
-    /// When each operation ended, in this order, and how long it took; nothing for those that nobody answered.
+    /// Completion time and latency, in time order. Unanswered operations have no latency.
     pub(super) ended: Vec<(Time, Option<Span>)>,
 }
 
-/// The place of a stretch, made if it is not there.
+/// Returns `list[index]`, growing the list with defaults if needed.
 fn at<T: Clone + Default>(list: &mut Vec<T>, place: usize) -> &mut T {
     if list.len() <= place {
         list.resize(place + 1, T::default());
@@ -55,14 +51,14 @@ fn at<T: Clone + Default>(list: &mut Vec<T>, place: usize) -> &mut T {
     &mut list[place]
 }
 
-/// A list of so many stretches at least: that nothing came in the last ones is news, too.
+/// Pads `list` to at least `buckets` entries, so that charts show trailing inactivity.
 fn filled<T: Clone + Default>(mut list: Vec<T>, stretches: usize) -> Vec<T> {
     list.resize(list.len().max(stretches), T::default());
     list
 }
 
 impl Study {
-    /// Reads so many further events of a run that ends then; true once all that is known is read.
+    /// Reads up to `max_events` events. Returns true once caught up with the trace.
     fn read(&mut self, trace: &Trace<Process>, run: &Run, end: Time, most: u32) -> bool {
         self.stretch = end.0.div_ceil(STRETCHES).max(1);
         let last = trace.len().min(self.next.saturating_add(most));
@@ -105,7 +101,7 @@ impl Study {
 }
 
 impl Party {
-    /// Counts how something ended that a client wanted; how long it took, if the client has it.
+    /// Records a completed operation and returns its latency if it succeeded.
     fn count(&mut self, now: Time, place: usize, tried: Tried) -> Option<Span> {
         let took = match tried {
             Tried::Done(took) => Some(took),
@@ -122,7 +118,7 @@ impl Party {
         took
     }
 
-    /// Reads a note of a client; how long an operation took that was answered by it.
+    /// Returns the latency if the event completes an operation successfully.
     fn take(&mut self, client: NodeId, now: Time, place: usize, note: &Told) -> Option<Span> {
         match note {
             Told::Asked(asked) => {
@@ -150,8 +146,8 @@ impl Party {
         }
     }
 
-    /// How long clients wait for an answer, if the time that 99 % of the answers did not exceed is little more: then
-    /// that figure tells how they are set up, and not how fast anybody answers.
+    /// Returns `timeout` if retries put p99 just above it. p99 then reflects client configuration
+    /// rather than server speed.
     fn waited(&self, timeout: Span) -> Option<Span> {
         let slow = self.all.quantile(990);
         let near = slow >= timeout && slow.0 <= timeout.0.saturating_add(timeout.0 / NEAR);
@@ -159,12 +155,12 @@ impl Party {
     }
 }
 
-/// An answer to the second try comes within this part of a timeout behind it.
+/// A retry's response is assumed to arrive within 1/8 of the timeout.
 const NEAR: u64 = 8;
 
 impl Session {
-    /// True if the text sets things side by side: a quantity varies, or it has more parties than it tells steps of a story, and they are
-    /// asked for something or placed on paper.
+    /// Whether the scenario is mainly a comparison: it has a sweep, a metrics-first lab, or several
+    /// measured clusters that outnumber its captions.
     #[must_use]
     pub fn compares(&self) -> bool {
         let scenario = &self.script.scenario;
@@ -180,13 +176,14 @@ impl Session {
         scenario.vary.is_some() || busy || scenario.stores().count() > told.max(1) && measured
     }
 
-    /// Reads so many further events for the charts; true once all that is known of the run is read.
+    /// Reads up to `max_events` events into the chart data. Returns true once caught up with the
+    /// trace.
     pub fn study(&mut self, most: u32) -> bool {
         let (trace, run) = (self.timeline.trace(), self.timeline.front());
         self.study.read(trace, run, self.script.end, most)
     }
 
-    /// How long the operations of each party's clients took, as far as [`Session::study`] has read.
+    /// Client latency per cluster, as of the last `update_time_series`.
     #[must_use]
     pub fn latencies(&self) -> Vec<LatencyFact> {
         let names = self.script.scenario.parties();
@@ -210,13 +207,13 @@ impl Session {
         asked.map(fact).collect()
     }
 
-    /// When nodes were down, stood still, were cut off or slowed, as far as [`Session::study`] has read.
+    /// Intervals with an active fault, as of the last `update_time_series`.
     #[must_use]
     pub fn troubles(&self) -> &[TroubleFact] {
         &self.study.trouble.spans
     }
 
-    /// What each node that keeps keys had to do, as far as [`Session::study`] has read.
+    /// Load per storage node, as of the last `update_time_series`.
     #[must_use]
     pub fn loads(&self) -> Vec<LoadFact> {
         let front = self.timeline.front();

@@ -1,4 +1,4 @@
-//! Who led in which term, from when until when: a fold over the trace.
+//! Derives leadership intervals from the trace.
 
 use super::fact::TermFact;
 use crate::lab::{Lead, Process};
@@ -6,10 +6,9 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{Event, Fault, Kind};
 
-/// More terms than this are not kept; they could not be told apart.
+/// Later terms are dropped; the timeline could not show them distinctly.
 const TERMS_MAX: usize = 1_000;
 
-/// One leader in one term.
 #[derive(Clone, Debug)]
 struct Term {
     cluster: usize,
@@ -19,12 +18,12 @@ struct Term {
     ended: Option<(u32, Time)>,
 }
 
-/// The terms of a run, in the order in which they began.
+/// Terms in order of election.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Terms(Vec<Term>);
 
 impl Terms {
-    /// Takes one event in; true if somebody leads no more by it.
+    /// Returns true if the event ends a node's leadership.
     pub(super) fn read(&mut self, event: &Event<Process>, nodes: &NodeTable) -> bool {
         let moment = (event.seq, event.at);
         match &event.kind {
@@ -58,7 +57,7 @@ impl Terms {
         true
     }
 
-    /// Forgets what came with the events from a number on.
+    /// Discards the effects of all events from sequence number `len` on.
     pub(super) fn forget(&mut self, len: u32) {
         self.0.retain(|term| term.began.0 < len);
         for term in &mut self.0 {
@@ -66,7 +65,6 @@ impl Terms {
         }
     }
 
-    /// As facts.
     pub(super) fn facts(&self, nodes: &NodeTable) -> Vec<TermFact> {
         let terms = self.0.iter().map(|term| TermFact {
             cluster: term.cluster as u32,

@@ -1,4 +1,4 @@
-//! The known part of a run: its trace, its marks, and checkpoints to come back to.
+//! The computed part of a run: its trace, timeline markers and checkpoints.
 
 use super::describe::{cut_text, fact, rule_text};
 use super::fact::{EventFact, Lane, Lanes, MarkFact, OperationBar};
@@ -15,7 +15,6 @@ use shardlab_base::{NodeId, Patience, Span, Time, Watch};
 use shardlab_sim::trace::EVENTS_MAX;
 use shardlab_sim::{Event, Fault, Kind, Trace};
 
-/// What is known of a run.
 #[derive(Clone, Debug)]
 pub struct Timeline {
     trace: Trace<Process>,
@@ -23,63 +22,63 @@ pub struct Timeline {
     checkpoints: Vec<Run>,
     marks: Marks,
     events: Vec<Event<Process>>,
-    /// What is left to do of the start.
+    /// Present until startup completes.
     starting: Option<Start>,
     halt: Halt,
-    /// Nobody means to go back, so no further checkpoints are made.
+    /// Set when the caller will not seek backward.
     pub is_one_way: bool,
 }
 
-/// What becomes of an event that takes too long for who waits.
+/// Handling of an event that exceeds the execution budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Halt {
-    /// There was none so far.
+    /// No event has exceeded the budget.
     None,
-    /// One was stopped half way at that moment: the front is of no use.
+    /// An event at this time was interrupted. The frontier is inconsistent and must be rolled back.
     Stopped(Time),
-    /// The front goes no further than to before that moment.
+    /// The frontier must stay before this time.
     Before(Time),
-    /// It is waited for.
+    /// The user has lifted the limit.
     Never,
 }
 
-/// How much may be done in one call.
+/// Limits for one call to `Timeline::extend_to`.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    /// Work on paper.
+    /// Work units, as counted by `Run::work`.
     pub work: u64,
-    /// New events.
     pub events: u32,
 }
 
-/// Marks for the lanes, each with the number of its event.
+/// Timeline markers, each tagged with its event's sequence number.
 #[derive(Clone, Debug, Default)]
 struct Marks {
-    /// Nodes that have been turned on, with the numbers of the events.
+    /// The first start event of each node.
     started: Vec<(NodeId, u32)>,
     faults: Vec<MarkFact>,
     notes: Vec<MarkFact>,
     captions: Vec<MarkFact>,
-    /// Orders that somebody refused.
+    /// Rejected administrative commands.
     refusals: Vec<MarkFact>,
-    /// What became of links: an event has only the number of a cut or a rule, which are forgotten when they end.
+    /// Descriptions of network events. The events carry only a partition or rule ID, which cannot
+    /// be resolved after it is removed.
     links: Vec<(u32, String)>,
     terms: Terms,
 }
 
-/// Between two checkpoints lie at least so many events, or as much work on paper.
+/// Minimum distance between checkpoints, in units of `Run::progress`.
 const SPACING: u64 = 8_192;
 /// Most checkpoints kept per run.
 pub const CHECKPOINTS_MAX: usize = 36;
-/// Where events take long there are more, as a seek plays all from the last one on.
+/// Higher limit for labs with expensive events, to shorten the replay on each seek.
 pub const CLOSE_MAX: usize = 64;
-/// After so much work on paper there are fewer: each may hold a table and the places of a million keys.
+/// Beyond this much work, fewer checkpoints are kept: each may hold the placement of a million
+/// keys.
 const HEAVY: u64 = 200_000_000;
 const HEAVY_MAX: usize = 12;
-/// A lane has at most so many marks; more could not be told apart.
+/// Limit per lane; the timeline could not show more distinctly.
 const MARKS_MAX: usize = 4_000;
 
-/// How many checkpoints a long run has.
 fn checkpoints(script: &Script) -> usize {
     let is_slow = script.scenario.clusters.iter().any(|it| it.kind.lab().has_heavy_events);
     if is_slow { CLOSE_MAX } else { CHECKPOINTS_MAX }
@@ -92,7 +91,7 @@ impl Timeline {
         &self.checkpoints
     }
 
-    /// The start of a run.
+    /// Creates a timeline and runs startup synchronously.
     #[must_use]
     pub fn new(script: &Script) -> Self {
         let mut timeline = Self::begin(script);
@@ -101,7 +100,7 @@ impl Timeline {
         timeline
     }
 
-    /// The start of a run that is still to be worked out by [`Self::start`], before anything else.
+    /// Creates a timeline. Call `start` until it returns true before extending it.
     #[must_use]
     pub fn begin(script: &Script) -> Self {
         let mut events = Vec::new();
@@ -118,7 +117,7 @@ impl Timeline {
         }
     }
 
-    /// Works on the start until so much work is done, or a little more; true once the run has begun.
+    /// Spends about `work` units on startup. Returns true once the run has started.
     pub fn start(&mut self, script: &Script, work: &mut u64) -> bool {
         let watch = self.watch(script);
         let Some(starting) = &mut self.starting else { return true };
@@ -140,12 +139,12 @@ impl Timeline {
         true
     }
 
-    /// Who may stop the next event.
+    /// The budget that may interrupt the next event.
     fn watch(&self, script: &Script) -> Watch {
         script.watch.filter(|_| self.halt == Halt::None)
     }
 
-    /// The moment before which the front halts.
+    /// The time of the over-budget event, if any.
     #[must_use]
     pub fn halted(&self) -> Option<Time> {
         match self.halt {
@@ -154,7 +153,7 @@ impl Timeline {
         }
     }
 
-    /// True if the front can go no further for that reason.
+    /// Whether the frontier has reached the halt.
     #[must_use]
     pub fn is_at_halt(&self, script: &Script) -> bool {
         match self.halt {
@@ -164,18 +163,17 @@ impl Timeline {
         }
     }
 
-    /// No event is stopped any more.
+    /// Lets all further events run to completion.
     pub fn insist(&mut self) {
         self.halt = Halt::Never;
     }
 
-    /// Whether that is so.
     #[must_use]
     pub fn insists(&self) -> bool {
         self.halt == Halt::Never
     }
 
-    /// Takes the front back to a checkpoint if an event was stopped half way; false if none was.
+    /// If an event was interrupted, restores the frontier from a checkpoint and returns true.
     pub fn back_off(&mut self, view: &Run) -> bool {
         let Halt::Stopped(at) = self.halt else { return false };
         self.rewrite(at, view);
@@ -183,26 +181,26 @@ impl Timeline {
         true
     }
 
-    /// How much of the start is worked out; nothing once the run has begun.
+    /// Returns `None` once the run has started.
     #[must_use]
     pub fn starting(&self) -> Option<u64> {
         self.starting.as_ref().map(Start::done)
     }
 
-    /// The furthest moment known.
+    /// The furthest state computed.
     #[must_use]
     pub fn front(&self) -> &Run {
         &self.front
     }
 
-    /// Everything that is known to happen.
+    /// All events up to the frontier.
     #[must_use]
     pub fn trace(&self) -> &Trace<Process> {
         &self.trace
     }
 
-    /// Learns about so many further events; true once the run has ended. Work on paper counts as
-    /// events, by the time that it takes.
+    /// Advances the frontier by about `max_events` units of `Run::progress`. Returns true once the
+    /// run has ended.
     pub fn extend(&mut self, script: &Script, most: u32) -> bool {
         let goal = self.front.progress() + u64::from(most);
         while self.front.ended.is_none() && self.front.progress() < goal && !self.is_at_halt(script)
@@ -212,7 +210,7 @@ impl Timeline {
         self.front.ended.is_some()
     }
 
-    /// Learns what happens up to and including a moment; false if that is more than `most`.
+    /// Advances the frontier through `time`. Returns false if `limit` or a halt stops it first.
     pub fn extend_to(&mut self, script: &Script, moment: Time, most: Budget) -> bool {
         let goal = self.front.work().saturating_add(most.work);
         let last = self.front.world.seq().saturating_add(most.events);
@@ -253,7 +251,6 @@ impl Timeline {
         running
     }
 
-    /// Keeps the front as a checkpoint.
     #[cold]
     fn checkpoint(&mut self, script: &Script) {
         self.checkpoints.push(self.front.clone());
@@ -263,8 +260,8 @@ impl Timeline {
         }
     }
 
-    /// True if the last checkpoint is far enough behind. They are spread evenly over the run as long as it will be if it goes
-    /// on at this rate: those that lie closer would be given up, and leave gaps of twice the length.
+    /// Spaces checkpoints evenly over the run's length, extrapolated from the current event rate.
+    /// Denser ones would be evicted later, leaving gaps twice as long.
     fn wants_checkpoint(&self, script: &Script) -> bool {
         let (front, Some(last)) = (&self.front, self.checkpoints.last()) else { return true };
         let gap = front.progress().saturating_sub(last.progress());
@@ -273,7 +270,8 @@ impl Timeline {
         }
         let events = u64::from(front.world.seq().saturating_sub(last.world.seq()));
         let (took, left) = (front.now().since(last.now()), script.end.since(front.now()));
-        // So many more events may come if this is the gap. It is asked at every event, and a division is slow.
+        // The number of further events that this gap allows for. Runs on every event, so avoids
+        // division.
         let Some(room) = (gap * (checkpoints(script) as u64 - 1)).checked_sub(front.progress())
         else {
             return false;
@@ -282,8 +280,7 @@ impl Timeline {
             || events.saturating_mul(left.0) < (room + 1).saturating_mul(took.0.max(1))
     }
 
-    /// Gives up the checkpoint that is missed least: the one with the shortest way from the one before it
-    /// to the one behind it.
+    /// Evicts the checkpoint whose removal leaves the smallest gap.
     fn forget_a_checkpoint(&mut self) {
         let ways =
             self.checkpoints.windows(3).map(|three| three[2].progress() - three[0].progress());
@@ -302,7 +299,6 @@ impl Timeline {
         self.trace.append(&mut self.events);
     }
 
-    /// An event as a screen shows it.
     #[must_use]
     pub fn fact(&self, event: &Event<Process>) -> EventFact {
         let fact = fact(event, &self.front.nodes);
@@ -312,24 +308,25 @@ impl Timeline {
         }
     }
 
-    /// The latest checkpoint that is not after a moment.
+    /// The latest checkpoint at or before `time`.
     #[must_use]
     pub fn checkpoint_at(&self, moment: Time) -> &Run {
         let behind = self.checkpoints.partition_point(|run| run.now() <= moment);
         &self.checkpoints[behind.saturating_sub(1)]
     }
 
-    /// The latest checkpoint before an event.
+    /// The latest checkpoint before event `seq`.
     #[must_use]
     pub fn checkpoint_before(&self, seq: u32) -> &Run {
         let behind = self.checkpoints.partition_point(|run| run.world.seq() < seq.max(1));
         &self.checkpoints[behind.saturating_sub(1)]
     }
 
-    /// Goes on under another script from the last checkpoint before a moment; what was known of
-    /// later times is forgotten.
+    /// Discards everything computed from `time` on, rolling the frontier back to an earlier
+    /// checkpoint if necessary.
     ///
-    /// The run that is looked at becomes a checkpoint if it is before that moment: one event may have taken seconds.
+    /// If `view` precedes `time` it becomes a checkpoint, because replaying even one event can take
+    /// seconds.
     pub fn rewrite(&mut self, moment: Time, view: &Run) {
         if self.halted().is_none_or(|halt| halt >= moment) {
             self.halt = Halt::None;
@@ -353,7 +350,7 @@ impl Timeline {
         self.marks.forget(len);
     }
 
-    /// The lanes of the timeline, as far as the run is known; verdicts are not among them.
+    /// Timeline lanes up to the frontier, without verdicts.
     #[must_use]
     pub fn lanes(&self) -> Lanes {
         let stretches = crate::metric::series::STRETCHES as usize;
@@ -384,13 +381,13 @@ impl Timeline {
         }
     }
 
-    /// The orders that somebody refused, and why.
+    /// Rejected administrative commands, with reasons.
     #[must_use]
     pub fn refusals(&self) -> &[MarkFact] {
         &self.marks.refusals
     }
 
-    /// The last caption or note at or before a moment.
+    /// The latest fault, trace event or caption marker at or before `time`.
     #[must_use]
     pub fn last_mark(&self, moment: Time) -> Option<&MarkFact> {
         let lanes = [&self.marks.faults, &self.marks.notes, &self.marks.captions];
@@ -420,11 +417,11 @@ impl Marks {
             self.links.push((event.seq, text));
         }
         let quiet = match &event.kind {
-            // How the world is at the start is no fault of it.
+            // Initial settings are not faults.
             Kind::Fault(Fault::Network { .. } | Fault::Disk { .. } | Fault::Work { .. }) => {
                 event.at == Time::ZERO
             }
-            // Who comes for the first time joins, and that is a note.
+            // A first start is a join, which has its own trace event.
             Kind::Fault(Fault::Started) => self.is_first(event.node, event.seq),
             Kind::Fault(_) => false,
             Kind::Noted(note) => match note.mark() {
@@ -489,13 +486,13 @@ impl Marks {
         }
     }
 
-    /// What became of links at an event, if that was about links.
+    /// The saved description of network event `seq`.
     fn links_at(&self, seq: u32) -> Option<&str> {
         let place = self.links.binary_search_by_key(&seq, |(seq, _)| *seq).ok()?;
         Some(&self.links[place].1)
     }
 
-    /// Whether a node is turned on for the first time.
+    /// Returns true if the node has not started before.
     fn is_first(&mut self, node: NodeId, seq: u32) -> bool {
         let first = !self.started.iter().any(|(other, _)| *other == node);
         if first {

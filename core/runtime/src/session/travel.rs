@@ -1,4 +1,4 @@
-//! Moving through time: forwards, to any moment, one event, one message, back.
+//! Playback: advancing, seeking and single-stepping.
 
 use super::timeline::Budget;
 use super::{Session, Truncation};
@@ -6,63 +6,64 @@ use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 use shardlab_sim::Kind;
 
-/// On the way to a moment, so much is done at once where work is done in steps.
+/// Work allowed per seek call in incremental mode.
 const AT_ONCE: Budget = Budget { work: 4_000_000, events: 5_000 };
 
 /// Replaying this many events is cheaper than copying a checkpoint.
 const NEAR: u64 = 2_000;
 
 impl Session {
-    /// The moment that is looked at.
+    /// The playback position.
     #[must_use]
     pub fn now(&self) -> Time {
         self.view.now()
     }
 
-    /// The moment that was asked for. It is the present one, unless that is still on its way there.
+    /// The target of the pending seek, or else the playback position.
     #[must_use]
     pub fn goal(&self) -> Time {
         self.wanted.unwrap_or_else(|| self.now())
     }
 
-    /// When the run ends.
+    /// The actual end time if known, and the scheduled one otherwise.
     #[must_use]
     pub fn end(&self) -> Time {
         self.timeline.front().ended.unwrap_or(self.script.end)
     }
 
-    /// The furthest moment that has been worked out.
+    /// The furthest time computed.
     #[must_use]
     pub fn front(&self) -> Time {
         self.timeline.front().ended.unwrap_or_else(|| self.timeline.front().now())
     }
 
-    /// True once the whole run has been worked out.
+    /// Whether the whole run has been computed.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.timeline.front().ended.is_some()
     }
 
-    /// That the run was cut before its end, if it was.
+    /// Set if a resource limit ended the run early.
     #[must_use]
     pub fn truncated(&self) -> Option<Truncation> {
         self.timeline.front().truncated
     }
 
-    /// Goes up whenever a fact may have changed; never back.
+    /// Increases whenever a view model may have changed.
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// Lets time pass. A later moment that was asked for stays the goal.
+    /// Advances playback. A pending seek to a later time takes precedence.
     pub fn advance(&mut self, span: Span) {
         if self.filling.is_none() && !self.is_starting() {
             self.walk_to((self.now() + span).max(self.goal()));
         }
     }
 
-    /// Goes to a moment; if that takes long and the session works in steps, on the way there.
+    /// Seeks to `target`. In incremental mode a long seek stays pending, and `compute` continues
+    /// it.
     pub fn seek(&mut self, moment: Time) {
         let moment = moment.min(self.script.end);
         if moment < self.now() {
@@ -98,7 +99,7 @@ impl Session {
             self.view = checkpoint.clone();
         }
         let goal = self.view.work().saturating_add(most.work);
-        // What the front has not worked out yet would be worked out twice.
+        // Wait for the frontier; running ahead of it would compute events twice.
         let mut arrived = known;
         let mut unheard = Vec::new();
         while arrived && self.view.due(&self.script).is_some_and(|due| due <= moment) {
@@ -121,12 +122,12 @@ impl Session {
         if self.stepwise { AT_ONCE } else { Budget { work: u64::MAX, events: u32::MAX } }
     }
 
-    /// Goes to just behind the next thing that happens.
+    /// Moves to just after the next event.
     pub fn step_event(&mut self) {
         self.step_until(|_| true);
     }
 
-    /// Goes to just behind the next arrival of a message.
+    /// Moves to just after the next message is delivered or lost.
     pub fn step_message(&mut self) {
         self.step_until(|kind| matches!(kind, Kind::Delivered { .. } | Kind::Lost { .. }));
     }
@@ -142,7 +143,8 @@ impl Session {
             if self.halted().is_some_and(|halt| halt <= due) {
                 break;
             }
-            // What takes too long is reached by and by, with all that happens at its moment.
+            // Over budget: fall back to an incremental seek, which includes all events at that
+            // time.
             if !self.timeline.extend_to(&self.script, due, most) || self.view.work() >= goal {
                 self.wanted = Some(due);
                 break;
@@ -157,7 +159,7 @@ impl Session {
         self.revision += 1;
     }
 
-    /// Goes to just before the last thing that happened.
+    /// Moves to just before the previous event.
     pub fn step_back(&mut self) {
         if self.is_starting() {
             return;

@@ -1,4 +1,4 @@
-//! When something was wrong in a run: the stretches that charts shade.
+//! Tracks the intervals with an active fault, which charts shade.
 
 use super::fact::TroubleFact;
 use crate::lab::Process;
@@ -7,17 +7,17 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{Fault, LinkProfile, World};
 
-/// What is wrong, by the faults that have been read so far. How the world is at the start is no fault of it.
+/// The currently active faults. Settings at time zero form the baseline.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trouble {
-    /// Nodes that are down or stand still.
+    /// Crashed, halted or paused nodes.
     away: Vec<NodeId>,
     cut: bool,
-    /// The burden of a node's work, or of its disk, at the start and now.
+    /// Maps `(node, is_disk)` to the baseline and current cost of its CPU or disk.
     burdens: BTreeMap<(NodeId, bool), (u32, u32)>,
-    /// How many rules the network began with.
+    /// Number of link rules at time zero.
     rules: u32,
-    /// A link of each later rule, which stands for all of it, with its burden at the start and how it is now.
+    /// One representative link per later rule, with its baseline cost and current profile.
     links: BTreeMap<(NodeId, NodeId), (u32, LinkProfile)>,
     pub(super) spans: Vec<TroubleFact>,
 }
@@ -51,7 +51,7 @@ impl Trouble {
         }
     }
 
-    /// Lets a rule of the network act on the links that are looked at, and looks at one of its own.
+    /// Starts tracking a link that the rule matches, and applies the rule to all tracked links.
     fn follow(&mut self, world: &World<Process>, number: u32) {
         let network = world.network();
         let Some((rule, _)) = network.rule(number) else { return };

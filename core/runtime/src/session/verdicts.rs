@@ -1,4 +1,4 @@
-//! What became of the expectations, and of what the clients saw.
+//! A session's verdicts and checked client histories.
 
 use super::fact::{Ground, Outcome};
 use super::history::{Judged, Judging};
@@ -8,11 +8,10 @@ use super::{HistoryFact, Session, Verdict, history};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// So many looks at operations are done at once where work is done in steps: less than a frame.
+/// Checker work per call in incremental mode, chosen to take less than a frame.
 const LOOKS_AT_ONCE: u64 = 200_000;
 
 impl Verdict {
-    /// What it comes to.
     #[must_use]
     pub fn outcome(&self) -> Outcome {
         match self.holds {
@@ -24,15 +23,14 @@ impl Verdict {
         }
     }
 
-    /// True if nothing happened that could have told: it is neither held nor broken, and does not count as
-    /// held.
+    /// Whether the run never exercised the expectation. This does not count as a pass.
     #[must_use]
     pub fn is_untested(&self) -> bool {
         self.ground == Ground::Nothing && self.holds != Some(true)
     }
 
-    /// True if it was not decided: the run is not over or was cut, or the judge's budget was spent. It does
-    /// not count as held and is no failure either.
+    /// Whether the run is unfinished or truncated, or the checker exhausted its budget. Neither a
+    /// pass nor a failure.
     #[must_use]
     pub fn is_undecided(&self) -> bool {
         self.holds.is_none() || self.ground == Ground::Budget
@@ -54,7 +52,7 @@ impl Session {
         }
     }
 
-    /// What became of the expectations, as far as the run is known.
+    /// One verdict per expectation, as of the frontier.
     #[must_use]
     pub fn verdicts(&self) -> Vec<Verdict> {
         let front = self.timeline.front();
@@ -70,8 +68,8 @@ impl Session {
         verdicts
     }
 
-    /// Of a law that is made of others and holds, those that nothing has put to the test, each with what
-    /// never happened; by the number of the expectation. Nothing before the run has ended.
+    /// The conjuncts of expectation `number` that hold only vacuously, with reasons. Empty until
+    /// the run ends.
     #[must_use]
     pub fn untried(&self, number: usize) -> Vec<(&'static str, &'static str)> {
         let front = self.timeline.front();
@@ -81,8 +79,8 @@ impl Session {
         }
     }
 
-    /// True if the run came to its end and all that the text expects holds. Nothing that is undecided
-    /// holds, nor a truncated run that expects nothing, nor a text that was not understood.
+    /// Whether the run has ended and every expectation holds. False for a scenario with errors, or
+    /// a truncated run without expectations.
     #[must_use]
     pub fn holds(&self) -> bool {
         let verdicts = self.verdicts();
@@ -92,13 +90,13 @@ impl Session {
             && verdicts.iter().all(|verdict| verdict.holds == Some(true))
     }
 
-    /// What the clients of each cluster saw, judged; nothing before the run has ended.
+    /// Returns `None` until the history check completes.
     pub fn judged(&self) -> Option<&[Judged]> {
         self.judged.as_deref().map(Vec::as_slice)
     }
 
-    /// What the clients of a cluster saw: of one key, and only what proves a violation if `smallest`.
-    /// Nothing before the run has ended, or if nobody asked anything.
+    /// A cluster's checked history for one key. `None` until the check completes, or if the history
+    /// is empty.
     #[must_use]
     pub fn history(
         &self,
@@ -111,7 +109,7 @@ impl Session {
         asked.then(|| judged.fact(key, smallest, self.timeline.trace()))
     }
 
-    /// The places of the clusters whose clients asked something, once the run has ended.
+    /// Indexes of the clusters with a non-empty checked history.
     #[must_use]
     pub fn histories(&self) -> Vec<usize> {
         let judged = self.judged().unwrap_or_default().iter();
@@ -119,7 +117,7 @@ impl Session {
         asked.map(|judged| judged.cluster).collect()
     }
 
-    /// Lets what the clients saw be judged once the run has ended, though no expectation asks for it.
+    /// Requests a linearizability check at the end of the run, even if no expectation needs one.
     pub fn want_history(&mut self) {
         if !self.judges {
             self.judges = true;
@@ -128,14 +126,14 @@ impl Session {
         }
     }
 
-    /// True once the run has ended and nothing is left to judge of what the clients saw.
+    /// Whether the run has ended and no history check is in progress.
     #[must_use]
     pub fn is_judged(&self) -> bool {
         self.is_complete() && self.judging.is_none()
     }
 
-    /// Judges what the clients saw, once the run has ended, if that is wanted; a part of it where work is
-    /// done in steps, and [`Self::compute`] goes on.
+    /// Checks the histories of a finished run, if requested. In incremental mode, does one step and
+    /// leaves the rest to `compute`.
     pub(super) fn judge_at_end(&mut self) {
         let run = self.timeline.front();
         let wanted =

@@ -1,4 +1,4 @@
-//! Where one key goes: by the rule of every cluster, and of products.
+//! Shows where a key is placed by each cluster and by real systems' hash functions.
 
 use super::run::Run;
 use super::script::Script;
@@ -8,24 +8,22 @@ use alloc::vec::Vec;
 use shardlab_base::hash::{Family, md5, random_token};
 use shardlab_placement::slots::{redis_slot, tag};
 
-/// Where one key goes by one rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WhereFact {
-    /// Whose rule: a cluster of the text, or a product.
+    /// Name of the cluster or real system.
     pub rule: String,
-    /// The place of that cluster in the text.
+    /// Cluster index; `None` for a real system.
     pub cluster: Option<usize>,
-    /// Where on the circle of 2^64 places, or in which piece or range, by whichever the rule goes.
+    /// Ring position, slot or range index, depending on the strategy.
     pub place: u64,
-    /// The steps from the key to its place, each with a name and a value.
+    /// The steps of the lookup as `(label, value)`.
     pub steps: Vec<(&'static str, String)>,
-    /// The node that owns it; empty where the rule knows no nodes.
+    /// The primary node; empty if the rule has no nodes.
     pub owner: String,
-    /// The nodes that would hold its copies.
+    /// The replicas other than `owner`.
     pub copies: Vec<String>,
 }
 
-/// Where a key goes at this moment: in every cluster, and by the rules of products.
 #[must_use]
 pub(super) fn where_is(run: &Run, script: &Script, key: &str) -> Vec<WhereFact> {
     let mut facts = Vec::new();

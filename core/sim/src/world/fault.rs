@@ -1,4 +1,4 @@
-//! Faults: what befalls nodes, disks, clocks and links by order of the script.
+//! Fault injection for nodes, disks, clocks and links.
 
 use super::slot::Pending;
 use super::{Power, World};
@@ -11,7 +11,7 @@ use shardlab_base::NodeId;
 use shardlab_base::machine::Machine;
 
 impl<M: Machine> World<M> {
-    /// Turns a node off without a word; what was not safe on its disk is gone.
+    /// Crashes a node, losing writes that are not durable.
     pub fn crash(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if self.power(node) == Power::Down {
             return;
@@ -35,7 +35,7 @@ impl<M: Machine> World<M> {
         slot.life += 1;
         slot.alarms.clear();
         slot.disk.stop(now);
-        // A paused node's inbox is lost with it; messages are accounted for, alarms are not missed.
+        // A paused node's backlog is dropped; only its messages are traced as lost.
         let waiting = core::mem::take(&mut slot.waiting);
         let unsynced = core::mem::take(&mut slot.unsynced);
         let held = core::mem::take(&mut slot.held);
@@ -58,8 +58,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Leaves any subset of some writes on the disk: each is lost, whole or torn by chance of its own,
-    /// a later one perhaps without an earlier one.
+    /// Loses, applies or tears each write independently at random.
     #[cold]
     pub(super) fn scatter(
         &mut self,
@@ -94,7 +93,6 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Lets a node stand still.
     pub fn pause(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if self.power(node) == Power::Up {
             self.fault(node, Fault::Paused, out);
@@ -103,7 +101,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Lets a node go on; what has waited comes now.
+    /// Resumes a paused node and schedules its backlog.
     pub fn resume(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if self.power(node) == Power::Paused {
             self.fault(node, Fault::Resumed, out);
@@ -126,7 +124,6 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Damages something on a node's disk.
     pub fn corrupt(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         if M::corrupt(&mut slot.durable, &mut slot.rng) {
@@ -134,21 +131,21 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// The next crash of this node leaves any subset of the writes under way, whole or torn.
+    /// At the node's next crash, each in-flight write may be lost, applied or torn.
     pub fn loosen(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.loose = true;
         self.fault(node, Fault::Loosened, out);
     }
 
-    /// Moves a node's clock.
+    /// Steps the wall clock, in microseconds.
     pub fn skew(&mut self, node: NodeId, by: i64, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.clock.jump(by);
         self.fault(node, Fault::ClockMoved { by }, out);
     }
 
-    /// The clock of a node that has just come: how the world is at the start is no event.
+    /// Initializes a new node's clock without recording an event.
     pub fn preset_clock(&mut self, node: NodeId, skew: i64, drift: Option<i32>) {
         if let Some(slot) = self.nodes.get_mut(node.index()) {
             slot.clock.jump(skew);
@@ -158,14 +155,13 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Lets a node's clock run at another rate.
+    /// Sets the clock drift in ppm.
     pub fn drift(&mut self, node: NodeId, drift: i32, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.clock.run_at(drift, self.now);
         self.fault(node, Fault::ClockRate { drift }, out);
     }
 
-    /// Lets a node's disk behave differently.
     pub fn set_disk(&mut self, node: NodeId, profile: DiskProfile, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         let [was, is] = [slot.disk.profile, profile].map(|it| {
@@ -176,34 +172,32 @@ impl<M: Machine> World<M> {
         self.fault(node, Fault::Disk { was, is }, out);
     }
 
-    /// Cuts the network.
     pub fn cut(&mut self, cut: Cut, out: &mut Vec<Event<M>>) {
         let number = self.network.add_cut(cut);
         self.fault(NodeId::WORLD, Fault::Cut { number }, out);
     }
 
-    /// Remembers by which names the sides of the last cut were given, for nodes that enter later.
+    /// Records the side names of the latest partition, for nodes added later.
     pub fn name_cut(&mut self, left: &[String], right: &[String]) {
         self.network.name_cut(left, right);
     }
 
-    /// The same of the last rule.
+    /// Records the side names of the latest rule.
     pub fn name_rule(&mut self, from: &[String], to: &[String]) {
         self.network.name_rule(from, to);
     }
 
-    /// Lets cuts and rules that were given by name hold for a node that enters under such a name.
+    /// Adds a new node to the partitions and rules that name it.
     pub fn admit(&mut self, node: NodeId, is_called: impl Fn(&str) -> bool) {
         self.network.admit(node, is_called);
     }
 
-    /// Mends every cut.
+    /// Removes all partitions.
     pub fn heal(&mut self, out: &mut Vec<Event<M>>) {
         self.network.heal();
         self.fault(NodeId::WORLD, Fault::Healed, out);
     }
 
-    /// Lets some links behave differently.
     pub fn rule(&mut self, rule: Rule, out: &mut Vec<Event<M>>) {
         let rule = Aside(self.network.add_rule(rule));
         self.fault(NodeId::WORLD, Fault::Network { rule }, out);

@@ -1,4 +1,4 @@
-//! Meddling with flights: dropped, put off, doubled, written anew.
+//! Faults that target a single in-flight message.
 
 use super::slot::Pending;
 use super::{Meddling, World};
@@ -8,8 +8,7 @@ use shardlab_base::machine::Machine;
 use shardlab_base::{NodeId, Time};
 
 impl<M: Machine> World<M> {
-    /// Changes a message on its way, in a way in which no network would; false if there is none such,
-    /// or nothing in it to change.
+    /// Returns false if the message does not exist or `mutate` does not apply.
     pub fn rewrite(
         &mut self,
         from: NodeId,
@@ -33,7 +32,6 @@ impl<M: Machine> World<M> {
         done.is_some()
     }
 
-    /// Takes the flight of that number on its link out of the air.
     pub(super) fn pluck(
         &mut self,
         from: NodeId,
@@ -50,8 +48,8 @@ impl<M: Machine> World<M> {
         })
     }
 
-    /// Meddles with the `number`th flight (from zero, soonest first) from one node to another; false
-    /// if there is none.
+    /// `index` is zero-based, in arrival order on the link. Returns false if there is no such
+    /// message.
     pub fn meddle(
         &mut self,
         from: NodeId,

@@ -1,4 +1,4 @@
-//! A place for a machine, and what is due for it.
+//! Per-node simulator state and scheduled events.
 
 use super::Power;
 use super::work::Desk;
@@ -11,8 +11,7 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Effect, Machine, RequestId, WriteError};
 use shardlab_base::{NodeId, Rng, Time};
 
-/// Something that is due.
-// Laid out as written, so that the node is at one place in all and is read without a branch.
+// The fixed layout puts the node at the same offset in every variant, making `node` branchless.
 #[derive(Clone, Debug)]
 #[repr(u32)]
 pub(super) enum Pending<M: Machine> {
@@ -37,28 +36,26 @@ impl<M: Machine> Pending<M> {
     }
 }
 
-/// A write on its way to the disk, and what waits for it. A fence is no write: it waits for those
-/// before it.
+/// An in-flight write, or a fence if `write` is `None`.
 #[derive(Clone, Debug)]
 pub(super) struct Held<M: Machine> {
     pub(super) write: Option<M::Write>,
-    /// The next one is the last.
+    /// Effects waiting for completion, in reverse order.
     pub(super) rest: Vec<Effect<M>>,
     pub(super) cause: u32,
     pub(super) bytes: u32,
     pub(super) lie: Option<(u32, Time)>,
-    /// The write will fail when it should have landed.
+    /// Decided at submission and reported at completion.
     pub(super) fails: Option<WriteError>,
 }
 
-/// A place for a machine.
 #[derive(Clone, Debug)]
 pub(super) struct Slot<M: Machine> {
     pub(super) config: M::Config,
     pub(super) machine: Option<M>,
     pub(super) durable: M::Durable,
     pub(super) power: Power,
-    /// Counts crashes, so that what was due before one is known to be stale.
+    /// Incremented on each crash to invalidate scheduled events.
     pub(super) life: u32,
     pub(super) rng: Rng,
     pub(super) clock: Clock,
@@ -66,29 +63,28 @@ pub(super) struct Slot<M: Machine> {
     pub(super) held: VecDeque<Held<M>>,
     pub(super) unsynced: VecDeque<(u32, M::Write)>,
     pub(super) writes: u32,
-    /// Writes that have landed in this life.
+    /// Since the last boot.
     pub(super) landed: u32,
     pub(super) loose: bool,
     pub(super) alarms: Vec<(M::Timer, u32)>,
     pub(super) alarm_count: u32,
     pub(super) waiting: Vec<Pending<M>>,
-    /// Where messages wait for their turn, if work costs time.
+    /// Present only if the node has a CPU cost.
     pub(super) desk: Option<Box<Desk<M>>>,
-    /// How much longer than usual its work and its disk take, in hundredths.
+    /// CPU and disk time multiplier in percent.
     pub(super) slow: u32,
-    /// The last write that its disk refused in this life.
     pub(super) refused: Option<WriteError>,
 }
 
 impl<M: Machine> Slot<M> {
-    /// Whether a write that is ordered now will fail: what is on the disk and on its way there must fit.
+    /// Decides whether a new write fails. In-flight writes count against the capacity.
     pub(super) fn fails(&mut self, bytes: u64) -> Option<WriteError> {
         let DiskProfile { size, fails, .. } = self.disk.profile;
         if let Some(size) = size {
             let held: u64 = self.held.iter().map(|held| u64::from(held.bytes)).sum();
             let late: u64 = self.unsynced.iter().map(|(_, write)| M::write_bytes(write)).sum();
             let used = M::disk_bytes(&self.durable).saturating_add(held).saturating_add(late);
-            // A write of nothing fits everywhere.
+            // Empty writes succeed even on a full disk.
             if bytes > 0 && used.saturating_add(bytes) > size {
                 return Some(WriteError::Full);
             }
@@ -120,7 +116,7 @@ impl TraceWriter {
         seq
     }
 
-    /// Writes that a message has left. All of it counts for the hash, whatever the trace keeps.
+    /// Records a send. The hash covers the full message even if the stored copy is abridged.
     #[inline]
     pub(super) fn write_sent<M: Machine>(
         &mut self,
@@ -136,7 +132,7 @@ impl TraceWriter {
         seq
     }
 
-    /// Takes the digest of the next event, and gives its number.
+    /// Folds in an event's digest and returns its sequence number.
     #[inline(always)]
     fn count(&mut self, digest: u64) -> u32 {
         self.hash = (self.hash.rotate_left(29) ^ digest).wrapping_mul(0x9e37_79b9_7f4a_7c15);

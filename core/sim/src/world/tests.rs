@@ -1,4 +1,4 @@
-//! The rules of the world, each shown on the smallest machine that talks.
+//! Tests of the simulator's semantics, using `Ping`.
 
 use super::*;
 use crate::network::{Cut, Side};
@@ -81,9 +81,9 @@ fn what_follows_a_fence_waits_for_the_writes_of_earlier_turns() {
     world.request(NodeId(0), 0, &mut out);
     assert_eq!(replies(&out), []);
     run(&mut world, Time(100_000), &mut out);
-    // It was asked before anything had landed, and answered behind the write.
+    // The reply was computed before the write completed but released after it.
     assert_eq!(replies(&out), [42, 0]);
-    // Where nothing is under way, a fence holds nothing up.
+    // With no writes in flight, a fence is a no-op.
     world.request(NodeId(0), 0, &mut out);
     assert_eq!(replies(&out), [42, 0, 1]);
 }
@@ -272,7 +272,7 @@ fn a_node_that_stands_still_does_not_work_and_goes_on_with_what_was_left() {
     world.resume(NodeId(1), &mut out);
     run(&mut world, Time(500_000), &mut out);
     let next = deliveries(&out).first().copied().unwrap_or_default();
-    // It was in the middle of a message: the time until then does not count twice.
+    // Service time spent before the pause is not repeated.
     let left = Span::millis(10).0 - Time(105_000).since(last).0;
     assert_eq!(next, Time(400_000) + Span(left));
 }

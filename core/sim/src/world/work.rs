@@ -1,9 +1,6 @@
-//! Work that costs time: a node with a cost takes one message at a time, and the others wait in line.
+//! CPU model: a single-server FIFO queue for each node that has a processing cost.
 //!
-//! A node without a cost, as all are at first, has no desk: nothing is queued and nothing is counted.
-//!
-//! A slow node is another thing than slow links: its messages travel as fast as ever, but wait for it, and
-//! its disk is late.
+//! A node's slowdown scales its CPU and disk times, but not its links.
 
 use super::slot::Pending;
 use super::{Power, World};
@@ -14,33 +11,30 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Input, Machine};
 use shardlab_base::{NodeId, Span, Time};
 
-/// What is different about the work of a node; what is `None` stays.
+/// Overrides for a node's costs; `None` keeps the current value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkChange {
-    /// How long the node works on a message.
+    /// Service time per message.
     pub message: Option<Span>,
-    /// How long it works on each entry that a message carries, beside that.
+    /// Additional service time per entry in a message.
     pub entry: Option<Span>,
-    /// Bytes a second that leave through its network card, on all its links together; 0 for no limit.
+    /// Total egress in bytes per second; 0 is unlimited.
     pub card: Option<u64>,
-    /// How much longer than usual its work and its disk take, in hundredths.
+    /// CPU and disk time multiplier in percent.
     pub slow: Option<u32>,
 }
 
-/// How busy a node is and was.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
-    /// Messages that wait for it, with the one in hand.
+    /// Queue length, including the message in service.
     pub queue: u32,
-    /// The most that ever waited.
     pub queue_most: u32,
-    /// How long it has worked since the run began.
+    /// Cumulative over the run.
     pub worked: Span,
-    /// How long it works on a message.
+    /// Service time per message.
     pub message: Span,
 }
 
-/// A message that has arrived and is not yet done.
 #[derive(Clone, Debug)]
 struct Letter<M: Machine> {
     from: NodeId,
@@ -48,23 +42,23 @@ struct Letter<M: Machine> {
     message: M::Message,
 }
 
-/// Where the messages of a node with a cost wait. The first in line is the one in hand.
+/// The message at the front of the queue is in service.
 #[derive(Clone, Debug)]
 pub(super) struct Desk<M: Machine> {
     message: Span,
     entry: Span,
     line: VecDeque<Letter<M>>,
-    /// Since when it works on the first in line, and until when.
+    /// Start and end of the current service interval.
     hand: Option<(Time, Time)>,
-    /// What is left of the piece in hand of a node that stands still.
+    /// Service time left when the node was paused.
     rest: Span,
-    /// Tells the piece in hand from one that was broken off.
+    /// Invalidates the completion event of an interrupted interval.
     number: u32,
     worked: Span,
     most: u32,
-    /// The last message that it was done with, and how long that took.
+    /// The last processed message and its service time.
     last: Option<(M::Message, Span)>,
-    /// It had worked for so long when it took up the first in line.
+    /// `busy_time` when the front message entered service.
     before: Span,
 }
 
@@ -90,7 +84,7 @@ impl<M: Machine> Desk<M> {
         Span(all.min(1 << 60) as u64)
     }
 
-    /// Lays the piece in hand down.
+    /// Ends the current service interval.
     fn stop(&mut self, now: Time) {
         if let Some((since, until)) = self.hand.take() {
             self.worked = self.worked + now.since(since);
@@ -101,7 +95,7 @@ impl<M: Machine> Desk<M> {
 }
 
 impl<M: Machine> World<M> {
-    /// How busy a node is and was; nothing if its work costs no time.
+    /// `None` if the node has no CPU cost.
     #[must_use]
     pub fn load(&self, node: NodeId) -> Option<Load> {
         let desk = self.nodes.get(node.index())?.desk.as_deref()?;
@@ -115,20 +109,20 @@ impl<M: Machine> World<M> {
         })
     }
 
-    /// The message that a node was done with last, and how long it worked on it; nothing if its work costs no time.
+    /// The last processed message and its service time.
     #[must_use]
     pub fn last_work(&self, node: NodeId) -> Option<(&M::Message, Span)> {
         let (message, took) = self.nodes.get(node.index())?.desk.as_deref()?.last.as_ref()?;
         Some((message, *took))
     }
 
-    /// How much longer than usual a node's work and its disk take, in hundredths.
+    /// CPU and disk time multiplier in percent.
     #[must_use]
     pub fn slowness(&self, node: NodeId) -> u32 {
         self.nodes.get(node.index()).map_or(100, |slot| slot.slow)
     }
 
-    /// Lets a node work at another cost or pace, or send through another card, from its next message on.
+    /// Changes a node's costs from its next message on.
     pub fn set_work(&mut self, node: NodeId, change: WorkChange, out: &mut Vec<Event<M>>) {
         if node.index() < self.nodes.len() {
             let was = self.burden(node);
@@ -137,14 +131,15 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// What a message with one entry has to bear at a node. One whose work costs no time is slow at its disk.
+    /// Score for a one-entry message. The constant makes a slowdown visible even without a CPU
+    /// cost.
     fn burden(&self, node: NodeId) -> Aside {
         let slot = &self.nodes[node.index()];
         let cost = slot.desk.as_deref().map_or(Span::ZERO, |desk| desk.message + desk.entry);
         Aside::burden((cost + Span(100)).scaled(slot.slow).0, self.network.card(node), 0)
     }
 
-    /// The same, of a node that has not started yet: how the world is at the start is no event.
+    /// Like `set_work`, but records no event; for initial configuration.
     pub fn preset_work(&mut self, node: NodeId, change: WorkChange) {
         if let Some(rate) = change.card {
             self.network.set_card(node, rate);
@@ -158,7 +153,6 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Puts a message that has arrived at the end of the line.
     pub(super) fn line_up(&mut self, to: NodeId, from: NodeId, sent: u32, message: M::Message) {
         let Some(desk) = &mut self.nodes[to.index()].desk else { return };
         desk.line.push_back(Letter { from, sent, message });
@@ -168,7 +162,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Begins with the first in line, or goes on with what is left of it.
+    /// Starts serving the front message, or resumes it if `remaining` is given.
     fn take_up(&mut self, node: NodeId, rest: Option<Span>) {
         let slot = &mut self.nodes[node.index()];
         let Some(desk) = &mut slot.desk else { return };
@@ -182,7 +176,7 @@ impl<M: Machine> World<M> {
         self.queue.put(until, Pending::Worked { node, number });
     }
 
-    /// A node is done with the first in line: now its machine takes it to its end.
+    /// Delivers the front message and starts on the next.
     pub(super) fn worked(&mut self, node: NodeId, number: u32, out: &mut Vec<Event<M>>) {
         let now = self.now;
         let Some(desk) = &mut self.nodes[node.index()].desk else { return };
@@ -199,7 +193,6 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// A node stands still, and its work with it.
     pub(super) fn lay_down(&mut self, node: NodeId) {
         let now = self.now;
         if let Some(desk) = &mut self.nodes[node.index()].desk {
@@ -207,13 +200,11 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// A node goes on where it stood still.
     pub(super) fn go_on(&mut self, node: NodeId) {
         let rest = self.nodes[node.index()].desk.as_ref().map(|desk| desk.rest);
         self.take_up(node, rest);
     }
 
-    /// The power is gone, and with it what has waited in line.
     pub(super) fn clear_desk(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let now = self.now;
         let Some(desk) = &mut self.nodes[node.index()].desk else { return };

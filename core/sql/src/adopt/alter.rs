@@ -1,4 +1,4 @@
-//! ALTER TABLE: what a dump adds to a table later.
+//! Folds ALTER TABLE statements into table drafts.
 
 use super::draft::{Draft, Spread};
 use super::reader::{Reader, listed};
@@ -13,7 +13,7 @@ impl Schema {
             return;
         }
         if !reader.takes(&["table"]) {
-            // Indexes of pieces, owners of sequences.
+            // Ignore ALTER INDEX, ALTER SEQUENCE and similar statements.
             return;
         }
         reader.takes(&["if", "exists"]);
@@ -27,7 +27,7 @@ impl Schema {
             return;
         }
         let Some(at) = self.place(&path) else {
-            // Views and sequences have owners, too.
+            // Dumps also use ALTER TABLE … OWNER for views and sequences.
             if !reader.is(&["owner"]) {
                 self.leave(line, &path.name, "ALTER TABLE for a table that is not there");
             }
@@ -103,7 +103,7 @@ impl Schema {
         }
     }
 
-    /// CockroachDB's regions: PRIMARY REGION a, and REGIONS or ADD REGION with the others.
+    /// Reads CockroachDB's PRIMARY REGION, REGIONS and ADD REGION.
     pub(super) fn regions_of(&mut self, mut reader: Reader<'_>) {
         while let Some(token) = reader.next() {
             let is_primary = token.text == "primary";
@@ -125,7 +125,7 @@ impl Schema {
         }
     }
 
-    /// How a table is to be spread, said from outside of it: a piece of a table has no say.
+    /// Sets the distribution from Citus or a VSchema, overriding PARTITION BY.
     pub(super) fn spread(&mut self, at: usize, spread: Spread) {
         self.drafts[at].spread = spread;
         self.drafts[at].pieces.clear();

@@ -1,4 +1,4 @@
-//! A table as it is known so far: a dump adds to it in many places.
+//! Table definitions accumulated while reading a dump.
 
 use super::kind::Held;
 use super::lexer::Token;
@@ -7,100 +7,86 @@ use crate::shard::Product;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A table as it is known so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Draft {
     pub(super) path: Path,
-    /// Its name here: tables of two schemas may have the same.
+    /// The imported name, disambiguated across schemas.
     pub(super) name: String,
     pub(super) line: u32,
     pub(super) columns: Vec<Column>,
     pub(super) keys: Vec<Key>,
-    /// CHECK, each with its line.
+    /// CHECK expressions with their line numbers.
     pub(super) checks: Vec<(Vec<Token>, u32)>,
     pub(super) foreign: Vec<Foreign>,
     pub(super) indexes: Vec<Index>,
     pub(super) spread: Spread,
-    /// The pieces into which it is cut.
     pub(super) pieces: Vec<Piece>,
-    /// It is a piece of another table, so it is none itself.
+    /// Partitions are not emitted as tables.
     pub(super) is_piece: bool,
 }
 
-/// A column.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Column {
     pub(super) name: String,
     pub(super) kind: Held,
     pub(super) required: bool,
     pub(super) default: Option<Vec<Token>>,
-    /// It numbers rows.
     pub(super) counts: bool,
     pub(super) line: u32,
 }
 
-/// Columns that are unique together.
 #[derive(Clone, Debug)]
 pub(super) struct Key {
     pub(super) columns: Vec<String>,
     pub(super) primary: bool,
 }
 
-/// Columns that name rows of another table.
 #[derive(Clone, Debug)]
 pub(super) struct Foreign {
     pub(super) columns: Vec<String>,
     pub(super) table: Path,
     pub(super) targets: Vec<String>,
-    /// ON DELETE and ON UPDATE, as they are written here.
+    /// SQL for ON DELETE and ON UPDATE.
     pub(super) rules: String,
     pub(super) line: u32,
 }
 
-/// An index.
 #[derive(Clone, Debug)]
 pub(super) struct Index {
     pub(super) name: String,
     pub(super) unique: bool,
-    /// GLOBAL or GLOBAL ASYNC as it is written here, with a blank before it; empty for a local one.
+    /// SQL for GLOBAL or GLOBAL ASYNC, with a leading space; empty for a local index.
     pub(super) scope: &'static str,
-    /// Its INCLUDE.
+    /// INCLUDE columns.
     pub(super) included: Vec<String>,
-    /// Its WHERE; empty if it has all rows.
+    /// The partial index predicate; empty for a full index.
     pub(super) filter: Vec<Token>,
     pub(super) columns: Vec<String>,
     pub(super) line: u32,
 }
 
-/// How rows are spread.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum Spread {
-    /// Nothing is said of it.
     #[default]
     Open,
-    /// By the digest of a column.
     Hash(String),
-    /// The same, as a product does it.
+    /// Uses the hash function of another database.
     Product(String, Product),
-    /// By bounds; the pieces have them.
+    /// The bounds are in `TableDraft::partitions`.
     Range(String),
-    /// By lists; the pieces have them.
+    /// The lists are in `TableDraft::partitions`.
     List(String),
-    /// Every shard has all rows.
+    /// Replicated to every shard.
     Reference,
-    /// By SHARD BY: what stands behind these words.
+    /// The text after SHARD BY.
     Ours(String),
 }
 
-/// A piece of a table.
 #[derive(Clone, Debug)]
 pub(super) enum Piece {
-    /// From one value up to another; none means without a bound.
+    /// Lower and upper bound; `None` is unbounded.
     Range(Option<Vec<Token>>, Option<Vec<Token>>),
-    /// These values.
     List(Vec<Vec<Token>>),
-    /// A part of the digests.
     Hash,
-    /// What lies in no other piece.
     Rest,
 }

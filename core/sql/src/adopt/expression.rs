@@ -1,4 +1,5 @@
-//! Expressions and queries of other databases, as we write them: without schemas, with our types and operators.
+//! Token-level translation of foreign expressions and queries: drops schema qualifiers and maps
+//! types and operators.
 
 use super::Schema;
 use super::lexer::{Kind, Token};
@@ -11,20 +12,18 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Schemas that PostgreSQL has by itself.
 const SCHEMAS: [&str; 3] = ["public", "pg_catalog", "information_schema"];
 
-/// Words with a blank before a parenthesis; before others it is the one of a function.
+/// Keywords that, unlike function names, keep a space before a parenthesis.
 const APART: [&str; 26] = [
     "and", "as", "between", "by", "check", "else", "exists", "from", "having", "ilike", "in", "is",
     "join", "like", "not", "on", "or", "over", "select", "then", "union", "using", "values",
     "when", "where", "all",
 ];
 
-/// So many parentheses round an expression are looked through.
 const NESTED: usize = 20;
 
-/// A name as it must be written: in quotes if it would be taken for something else without them.
+/// Formats an identifier, quoting it if necessary.
 pub(super) fn name(name: &str) -> String {
     let is_column = |statement: &Statement| {
         let Statement::Query(query) = statement else { return false };
@@ -46,7 +45,6 @@ pub(super) fn names(all: &[String]) -> String {
     all.join(", ")
 }
 
-/// An expression without the parentheses that dumps put round it.
 pub(super) fn bare(tokens: &[Token]) -> &[Token] {
     let mut bare = tokens;
     for _ in 0..NESTED {
@@ -59,12 +57,12 @@ pub(super) fn bare(tokens: &[Token]) -> &[Token] {
     bare
 }
 
-/// The items of an array, which PostgreSQL wraps into parentheses and casts.
+/// The elements of an ARRAY constructor, which `pg_dump` wraps in parentheses and casts.
 fn items(tokens: &[Token]) -> Option<&[Token]> {
     let mut reader = Reader::new(tokens);
     for _ in 0..NESTED {
         if reader.takes(&["array"]) {
-            // One within another is left as it is, so that no text is too deep.
+            // Skip nested arrays to bound recursion.
             return reader.group().filter(|it| !it.iter().any(|it| it.text == "array"));
         }
         reader = Reader::new(reader.group()?);
@@ -73,7 +71,6 @@ fn items(tokens: &[Token]) -> Option<&[Token]> {
 }
 
 impl Schema {
-    /// An expression or a query, as we write it.
     pub(super) fn expression(&self, tokens: &[Token]) -> String {
         let mut said = String::new();
         let mut reader = Reader::new(tokens);
@@ -119,13 +116,13 @@ impl Schema {
                 "~~*" => "ilike".into(),
                 "!~~*" => "not ilike".into(),
                 "::" => {
-                    // CockroachDB has three of them.
+                    // CockroachDB's type annotation is `:::`.
                     reader.takes(&[":"]);
                     self.kind(reader).map_or_else(String::new, |it| format!("::{}", it.word))
                 }
                 sign => sign.into(),
             },
-            // MySQL says so in which letters a text is written.
+            // Drop MySQL character set introducers such as `_utf8mb4`.
             Kind::Word
                 if token.text.starts_with('_')
                     && reader.peek().is_some_and(|it| it.kind == Kind::Text) =>
@@ -152,13 +149,12 @@ impl Schema {
         }
     }
 
-    /// The values of a list, each as we write it.
     pub(super) fn values_of(&self, tokens: &[Vec<Token>]) -> String {
         let all: Vec<String> = tokens.iter().map(|it| self.expression(it)).collect();
         all.join(", ")
     }
 
-    /// What a column has if nothing is given: a cast says what its type says anyway.
+    /// Translates a default or partition bound, dropping a redundant cast on a string literal.
     pub(super) fn preset(&self, tokens: &[Token]) -> String {
         let tokens = bare(tokens);
         match tokens {

@@ -1,4 +1,4 @@
-//! Types of other databases, each with the nearest one that there is here.
+//! Maps foreign data types to the closest supported ones.
 
 use super::Schema;
 use super::lexer::{Kind, Token};
@@ -7,16 +7,13 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A type.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Held {
-    /// As it is written here.
+    /// SQL name of the supported type.
     pub(super) word: String,
-    /// What is lost, if anything is.
+    /// Set if the mapping is lossy.
     pub(super) lost: Option<String>,
-    /// The only texts that there are: ENUM.
     pub(super) values: Vec<String>,
-    /// Whether it numbers rows: SERIAL.
     pub(super) counts: bool,
 }
 
@@ -26,10 +23,9 @@ impl Held {
     }
 }
 
-/// Words that may follow the first one of a type, and say nothing that has a meaning here.
 const FILLERS: [&str; 6] = ["precision", "varying", "zerofill", "signed", "binary", "local"];
 
-/// The type that a word means, and whether something is lost.
+/// Returns the supported type and whether the mapping is lossy.
 fn nearest(word: &str) -> Option<(&'static str, bool)> {
     Some(match word {
         "smallint" | "int2" | "smallserial" | "serial2" | "tinyint" => ("smallint", false),
@@ -47,7 +43,7 @@ fn nearest(word: &str) -> Option<(&'static str, bool)> {
         "timestamp" | "datetime" => ("timestamp", false),
         "timestamptz" => ("timestamptz", false),
         "interval" => ("interval", false),
-        // A time of day is so long after midnight.
+        // A time of day becomes the interval since midnight.
         "time" | "timetz" => ("interval", true),
         "bytea" | "bytes" | "blob" | "tinyblob" | "mediumblob" | "longblob" | "binary"
         | "varbinary" => ("bytea", false),
@@ -63,7 +59,7 @@ fn nearest(word: &str) -> Option<(&'static str, bool)> {
 }
 
 impl Schema {
-    /// Reads a type. One that is not known is a text.
+    /// Unknown types map to TEXT.
     pub(super) fn kind(&self, reader: &mut Reader<'_>) -> Option<Held> {
         let path = reader.path()?;
         if let Some(known) = self.kinds.get(&path.name) {

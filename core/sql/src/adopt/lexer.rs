@@ -1,35 +1,29 @@
-//! From letters to pieces, whatever database wrote them. Nothing is an error here: what is unknown is a sign.
+//! A tolerant lexer for dumps in any dialect. Unknown characters become symbols.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a piece is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A word, in small letters.
+    /// An unquoted identifier or keyword, in lower case.
     Word,
-    /// A name in quotes.
     Quoted,
-    /// A text.
     Text,
-    /// A number.
     Number,
-    /// A sign.
     Sign,
 }
 
-/// A piece of the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Token {
     pub(super) kind: Kind,
-    /// What it says, without quotes.
+    /// Without quotes.
     pub(super) text: String,
-    /// On which line it stands, from one.
+    /// 1-based.
     pub(super) line: u32,
 }
 
-/// Signs of several letters; the longer ones before those with which they begin.
+/// Each symbol precedes its prefixes, so the first match is the longest.
 const SIGNS: [&str; 18] = [
     "!~~*", "!~~", "!~*", "~~*", "->>", "#>>", "<=>", "!~", "~~", "~*", "->", "=>", "::", "||",
     "<>", "!=", "<=", ">=",
@@ -40,13 +34,13 @@ struct Lexer<'t> {
     at: usize,
     line: u32,
     tokens: Vec<Token>,
-    /// Backslashes mean something in texts: MySQL wrote this.
+    /// Whether strings use backslash escapes, as in MySQL.
     escapes: bool,
-    /// What ends a statement.
+    /// The statement terminator, set by MySQL's DELIMITER.
     end: &'t str,
 }
 
-/// The pieces of a text. Each statement ends with `;`, whatever it ended with.
+/// Normalizes every statement terminator to `;`.
 pub(super) fn tokens(text: &str) -> Vec<Token> {
     let escapes = text.contains('`');
     let mut lexer = Lexer { text, at: 0, line: 1, tokens: Vec::new(), escapes, end: ";" };
@@ -67,7 +61,7 @@ impl<'t> Lexer<'t> {
         self.at += length;
     }
 
-    /// The length up to a mark and with it, or of all that is left.
+    /// Bytes up to and including `terminator`, or to the end of input.
     fn upto(&self, mark: &str) -> usize {
         let rest = self.rest();
         rest.find(mark).map_or(rest.len(), |at| at + mark.len())
@@ -88,10 +82,10 @@ impl<'t> Lexer<'t> {
         let length = match first {
             _ if first.is_whitespace() || first == '\u{feff}' => first.len_utf8(),
             '-' if rest.starts_with("--") => self.upto("\n"),
-            // Commands of psql, and comments of MySQL.
+            // psql meta-commands and MySQL comments.
             '\\' | '#' if starts_line => self.upto("\n"),
             '/' if rest.starts_with("/*!") => {
-                // What only some versions of MySQL read: we do, too.
+                // The body of a MySQL version comment is read as SQL.
                 let digits = rest[3..].bytes().take_while(u8::is_ascii_digit).count();
                 3 + digits
             }
@@ -102,7 +96,7 @@ impl<'t> Lexer<'t> {
                 self.push(Kind::Sign, ";");
                 return self.ended(length);
             }
-            // Within the body of a function.
+            // Inside a routine body, under a custom delimiter.
             ';' => 1,
             '\'' => return self.quoted('\'', Kind::Text, self.escapes),
             'e' | 'E' if rest[1..].starts_with('\'') => {
@@ -143,7 +137,7 @@ impl<'t> Lexer<'t> {
         self.skip(length);
     }
 
-    /// A statement has ended: rows may follow that COPY reads.
+    /// Skips the delimiter and any data that follows COPY FROM stdin.
     fn ended(&mut self, length: usize) {
         self.skip(length);
         let before = self.tokens.iter().rev().skip(1).map(|it| it.text.as_str());
@@ -178,7 +172,7 @@ impl<'t> Lexer<'t> {
         self.skip(length);
     }
 
-    /// A text between `$$`, or between `$word$`; false if there is none.
+    /// Scans `$$…$$` or `$tag$…$tag$`; returns false if neither starts here.
     fn dollars(&mut self) -> bool {
         let rest = self.rest();
         let Some(end) = rest[1..].find('$') else { return false };

@@ -1,12 +1,9 @@
-//! Takes over the schema of a database that somebody runs: from what `pg_dump` and `mysqldump` write, with Citus's calls,
-//! partitions, CockroachDB's localities and a Vitess VSchema, to CREATE TABLE with SHARD BY.
+//! Translates foreign schemas into CREATE TABLE with SHARD BY. Reads `pg_dump` and `mysqldump`
+//! output, partitions, Citus calls, CockroachDB localities and Vitess VSchemas.
 //!
-//! ```text
-//! dump ─lexer─▶ pieces ─▶ Schema { Draft, Draft, … } ─write─▶ SQL of ours, and what was left out, with its line and the reason
-//! ```
-//!
-//! A dump says of one table in many places what it is, so all is read before anything is written. What we can do is asked of
-//! the engine itself: `write` tries each table on a small cluster. Nothing is an error: what cannot be read is left out.
+//! A dump describes a table across many statements, so all input is collected into `TableDraft`s
+//! before `emit` generates SQL and validates it on a scratch cluster. Import never fails:
+//! unsupported input is skipped with a warning.
 
 mod alter;
 mod draft;
@@ -32,34 +29,28 @@ use kind::Held;
 use lexer::{Kind, Token};
 use reader::{Path, Reader};
 
-/// What a schema has become.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Adopted {
-    /// Statements of ours.
     pub text: String,
-    /// How many tables they create.
+    /// Number of tables created.
     pub tables: usize,
-    /// Into how many pieces the most divided table is cut: with so many shards each has one of its own.
+    /// The largest partition count of any table: the shards needed to give each partition its own.
     pub pieces: usize,
-    /// What is left out, or is not quite the same.
     pub left: Vec<Left>,
 }
 
-/// Something that is left out, or is not quite the same.
+/// Reports input that was skipped or approximated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Left {
-    /// On which line it stands, from one.
+    /// 1-based.
     pub line: u32,
-    /// What it is.
     pub what: String,
-    /// Why.
     pub why: String,
-    /// How many more there are for the same reason.
+    /// Number of further warnings with the same reason.
     pub more: u32,
 }
 
 impl Left {
-    /// In one line.
     #[must_use]
     pub fn shown(&self) -> String {
         let Self { line, what, why, more } = self;
@@ -70,29 +61,27 @@ impl Left {
     }
 }
 
-/// What is known of a schema so far.
 #[derive(Clone, Debug, Default)]
 struct Schema {
     drafts: Vec<Draft>,
-    /// Types that it defines.
+    /// From CREATE TYPE and CREATE DOMAIN.
     kinds: BTreeMap<String, Held>,
-    /// Views by name, and whatever else may be done as it stands, each with its line.
+    /// Statements to run after the tables exist: view name (empty for others), line, tokens.
     rest: Vec<(Path, u32, Vec<Token>)>,
     /// CockroachDB's regions, the primary one first.
     regions: Vec<String>,
     left: Vec<Left>,
 }
 
-/// What says nothing of tables.
 const IDLE: &str = "owners, rights, comments and settings have no meaning here";
 
-/// With these words begins what dumps have besides tables.
+/// First keywords of dump statements that do not affect the schema.
 const NOISE: [&str; 12] = [
     "set", "select", "comment", "grant", "revoke", "lock", "unlock", "use", "drop", "security",
     "analyze", "\\",
 ];
 
-/// Whether a statement reads or changes rows, so that it is done once the tables are there.
+/// Whether the statement runs as written, once the tables exist.
 fn is_ours(statement: &[Token]) -> bool {
     let word = |at: usize| statement.get(at).map_or("", |it| it.text.as_str());
     match word(0) {
@@ -108,10 +97,9 @@ fn is_ours(statement: &[Token]) -> bool {
     }
 }
 
-/// Whether a text is a schema of another database, which is to be taken over before it is run.
+/// Guesses whether `text` is a foreign schema that must be imported before it can run.
 #[must_use]
 pub fn is_foreign(text: &str) -> bool {
-    // Few texts have one of these, and only those are looked at closely.
     let tokens = lexer::tokens(text);
     let mut is_foreign = false;
     let (mut has_tables, mut alters) = (false, false);
@@ -150,18 +138,17 @@ pub fn is_foreign(text: &str) -> bool {
     let Some(span) = parse(text, Dialect::Postgres).err().and_then(|it| it.span) else {
         return false;
     };
-    // Dumps define and alter tables in more ways than we do. A slip in any other statement is a mistake.
+    // A parse error in DDL suggests a dump. Anywhere else it is the user's syntax error.
     let before = lexer::tokens(text.get(..span.to as usize).unwrap_or_default());
     statements(&before, |statement| {
         let reader = Reader::new(statement);
         is_foreign = alters && (reader.is(&["alter"]) || reader.is(&["create"]));
     });
-    // A table may have nothing but a type or a key that we write otherwise.
+    // The only foreign feature may be a type or key syntax.
     let said = text.get(span.from as usize..span.to as usize);
     is_foreign || said.is_some_and(|word| table::is_known(&word.to_lowercase()))
 }
 
-/// Takes over a schema.
 #[must_use]
 pub fn adopt(text: &str) -> Adopted {
     let tokens = lexer::tokens(text);
@@ -170,7 +157,7 @@ pub fn adopt(text: &str) -> Adopted {
     schema.write()
 }
 
-/// The table of an ALTER TABLE, and what is done to it.
+/// Returns the table name and a reader positioned at the action.
 fn altered(statement: &[Token]) -> Option<(String, Reader<'_>)> {
     let mut reader = Reader::new(statement);
     reader.takes(&["alter", "table"]).then_some(())?;
@@ -178,7 +165,7 @@ fn altered(statement: &[Token]) -> Option<(String, Reader<'_>)> {
     Some((reader.path()?.name, reader))
 }
 
-/// Hands on each statement; a VSchema has no semicolon.
+/// Splits at semicolons. A JSON object (a VSchema) is a statement without one.
 fn statements<'t>(tokens: &'t [Token], mut each: impl FnMut(&'t [Token])) {
     let mut reader = Reader::new(tokens);
     while reader.peek().is_some() {
@@ -198,7 +185,7 @@ fn statements<'t>(tokens: &'t [Token], mut each: impl FnMut(&'t [Token])) {
 }
 
 impl Schema {
-    /// Remembers that something is left out.
+    /// Records a warning, merging those with the same reason.
     fn leave(&mut self, line: u32, what: &str, why: &str) {
         if let Some(known) = self.left.iter_mut().find(|it| it.why == why) {
             known.more += 1;
@@ -220,7 +207,7 @@ impl Schema {
             self.alter(reader, line);
         } else if reader.is(&["select"]) && self.distribute(reader, line) {
         } else if reader.is(&["drop"]) && is_ours(statement) && !self.has_named(reader) {
-            // Run after all tables were created, it would drop a new one.
+            // Deferring this DROP would remove the newly created table.
             self.leave(line, "DROP", "nothing is there yet");
         } else if is_ours(statement) {
             self.rest.push((Path::default(), line, statement.into()));
@@ -233,7 +220,6 @@ impl Schema {
         }
     }
 
-    /// Whether what a DROP names has been defined so far.
     fn has_named(&self, mut reader: Reader<'_>) -> bool {
         reader.next();
         reader.next();
@@ -246,12 +232,12 @@ impl Schema {
             || self.rest.iter().any(|it| creates(&it.2))
     }
 
-    /// Whether a definition keeps its place among the queries and changes, instead of becoming a part of CREATE TABLE.
-    /// CREATE TABLE AS does. So do a new index and an ALTER TABLE of ours that follow a query or a change, and from then
-    /// on every ALTER TABLE of that table.
+    /// Whether DDL must keep its position instead of being folded into CREATE TABLE. True for
+    /// CREATE TABLE AS, for CREATE INDEX and native ALTER TABLE after a query or DML, and for every
+    /// later ALTER TABLE of that table.
     fn is_in_turn(&self, statement: &[Token]) -> bool {
         let mut reader = Reader::new(statement);
-        // Of what is done as it stands, views have a name; queries and changes have none.
+        // Among deferred statements, only views have a name.
         let has_begun = || self.rest.iter().any(|it| it.0.name.is_empty());
         let is_late = if reader.takes(&["create", "table"]) {
             reader.takes(&["if", "not", "exists"]);
@@ -271,7 +257,7 @@ impl Schema {
 
     fn create(&mut self, mut reader: Reader<'_>, line: u32) {
         let mut said = String::from("CREATE");
-        // Words such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED stand before what is created.
+        // Modifiers such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED precede the object type.
         let mut is_unique = false;
         while let Some(token) = reader.next() {
             let what = token.text.as_str();
@@ -301,7 +287,7 @@ impl Schema {
                     self.regions_of(reader);
                     return;
                 }
-                // What numbers rows is known from the columns.
+                // Sequences are inferred from column defaults.
                 "sequence" | "schema" => return,
                 "function" | "procedure" | "trigger" | "extension" | "rule" | "policy"
                 | "event" | "aggregate" | "statistics" | "publication" | "role" | "user"
@@ -326,18 +312,17 @@ impl Schema {
         let mut tokens = alloc::vec![word("create"), word("view")];
         let mut rest = reader;
         let Some(path) = rest.path() else { return };
-        // WITH NO DATA and WITH CHECK OPTION stand at the end.
+        // Strip a trailing WITH NO DATA or WITH CHECK OPTION.
         while rest.seeks(&["with"]) && !rest.is(&["with", "no"]) && !rest.is(&["with", "check"]) {
             rest.next();
         }
         tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
-        // MySQL writes views twice, first without what they show, or as tables.
+        // `mysqldump` first defines each view as a placeholder view or table.
         self.drafts.retain(|it| it.path != path);
         self.rest.retain(|it| it.0 != path);
         self.rest.push((path, line, tokens));
     }
 
-    /// The table that a name means.
     fn draft(&mut self, path: &Path) -> Option<&mut Draft> {
         let at = self.place(path)?;
         self.drafts.get_mut(at)

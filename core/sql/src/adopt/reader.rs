@@ -1,17 +1,15 @@
-//! Goes through the pieces of one statement.
+//! A cursor over the tokens of one statement.
 
 use super::lexer::{Kind, Token};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A name, with the schema before it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Path {
     pub(super) schema: Option<String>,
     pub(super) name: String,
 }
 
-/// Goes through the pieces of one statement.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reader<'t> {
     pub(super) tokens: &'t [Token],
@@ -47,7 +45,7 @@ impl<'t> Reader<'t> {
         are
     }
 
-    /// Takes these words off the end, if they stand there and are no operand of a condition.
+    /// Strips trailing `words`, unless they are an operand of a predicate.
     pub(super) fn ends(&mut self, words: &[&str]) -> bool {
         let (before, last) = self.tokens.split_at(self.tokens.len().saturating_sub(words.len()));
         let wants_more = |it: &Token| match it.kind {
@@ -62,12 +60,12 @@ impl<'t> Reader<'t> {
         are
     }
 
-    /// Goes behind the first of these words that is there.
+    /// Consumes and returns whichever of `words` comes next.
     pub(super) fn takes_any(&mut self, words: &[&'static str]) -> Option<&'static str> {
         words.iter().copied().find(|word| self.takes(&[word]))
     }
 
-    /// A name that may have a schema before it, and a database before that.
+    /// Reads `[[database.]schema.]name`, discarding the database.
     pub(super) fn path(&mut self) -> Option<Path> {
         let mut path = Path { schema: None, name: self.name()? };
         while self.takes(&["."]) {
@@ -82,7 +80,7 @@ impl<'t> Reader<'t> {
         self.next().map(|it| it.text.clone())
     }
 
-    /// What stands in the parentheses that begin here.
+    /// Consumes a balanced bracket pair and returns its contents.
     pub(super) fn group(&mut self) -> Option<&'t [Token]> {
         let ends = match self.peek()? {
             it if it.kind != Kind::Sign => return None,
@@ -104,13 +102,13 @@ impl<'t> Reader<'t> {
                 }
             }
         }
-        // Nothing closes them.
+        // Unclosed bracket: take the rest.
         let inner = &self.tokens[1..];
         self.tokens = &[];
         Some(inner)
     }
 
-    /// What stands here up to one of these words, parentheses as a whole. The first piece always counts.
+    /// Consumes at least one token, stopping before any of `words` outside brackets.
     pub(super) fn until(&mut self, words: &[&str]) -> &'t [Token] {
         let all = self.tokens;
         let mut is_first = true;
@@ -123,7 +121,7 @@ impl<'t> Reader<'t> {
         &all[..all.len() - self.tokens.len()]
     }
 
-    /// Goes forward to one of these words; false if none is there, and then nothing is left.
+    /// Advances to any of `words` outside brackets. Returns false at the end of input.
     pub(super) fn seeks(&mut self, words: &[&str]) -> bool {
         while self.peek().is_some() {
             if words.iter().any(|word| self.is(&[word])) {
@@ -136,13 +134,13 @@ impl<'t> Reader<'t> {
         false
     }
 
-    /// Names in the parentheses that begin here; none if there is anything but names and how they are sorted.
+    /// Reads a parenthesized column list; `None` if it contains an expression.
     pub(super) fn names(&mut self) -> Option<Vec<String>> {
         listed(self.group()?).into_iter().map(column).collect()
     }
 }
 
-/// A column as a key or an index names it: what says how it is sorted has no meaning for us.
+/// The column name of a key element, ignoring sort order and prefix length.
 fn column(tokens: &[Token]) -> Option<String> {
     let mut reader = Reader::new(tokens);
     // CockroachDB and MySQL write expressions in parentheses of their own.
@@ -157,7 +155,7 @@ fn column(tokens: &[Token]) -> Option<String> {
     Some(name)
 }
 
-/// The parts between commas.
+/// Splits at commas outside brackets.
 pub(super) fn listed(tokens: &[Token]) -> Vec<&[Token]> {
     let mut reader = Reader::new(tokens);
     let mut parts = Vec::new();

@@ -1,4 +1,5 @@
-//! How a table is spread: PARTITION BY of PostgreSQL, MySQL and CockroachDB, CockroachDB's LOCALITY, and Citus's calls.
+//! Derives sharding from PARTITION BY (PostgreSQL, MySQL, CockroachDB), CockroachDB's LOCALITY and
+//! Citus calls.
 
 use super::Schema;
 use super::draft::{Column, Draft, Piece, Spread};
@@ -10,17 +11,17 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A bound; none if it is open.
+/// Returns `None` if unbounded.
 fn bound(tokens: &[Token]) -> Option<Vec<Token>> {
     let is_open = |it: &Token| {
         it.kind == Kind::Word && matches!(it.text.as_str(), "minvalue" | "maxvalue" | "unbounded")
     };
-    // Of several columns the first one counts.
+    // Only the first column of a composite bound is used.
     listed(tokens).first().filter(|it| !it.iter().any(is_open)).map(|it| (*it).into())
 }
 
 impl Schema {
-    /// What stands behind the columns of CREATE TABLE.
+    /// Reads the clauses after the column list of CREATE TABLE.
     pub(super) fn tail(&mut self, draft: &mut Draft, mut reader: Reader<'_>) {
         while reader.seeks(&["partition", "inherits", "locality", "regional", "global", "shard"]) {
             let line = reader.peek().map_or(draft.line, |it| it.line);
@@ -60,11 +61,11 @@ impl Schema {
         }
     }
 
-    /// REGIONAL BY ROW: each region is a piece.
+    /// REGIONAL BY ROW: one list partition per region.
     fn by_region(&mut self, draft: &mut Draft, column: Option<String>) {
         let name = column.unwrap_or_else(|| "crdb_region".into());
         if !draft.columns.iter().any(|it| it.name == name) {
-            // It is there, though nobody has written it down.
+            // CockroachDB adds the region column implicitly.
             let text =
                 |text: &String| Token { kind: Kind::Text, text: text.clone(), line: draft.line };
             draft.columns.push(Column {
@@ -84,7 +85,7 @@ impl Schema {
                 Piece::List(vec![vec![text]])
             })
             .collect();
-        // Without a list of regions each one's rows still lie together.
+        // If the regions are unknown, hashing still colocates each region's rows.
         let is_known = !self.regions.is_empty();
         draft.spread = if is_known { Spread::List(name) } else { Spread::Hash(name) };
     }
@@ -96,7 +97,7 @@ impl Schema {
         let by = reader.group().map(listed).unwrap_or_default();
         let column = match by.first() {
             Some([one]) if matches!(one.kind, Kind::Word | Kind::Quoted) => one.text.clone(),
-            // MySQL's KEY () is by the primary key.
+            // MySQL's `KEY ()` means the primary key.
             None => match draft.keys.iter().find(|it| it.primary) {
                 Some(key) if !key.columns.is_empty() => key.columns[0].clone(),
                 _ => return,
@@ -140,7 +141,7 @@ impl Schema {
         }
     }
 
-    /// A piece of a table, from what says which rows it has.
+    /// Reads FOR VALUES or DEFAULT and adds the partition to `parent`.
     pub(super) fn piece(&mut self, whole: &Path, mut reader: Reader<'_>, line: u32) {
         if reader.is(&["partition"]) || reader.seeks(&["for", "default"]) {
             reader.takes(&["for", "values"]);
@@ -168,14 +169,14 @@ impl Schema {
             if values.iter().any(|it| it.iter().any(|it| it.text == "default")) {
                 Piece::Rest
             } else {
-                // Of several columns the first one counts.
+                // Unwrap a parenthesized value.
                 let first = |it: &&[Token]| {
                     Reader::new(it).group().map_or_else(|| (*it).into(), Into::into)
                 };
                 Piece::List(values.iter().map(first).collect())
             }
         } else if reader.takes(&["with"]) {
-            // Only PostgreSQL says WITH (MODULUS …).
+            // WITH (MODULUS …) identifies PostgreSQL.
             if let Spread::Hash(column) = &draft.spread {
                 draft.spread = Spread::Product(column.clone(), Product::Postgres);
             }
@@ -186,7 +187,7 @@ impl Schema {
         draft.pieces.push(piece);
     }
 
-    /// Citus's calls; false if it is none of them.
+    /// Returns false if the statement is not a Citus distribution call.
     pub(super) fn distribute(&mut self, mut reader: Reader<'_>, line: u32) -> bool {
         let calls = [
             "create_distributed_table",
@@ -202,7 +203,7 @@ impl Schema {
         let text = |at: usize| -> Option<&String> {
             given.get(at)?.iter().find(|it| it.kind == Kind::Text).map(|it| &it.text)
         };
-        // Within the text stands a name, perhaps in quotes.
+        // The string argument holds a possibly quoted table name.
         let tokens = super::lexer::tokens(text(0).map_or("", String::as_str));
         let path = Reader::new(&tokens).path();
         let Some(at) = path.as_ref().and_then(|it| self.place(it)) else {

@@ -9,7 +9,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Words that end the expression behind DEFAULT.
+/// Keywords that end a DEFAULT expression.
 const ENDS: [&str; 14] = [
     "not",
     "null",
@@ -27,7 +27,7 @@ const ENDS: [&str; 14] = [
     "family",
 ];
 
-/// Words that other databases have in CREATE TABLE, at which our own parser stops.
+/// Whether a parse error at `word` indicates another database's CREATE TABLE syntax.
 pub(super) fn is_known(word: &str) -> bool {
     let known = [
         "uuid",
@@ -58,7 +58,7 @@ pub(super) fn is_known(word: &str) -> bool {
     known.contains(&word)
 }
 
-/// Whether an index or the like begins here, and no column that is called so.
+/// Distinguishes an inline index or family from a column named `key`, `index` or `family`.
 fn begins_index(reader: Reader<'_>) -> bool {
     let mut rest = reader;
     rest.next();
@@ -70,7 +70,7 @@ fn begins_index(reader: Reader<'_>) -> bool {
 }
 
 impl Schema {
-    /// A name that no table has yet: where two schemas have the same one, that of the public schema keeps it.
+    /// Resolves a name clash with a schema prefix. The table in `public` keeps its name.
     fn fresh(&mut self, path: &Path) -> String {
         let long = |path: &Path| match &path.schema {
             Some(schema) if schema != "public" => Some(format!("{schema}_{}", path.name)),
@@ -115,7 +115,7 @@ impl Schema {
         self.drafts.push(draft);
     }
 
-    /// A column, a key or another part of a table.
+    /// Reads a column, constraint or inline index.
     pub(super) fn part(&mut self, draft: &mut Draft, mut reader: Reader<'_>) {
         let line = reader.peek().map_or(draft.line, |it| it.line);
         let mut name = None;
@@ -149,7 +149,7 @@ impl Schema {
         {
             self.leave(line, &what, &format!("there is no {} index", word.to_uppercase()));
         } else if reader.is(&["family"]) && begins_index(reader) {
-            // Which columns lie together on a disk has no meaning here.
+            // CockroachDB column families are ignored.
         } else if reader.is(&["unique"]) || reader.is(&["key"]) || reader.is(&["index"]) {
             let unique = reader.is(&["unique"]);
             if !unique && !begins_index(reader) {
@@ -182,7 +182,7 @@ impl Schema {
     ) {
         match reader.names() {
             Some(columns) => {
-                // CockroachDB tells of the primary key twice.
+                // CockroachDB lists the primary key twice.
                 if !primary || !draft.keys.iter().any(|it| it.primary) {
                     draft.keys.push(Key { columns, primary });
                 }
@@ -191,7 +191,6 @@ impl Schema {
         }
     }
 
-    /// What stands behind REFERENCES.
     fn references(
         &mut self,
         draft: &mut Draft,
@@ -315,7 +314,7 @@ impl Schema {
         self.drafts[at] = draft;
     }
 
-    /// An index, behind its name.
+    /// Reads an index definition after its name.
     fn index(
         &mut self,
         draft: &mut Draft,
@@ -337,7 +336,7 @@ impl Schema {
             self.leave(line, &what, "an index is on columns, not on expressions");
             return;
         };
-        // A local index finds whole rows anyway.
+        // INCLUDE is kept only for global indexes; local ones have the whole row at hand.
         let included = reader.takes(&["include"]).then(|| reader.names()).flatten();
         let scope = reader.ends(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.ends(&["global"]).then_some(" global"));

@@ -1,4 +1,4 @@
-//! Schemas as other databases write them, each with what it becomes.
+//! Schema import tests.
 
 use super::{adopt, is_foreign};
 use crate::{Cluster, Settings};
@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a schema becomes; the engine takes it on several shards.
+/// Imports `text`, runs the result on three shards, and returns the SQL and warnings.
 fn taken(text: &str) -> (String, Vec<String>) {
     assert!(is_foreign(text), "{text}");
     let adopted = adopt(text);

@@ -1,4 +1,5 @@
-//! A Vitess VSchema: which column decides where a row lies.
+//! Imports a Vitess VSchema. The primary vindex becomes the shard key; lookup vindexes become
+//! global indexes.
 
 use super::Schema;
 use super::draft::{Column, Draft, Index, Spread};
@@ -10,10 +11,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// How deep keyspaces may lie in a file.
 const DEPTH: usize = 4;
 
-/// The pairs of an object.
 fn pairs(tokens: &[Token]) -> Vec<(&str, &[Token])> {
     let inner = Reader::new(tokens).group().unwrap_or_default();
     let pair = |it: &'_ [Token]| it.len() > 2 && it[1].text == ":";
@@ -37,7 +36,7 @@ fn items(tokens: &[Token]) -> Vec<&[Token]> {
 }
 
 impl Schema {
-    /// Takes over a VSchema, or a file with several.
+    /// Reads one keyspace, or an object that contains several.
     pub(super) fn vschema(&mut self, tokens: &[Token]) {
         self.keyspace(tokens, DEPTH);
     }
@@ -91,7 +90,7 @@ impl Schema {
             let how = get(vindexes, used).and_then(|it| text(it, "type")).unwrap_or(used);
             let line = vindex.first().map_or(line, |it| it.line);
             if rank > 0 && how.contains("lookup") {
-                // Rows of other tables than its owner may share a key.
+                // A unique vindex is unique only in its owner table.
                 let owner = get(vindexes, used).and_then(|it| text(it, "owner"));
                 let unique = how.contains("unique") && columns.len() < 2 && owner == Some(name);
                 // The lookup table may be in the schema too, under the name of its vindex.
@@ -128,7 +127,7 @@ impl Schema {
         }
     }
 
-    /// A table that only the VSchema has, with its columns.
+    /// Creates a table that has no CREATE TABLE from the VSchema's column list.
     fn listed_table(&mut self, path: Path, table: &[Token], line: u32) -> Option<usize> {
         let columns = items(get(table, "columns")?);
         let column = |it: &&[Token]| {

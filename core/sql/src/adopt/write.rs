@@ -1,4 +1,5 @@
-//! From drafts to statements of ours. Each is tried on a small cluster, so what stands in the text is what the engine takes.
+//! Generates SQL from table drafts. Each statement is validated on a scratch cluster, so the engine
+//! accepts all output.
 
 use super::draft::{Column, Draft, Foreign, Piece, Spread};
 use super::expression::{bare, name, names};
@@ -9,7 +10,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// A part of a table that it can do without.
+/// A constraint that is dropped with a warning if the engine rejects it.
 struct Extra {
     said: String,
     what: String,
@@ -17,7 +18,7 @@ struct Extra {
 }
 
 impl Schema {
-    /// Writes all tables, those that others name first.
+    /// Emits the tables in dependency order, then the deferred statements.
     pub(super) fn write(mut self) -> Adopted {
         let mut cluster = Cluster::new(Settings::default());
         let mut adopted = Adopted::default();
@@ -29,7 +30,7 @@ impl Schema {
         }
         for (_, line, tokens) in core::mem::take(&mut self.rest) {
             let (what, text) = self.other(&tokens);
-            // A query is looked at, not run.
+            // Validate queries with EXPLAIN instead of running them.
             let tried =
                 if text.starts_with("select") { format!("explain {text}") } else { text.clone() };
             match cluster.run(&tried) {
@@ -43,7 +44,7 @@ impl Schema {
         adopted
     }
 
-    /// Tables such that each comes behind those that it names; of a circle one comes too early.
+    /// Sorts tables topologically by foreign key. On a cycle, the first blocked table goes next.
     fn order(&self) -> Vec<usize> {
         let named = |draft: &Draft| -> Vec<usize> {
             draft.foreign.iter().filter_map(|it| self.place(&it.table)).collect()
@@ -69,7 +70,7 @@ impl Schema {
         order
     }
 
-    /// CREATE TABLE with its indexes; none if the engine takes no form of it.
+    /// Emits CREATE TABLE and its indexes; `None` if the engine rejects every fallback.
     fn table(&mut self, at: usize, cluster: &mut Cluster) -> Option<String> {
         let mut draft = self.drafts[at].clone();
         let mut lines: Vec<String> = Vec::new();
@@ -105,7 +106,7 @@ impl Schema {
         let mut said = text(&extras, &spread);
         let mut tried = cluster.run(&said);
         if tried.is_err() {
-            // Whatever the engine does not take by itself goes.
+            // Drop each constraint that fails on its own.
             extras.retain(|it| {
                 let alone = core::slice::from_ref(it);
                 let problem = cluster.clone().run(&text(alone, "")).err();
@@ -148,7 +149,7 @@ impl Schema {
                     names(&index.columns)
                 )
             };
-            // Only PostgreSQL's indexes have names of their own in the whole database.
+            // Outside PostgreSQL, index names are unique only per table.
             let mut text = create(&index.name);
             if cluster.gateway().catalog().indexed(&index.name).is_some() {
                 text = create(&format!("{}_{}", draft.name, index.name));
@@ -230,7 +231,7 @@ impl Schema {
         Extra { said, what, line: foreign.line }
     }
 
-    /// SHARD BY, with a blank before it; empty if nothing is said of it.
+    /// The SHARD BY clause with a leading space; empty if unspecified.
     fn spread_of(&mut self, draft: &Draft) -> String {
         match &draft.spread {
             Spread::Open => String::new(),
@@ -275,7 +276,8 @@ impl Schema {
         format!(" shard by hash ({})", name(column))
     }
 
-    /// Where pieces begin, in order. Below the first and above the last one there are no rows, unless a piece takes the rest.
+    /// Sorted boundaries between range partitions. The outermost bounds are omitted unless an
+    /// unbounded or DEFAULT partition holds rows beyond them.
     fn bounds(&self, draft: &Draft, column: &str) -> Vec<String> {
         let Some(column) = draft.columns.iter().find(|it| it.name == column) else {
             return Vec::new();
@@ -317,7 +319,7 @@ impl Schema {
         bounds
     }
 
-    /// A view, or another statement as it stands.
+    /// Returns a short label for warnings, and the SQL.
     fn other(&self, tokens: &[super::lexer::Token]) -> (String, String) {
         let text = self.expression(tokens);
         let what = text.split(" as ").next().unwrap_or_default();

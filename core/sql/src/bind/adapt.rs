@@ -1,4 +1,4 @@
-//! Types before there are rows: what an expression gives, and whether two can be compared.
+//! Type inference, implicit coercion and SQLite's type affinity.
 
 use super::Binder;
 use crate::operator::Infix;
@@ -8,7 +8,8 @@ use crate::value::{Type, Value, cast, prefer_number, time_kind};
 use alloc::format;
 
 impl Binder<'_> {
-    /// What an expression gives, if that is known; a text that was written out may yet become something else.
+    /// Returns `None` for unknown types, including NULL and string literals, which take their type
+    /// from context.
     pub(super) fn kind(&self, expr: &PlanExpr) -> Option<Type> {
         let truth = if self.dialect.is_sqlite() { Type::Integer } else { Type::Boolean };
         match expr {
@@ -92,7 +93,7 @@ impl Binder<'_> {
         }
     }
 
-    /// What an operator gives where times are about; none if it does not take them.
+    /// The result type of `lhs op rhs`, or `None` for an invalid date/time operation.
     pub(super) fn chained(&self, one: Type, infix: Infix, other: Type) -> Option<Type> {
         if one.is_time() || other.is_time() {
             return time_kind(infix, one, other);
@@ -100,7 +101,7 @@ impl Binder<'_> {
         Some(one.wider(other).unbound())
     }
 
-    /// The function that a sum is: that of BIGINTs is longer than they are.
+    /// Selects the SUM overload: in PostgreSQL, `sum(bigint)` is NUMERIC.
     pub(super) fn summed(&self, function: Aggregate, argument: Option<&PlanExpr>) -> Aggregate {
         let kind = argument.and_then(|it| self.kind(it));
         if function == Aggregate::Sum && kind == Some(Type::BigInt) && !self.dialect.is_sqlite() {
@@ -109,7 +110,6 @@ impl Binder<'_> {
         function
     }
 
-    /// What an aggregate gives.
     pub(super) fn aggregate_kind(
         &self,
         function: Aggregate,
@@ -135,7 +135,7 @@ impl Binder<'_> {
         }
     }
 
-    /// The type that SQLite lends to the other side of a comparison: only columns and casts have one.
+    /// SQLite's affinity of an expression. Only table columns and casts have one.
     fn lent(&self, expr: &PlanExpr) -> Option<Type> {
         match expr {
             Expr::Column(id) => {
@@ -147,7 +147,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Makes two expressions comparable, or says why they are not.
+    /// Coerces two operands to comparable types, or fails.
     pub(super) fn adapt(
         &self,
         one: &mut PlanExpr,
@@ -160,7 +160,8 @@ impl Binder<'_> {
             self.prefer(other, right, left);
             return Ok(());
         }
-        // Whole numbers are compared alike, however long they are: a plain one shows where its row lies. So does a plain NULL.
+        // Strip casts from integer and NULL literals. Integer width does not affect comparison, and
+        // shard pruning needs bare literals.
         for side in [&mut *one, &mut *other] {
             if let Expr::Cast(inner, kind) = side
                 && let (Expr::Literal(value @ Value::Integer(_)), true)
@@ -178,7 +179,7 @@ impl Binder<'_> {
                 Err(Problem::at(span, message)
                     .hint("a cast makes one of the other: CAST(x AS TEXT)"))
             }
-            // As PostgreSQL does: an exact number is compared with a real one as the nearest real one.
+            // As in PostgreSQL, an exact number is converted to a float when compared with one.
             (Some(Type::Real), Some(Type::Decimal(_) | Type::BigInt)) => {
                 self.convert(other, Type::Real, span)
             }
@@ -189,7 +190,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Lets a text that was written out become a value of a type.
+    /// Converts a string literal to `data_type`; leaves other expressions unchanged.
     pub(super) fn become_kind(&self, expr: &mut PlanExpr, kind: Type, span: Span) -> Outcome<()> {
         if let Expr::Literal(value @ Value::Text(_)) = expr {
             let value_of = cast(value, kind.unbound(), self.dialect);
@@ -198,7 +199,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// SQLite's rule: a side without numbers becomes one beside a column of numbers, and a text beside one of texts.
+    /// SQLite's comparison rule: numeric affinity applies to a non-numeric operand, and text
+    /// affinity to an operand without any.
     fn prefer(&self, expr: &mut PlanExpr, own: Option<Type>, other: Option<Type>) {
         let wanted = match (own, other) {
             (own, Some(other)) if other.is_number() && !own.is_some_and(Type::is_number) => other,
@@ -226,7 +228,6 @@ impl Binder<'_> {
         *expr = Expr::Prefer(inner.into(), wanted);
     }
 
-    /// Refuses as a condition what is neither true nor false.
     pub(super) fn needs_truth(&self, expr: &PlanExpr, span: Span) -> Outcome<()> {
         match self.kind(expr) {
             Some(kind) if !self.dialect.is_sqlite() && kind != Type::Boolean => {

@@ -1,4 +1,4 @@
-//! Expressions over rows that a statement changes: what they become, and what RETURNING gives of them.
+//! Binds the targets of UPDATE and DELETE, RETURNING, and ON CONFLICT DO UPDATE.
 
 use super::expression::Calls;
 use super::scope::{How, Visible};
@@ -16,21 +16,20 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Expressions that are worked out for rows at hand, as a small query of its own.
+/// A projection over materialized rows, executed as a separate query.
 #[derive(Clone, Debug)]
 pub struct Over {
-    /// The columns of the rows.
     given: Vec<ColumnId>,
     exprs: Vec<PlanExpr>,
     columns: Vec<ColumnId>,
-    /// The names of what comes out.
+    /// Output column names.
     pub names: Vec<String>,
-    /// What is known of all columns.
+    /// Indexed by `ColumnId`.
     pub known: Vec<Known>,
 }
 
 impl Over {
-    /// The query that works them out for these rows.
+    /// Plans the projection over `rows`.
     #[must_use]
     pub fn plan(&self, rows: &[Row]) -> Plan {
         let row = |row: &Row| row.iter().map(|value| Planned::Literal(value.clone())).collect();
@@ -60,8 +59,7 @@ impl Over {
 }
 
 impl Binder<'_> {
-    /// The rows of a table that a statement changes, each with its number, and with rows of other sources beside them;
-    /// and what names mean there.
+    /// Plans a scan of the target table, with row IDs, cross-joined with the FROM or USING list.
     pub fn target(
         &mut self,
         table: &Rc<Table>,
@@ -79,7 +77,7 @@ impl Binder<'_> {
         Ok((inner(vec![plan, more], Vec::new()), scope))
     }
 
-    /// What RETURNING gives of rows with these columns, if it is there.
+    /// Returns `None` if there is no RETURNING clause.
     pub fn returning(
         &mut self,
         scope: &Scope<'_>,
@@ -95,8 +93,8 @@ impl Binder<'_> {
         Ok(Some(Rc::new(Over::new(self.columns.clone(), given.to_vec(), exprs, names))))
     }
 
-    /// What ON CONFLICT DO UPDATE makes of a row that is there, with its number, and behind it the one that was to come:
-    /// the new values, and behind them whether the change is wanted, if there is a condition.
+    /// The input is the existing row, its row ID, then the `excluded` row. The output is the
+    /// assigned values, then the result of `filter`, if any.
     pub fn merging(
         mut self,
         table: &Rc<Table>,
@@ -111,7 +109,7 @@ impl Binder<'_> {
         let names = table.columns.iter().map(|it| it.name.as_str());
         let mut excluded = Visible::new(Some("excluded".into()), names, &new);
         if self.dialect == Dialect::Sqlite {
-            // A name alone means the row that is there.
+            // Unqualified names refer to the existing row.
             excluded.columns.iter_mut().for_each(|it| it.how = How::Qualified);
         }
         scope.sources.push(excluded);

@@ -1,4 +1,4 @@
-//! Expressions: names become columns and functions.
+//! Binds scalar expressions and aggregate calls.
 
 use super::{Binder, Scope, With, rows};
 use crate::dialect::Dialect;
@@ -19,34 +19,31 @@ use alloc::vec::Vec;
 use core::mem::{Discriminant, discriminant};
 use shardlab_base::text::nearest;
 
-/// Aggregates that an expression calls.
+/// Collects the aggregate and window calls found while binding a clause.
 #[derive(Debug)]
 pub(super) struct Calls {
-    /// Where this is, if aggregates may not stand here.
+    /// If aggregates are forbidden, the location for the error message, such as "in WHERE".
     refused: Option<&'static str>,
-    /// Those that were called, each with the column that it makes.
+    /// Each call with its output column.
     pub(super) found: Vec<(AggregateCall, ColumnId)>,
-    /// Window functions likewise; none if they may not stand here.
+    /// `None` where window functions are forbidden.
     pub(super) windows: Option<Vec<(WindowCall, ColumnId)>>,
-    /// Windows that have names here.
     pub(super) named: Vec<(Name, Window)>,
 }
 
 impl Calls {
-    /// A place where aggregates may stand, and functions over these windows.
     pub(super) fn any(named: &[(Name, Window)]) -> Self {
         let named = named.to_vec();
         Self { refused: None, found: Vec::new(), windows: Some(Vec::new()), named }
     }
 
-    /// A place where they may not.
     pub(super) fn none(place: &'static str) -> Self {
         Self { refused: Some(place), found: Vec::new(), windows: None, named: Vec::new() }
     }
 }
 
 impl Binder<'_> {
-    /// What an expression means at a place.
+    /// Binds `expr` and folds constants.
     pub(super) fn expression(
         &mut self,
         expr: &ast::Expr,
@@ -89,7 +86,7 @@ impl Binder<'_> {
             }
             ExprKind::Negate(it) => {
                 let negated = Expr::Negate(self.boxed(it, scope, with, calls)?);
-                // A number that is written with two signs is another number.
+                // A negated literal may take a wider type, so it gets no range check.
                 let is_written = matches!(it.kind, ExprKind::Literal(_));
                 Ok(if is_written { negated } else { self.fitting(negated) })
             }
@@ -187,7 +184,7 @@ impl Binder<'_> {
         Ok(push(plan, Vec::new()).into())
     }
 
-    /// A comparison of rows, written out value by value: each may stand there several times.
+    /// Binds an expanded row comparison. Expansion duplicates operands, hence the limit.
     fn written_out(
         &mut self,
         all: &ast::Expr,
@@ -265,7 +262,7 @@ impl Binder<'_> {
         Ok(self.fitting_chain(left, chain))
     }
 
-    /// Refuses texts in arithmetic before there are rows, where the rules do.
+    /// Rejects non-numeric arithmetic operands, except in SQLite.
     fn needs_numbers(
         &self,
         infix: Infix,
@@ -343,7 +340,8 @@ impl Binder<'_> {
             }
             match (function, &mut given[..]) {
                 (Function::NullIf, [one, other]) if !self.dialect.is_sqlite() => {
-                    // The result has the type of the first, which a comparison may take from it.
+                    // NULLIF has the type of its first argument, whose cast `coerce_comparison` may
+                    // strip.
                     let kept = matches!(one, Expr::Cast(it, _) if it.literal().is_some())
                         .then(|| one.clone());
                     self.adapt(one, other, span)?;
@@ -433,8 +431,8 @@ impl Binder<'_> {
         }
         let function = self.summed(function, argument.as_ref());
         let made = AggregateCall { function, argument, separator, distinct: call.distinct, filter };
-        // What is asked for twice is counted once.
-        // 1.0 and 1.00 are equal, but what is made of them is not written alike.
+        // Deduplicate identical aggregates. Literals must match exactly: 1.0 equals 1.00, but the
+        // results differ in scale.
         let is_same = |known: &AggregateCall| *known == made && literals(known) == literals(&made);
         if let Some((_, id)) = calls.found.iter().find(|(known, _)| is_same(known)) {
             return Ok(Expr::Column(*id));
@@ -445,20 +443,20 @@ impl Binder<'_> {
         Ok(Expr::Column(id))
     }
 
-    /// The value of LIMIT or OFFSET; none if there is none or it is NULL.
+    /// Evaluates LIMIT or OFFSET; `None` if absent or NULL.
     pub fn amount(&mut self, expr: Option<&ast::Expr>) -> Outcome<Option<u64>> {
         let Some(expr) = expr else { return Ok(None) };
         match self.value(expr)? {
             Value::Null => Ok(None),
             Value::Integer(count) if count >= 0 => Ok(Some(count as u64)),
-            // In SQLite less than nothing is no limit.
+            // In SQLite a negative value means no limit.
             Value::Integer(_) if self.dialect.is_sqlite() => Ok(None),
             _ => Err(Problem::at(expr.span, "a number of rows is expected here, 0 or more")),
         }
     }
 }
 
-/// The literals of a call with their types, as they are shown.
+/// The type and formatted value of each literal in `call`.
 fn literals(call: &AggregateCall) -> Vec<(Discriminant<Value>, String)> {
     fn of_plan(plan: &Plan, found: &mut Vec<(Discriminant<Value>, String)>) {
         plan.expressions(&mut |it| of(it, found));

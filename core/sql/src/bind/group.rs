@@ -1,4 +1,4 @@
-//! GROUP BY: what may be asked of a group, and what stands for columns that are no keys.
+//! Binds GROUP BY and validates references to ungrouped columns.
 
 use super::Binder;
 use crate::plan::{
@@ -9,7 +9,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 
-/// Puts the column of a key in the place of its expression.
+/// Replaces each grouping expression with its output column.
 struct Keyed<'k>(&'k [(PlanExpr, ColumnId)]);
 
 impl Turn<ColumnId, Box<Plan>, ColumnId, Box<Plan>> for Keyed<'_> {
@@ -28,7 +28,7 @@ impl Turn<ColumnId, Box<Plan>, ColumnId, Box<Plan>> for Keyed<'_> {
 }
 
 impl Binder<'_> {
-    /// Groups of rows, and the expressions over them in terms of what a group has.
+    /// Plans the aggregation and rewrites `outputs` in terms of its columns.
     pub(super) fn grouped(
         &mut self,
         input: Plan,
@@ -70,7 +70,7 @@ impl Binder<'_> {
                     return Err(Problem::at(*span, message)
                         .hint("a group has many rows: add it to GROUP BY, or take max() of it"));
                 }
-                // One row of the group stands for all.
+                // Take an ungrouped column from the group's first row.
                 known.add(id);
                 columns.push(id);
                 calls.push(AggregateCall {
@@ -85,7 +85,7 @@ impl Binder<'_> {
         Ok(Plan { operation: Operation::Group(Group { input, keys, calls }.into()), columns })
     }
 
-    /// Whether a column follows from the keys: they have the primary key of its table.
+    /// Whether `keys` include the primary key of the column's table.
     fn follows(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
         let Some((table, _, first)) = &self.columns[id as usize].source else { return false };
         let has = |at: &usize| keys.contains(&Expr::Column(first + *at as ColumnId));

@@ -1,4 +1,4 @@
-//! From what was written to what is meant: every name finds its column, table, view or function.
+//! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
 
 mod adapt;
 mod change;
@@ -34,47 +34,41 @@ use expression::Calls;
 use recursive::Own;
 use shardlab_base::text::nearest;
 
-/// Gives meaning to the names of one statement.
+/// Binds one statement.
 #[derive(Debug)]
 pub struct Binder<'c> {
     catalog: &'c Catalog,
     dialect: Dialect,
-    /// What is known of each column of the statement.
+    /// Column metadata, indexed by `ColumnId`.
     pub columns: Vec<Known>,
-    /// How many tables were named.
     tables: usize,
-    /// How often rows were compared.
     rows: usize,
-    /// How many views are open in each other.
+    /// Nesting depth of view and CTE expansion.
     depth: u16,
-    /// How many recursive queries there are.
     recursive: u32,
-    /// How many queries of the catalog's WITH can be named here.
+    /// Length of the prefix of `Catalog::statement_ctes` that is in scope.
     given: usize,
-    /// The rows are for a table, which says what they become.
+    /// Leaves string literals in VALUES untyped, for the target columns to coerce.
     pub writes: bool,
 }
 
-/// A query whose names are known.
 #[derive(Clone, Debug)]
 pub struct Bound {
-    /// What it asks for.
     pub plan: Plan,
-    /// The names of its columns.
+    /// Output column names.
     pub names: Vec<String>,
 }
 
-/// Queries that have names here: those of one WITH up to some place, and those round it.
+/// The visible CTEs of one WITH clause, linked to the enclosing clauses.
 #[derive(Clone, Copy, Debug)]
 struct With<'w> {
     named: &'w [Named],
-    /// The recursive query that is being read here.
+    /// The recursive CTE being bound.
     own: Option<&'w Own>,
     up: Option<&'w Self>,
 }
 
 impl<'c> Binder<'c> {
-    /// Knows the tables of a catalog.
     #[must_use]
     pub fn new(catalog: &'c Catalog, dialect: Dialect) -> Self {
         let given = catalog.with.len();
@@ -91,12 +85,11 @@ impl<'c> Binder<'c> {
         }
     }
 
-    /// What a query asks for.
     pub fn bind(&mut self, query: &Query) -> Outcome<Bound> {
         self.query(query, &Scope::default(), None)
     }
 
-    /// Counts a table, a view or a query that is named.
+    /// Counts a reference to a table, view or CTE against `MAX_TABLE_REFS`.
     fn count(&mut self) -> Outcome<()> {
         self.tables += 1;
         if self.tables > limit::TABLES {
@@ -109,14 +102,14 @@ impl<'c> Binder<'c> {
         Ok(())
     }
 
-    /// What a query gives to another one is a text, unless it has a type by then.
+    /// Resolves untyped subquery outputs to TEXT, as PostgreSQL does.
     fn settle(&mut self, plan: &Plan) {
         for id in plan.columns.iter().filter(|_| !self.dialect.is_sqlite()) {
             self.columns[*id as usize].kind.get_or_insert(Type::Text);
         }
     }
 
-    /// The rows of a table, each with its number as the last column.
+    /// Plans a table scan, with the row ID as the last column.
     pub fn scan(&mut self, table: &Rc<Table>) -> Outcome<Plan> {
         self.count()?;
         let first = self.columns.len() as ColumnId;
@@ -130,19 +123,18 @@ impl<'c> Binder<'c> {
         Ok(Plan { operation: Operation::Scan(Rc::clone(table)), columns })
     }
 
-    /// An expression over rows that a statement changes or checks.
+    /// Binds an expression in which aggregates and window functions are not allowed.
     pub fn over(&mut self, expr: &Expr, scope: &Scope<'_>) -> Outcome<PlanExpr> {
         self.expression(expr, scope, None, &mut Calls::none("here"))
     }
 
-    /// A condition over such rows.
     pub fn condition(&mut self, expr: &Expr, scope: &Scope<'_>) -> Outcome<PlanExpr> {
         let condition = self.over(expr, scope)?;
         self.needs_truth(&condition, expr.span)?;
         Ok(condition)
     }
 
-    /// An expression that names no column, as the value that it is.
+    /// Binds and evaluates an expression without column references.
     pub fn value(&mut self, expr: &Expr) -> Outcome<Value> {
         let bound = self.expression(expr, &Scope::default(), None, &mut Calls::none("here"))?;
         let value = plain(&bound, &[]).and_then(|code| constant(&code, self.dialect));
@@ -154,7 +146,6 @@ impl<'c> Binder<'c> {
         self.columns.len() as ColumnId - 1
     }
 
-    /// A new column for the value of an expression.
     fn made(&mut self, name: &str, expr: &PlanExpr) -> ColumnId {
         let kind = self.kind(expr);
         self.column(Known { name: name.into(), kind, source: None })

@@ -1,4 +1,4 @@
-//! Types of numbers: which one an operator or a function gives, and where one is made of another.
+//! Numeric type promotion and implicit casts.
 
 use super::Binder;
 use crate::operator::Infix;
@@ -7,7 +7,7 @@ use crate::problem::{Outcome, Span};
 use crate::value::{Type, Value, cast};
 use alloc::vec::Vec;
 
-/// The type that holds values of both, as far as they are known.
+/// The wider of two types, ignoring unknown ones.
 pub(super) fn wider(one: Option<Type>, other: Option<Type>) -> Option<Type> {
     match (one, other) {
         (Some(one), Some(other)) => Some(one.wider(other)),
@@ -16,12 +16,10 @@ pub(super) fn wider(one: Option<Type>, other: Option<Type>) -> Option<Type> {
 }
 
 impl Binder<'_> {
-    /// The type in which all of these can be held.
     pub(super) fn widest<'e>(&self, exprs: impl Iterator<Item = &'e PlanExpr>) -> Option<Type> {
         exprs.fold(None, |kind, it| wider(kind, self.kind(it)))
     }
 
-    /// What a chain of operators on numbers gives.
     pub(super) fn reckoned(&self, first: &PlanExpr, rest: &[(Infix, PlanExpr)]) -> Option<Type> {
         if self.dialect.is_sqlite() {
             let parts = core::iter::once(first).chain(rest.iter().map(|it| &it.1));
@@ -32,7 +30,7 @@ impl Binder<'_> {
         self.widest(parts).map(Type::unbound).or(Some(Type::Integer))
     }
 
-    /// An expression that must fit into its type, if that has fewer than eight bytes.
+    /// Adds an overflow check to SMALLINT and INTEGER expressions, which are computed in 64 bits.
     pub(super) fn fitting(&self, expr: PlanExpr) -> PlanExpr {
         match self.kind(&expr) {
             Some(kind @ (Type::SmallInt | Type::Integer)) if !self.dialect.is_sqlite() => {
@@ -42,7 +40,8 @@ impl Binder<'_> {
         }
     }
 
-    /// A chain of operators on numbers. The type grows from left to right, and each step must fit into the one that it has.
+    /// Builds an arithmetic chain. The type widens from left to right, and the result is
+    /// range-checked before each widening.
     pub(super) fn fitting_chain(&self, first: PlanExpr, rest: Vec<(Infix, PlanExpr)>) -> PlanExpr {
         let is_text =
             |(infix, _): &(Infix, PlanExpr)| matches!(infix, Infix::Concat | Infix::Compare(_));
@@ -63,7 +62,7 @@ impl Binder<'_> {
         self.fitting(Expr::Chain(left.into(), steps))
     }
 
-    /// What a function gives that takes numbers: PostgreSQL has some for exact and for real ones alone.
+    /// PostgreSQL defines some of these functions only for NUMERIC and DOUBLE PRECISION.
     pub(super) fn number_kind(&self, function: Function, given: &[PlanExpr]) -> Option<Type> {
         let kind = given.first().and_then(|it| self.kind(it)).map(Type::unbound);
         if self.dialect.is_sqlite() {
@@ -77,8 +76,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Lets an expression give values of a type, if that is another kind of number or of time; a text that was written
-    /// out becomes one of the type.
+    /// Casts `expr` if it is a string literal, or has a compatible type with a different
+    /// representation.
     pub(super) fn convert(&self, expr: &mut PlanExpr, kind: Type, span: Span) -> Outcome<()> {
         let kind = kind.unbound();
         let is_known = match self.kind(expr) {
@@ -97,7 +96,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// One of several values is chosen, so all are of one type.
+    /// Coerces alternatives, such as CASE results, to their common numeric or date/time type.
     pub(super) fn alike(&self, any: &mut [&mut PlanExpr], span: Span) -> Outcome<()> {
         if self.dialect.is_sqlite() {
             return Ok(());
@@ -110,7 +109,7 @@ impl Binder<'_> {
         }
     }
 
-    /// A plan whose columns are held as these types are.
+    /// Adds a projection that casts the output of `plan` to `types`, if needed.
     pub(super) fn held_as(
         &mut self,
         plan: Plan,
@@ -122,7 +121,7 @@ impl Binder<'_> {
             kind,
         ) {
             (Some(own), Some(kind)) => own.is_held_like(*kind) || !own.is_like(*kind),
-            // It was written out as a text.
+            // An untyped literal is represented as text.
             (None, Some(kind)) => *kind == Type::Text,
             _ => true,
         };

@@ -1,4 +1,4 @@
-//! Queries: what UNION and its like make of several, their order, and how many rows are wanted.
+//! Binds set operations, VALUES, ORDER BY and LIMIT.
 
 use super::expression::Calls;
 use super::number::wider;
@@ -14,11 +14,10 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// So often UNION, EXCEPT and INTERSECT may take turns in one query.
+/// Bounds plan depth: each change of set operator adds a level.
 const TURNS: u16 = 60;
 
 impl Binder<'_> {
-    /// What a query asks for at a place.
     pub(super) fn query(
         &mut self,
         query: &Query,
@@ -45,7 +44,7 @@ impl Binder<'_> {
             let operation = Operation::Limit(bound.plan.into(), skip, limit);
             bound.plan = Plan { operation, columns };
         }
-        // What only ORDER BY needed goes again.
+        // Project away columns that only ORDER BY needed.
         if bound.plan.columns.len() > bound.names.len() {
             let columns = bound.plan.columns[..bound.names.len()].to_vec();
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
@@ -54,7 +53,6 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// What several queries with UNION and its like between them give.
     pub(super) fn parts(
         &mut self,
         first: &Part,
@@ -121,7 +119,7 @@ impl Binder<'_> {
         }
         for row in &mut values {
             for (expr, kind) in row.iter_mut().zip(&kinds) {
-                // Texts that go into a table become what its columns are.
+                // In an INSERT, string literals take the type of the target column.
                 let is_fit = match self.kind(expr) {
                     Some(own) => own.is_number(),
                     None => !self.writes && *kind != Some(Type::Text),
@@ -157,7 +155,7 @@ impl Binder<'_> {
         let kinds = self.common(&left, &right, span)?;
         left.plan = self.held_as(left.plan, &kinds, span)?;
         let right = self.held_as(right.plan, &kinds, span)?;
-        // One more for the same operator, or a new one over what there was.
+        // Flatten a run of the same operator into one node.
         if let Operation::Set(known, inputs) = &mut left.plan.operation
             && *known == operator
         {
@@ -180,7 +178,6 @@ impl Binder<'_> {
         Ok(Bound { plan: Plan { operation, columns }, names: left.names })
     }
 
-    /// The types that the columns of two queries have together.
     fn common(&self, left: &Bound, right: &Bound, span: Span) -> Outcome<Vec<Option<Type>>> {
         let kind = |id: &ColumnId| self.columns[*id as usize].kind;
         let pairs = left.plan.columns.iter().zip(&right.plan.columns).enumerate();
@@ -195,7 +192,7 @@ impl Binder<'_> {
         common.collect()
     }
 
-    /// ORDER BY over what several queries give together: by the names or numbers of columns.
+    /// Binds an ORDER BY that may only refer to output columns, by name or ordinal.
     fn ordered(
         &mut self,
         bound: Bound,

@@ -1,4 +1,5 @@
-//! WITH RECURSIVE: a query that names itself behind UNION, and means the rows of its last round there.
+//! Binds WITH RECURSIVE. The term after the last UNION may reference the CTE once; that reference
+//! scans the working table, which holds the previous iteration's rows.
 
 use super::query::span_of;
 use super::source::rename;
@@ -12,21 +13,19 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-/// A column by its name, and what it holds if that is known.
+/// Name and type, if known.
 type Column = (String, Option<Type>);
 
-/// A recursive query that is being read: what its name means within it.
+/// A recursive CTE while its body is being bound.
 #[derive(Debug)]
 pub(super) struct Own {
     pub(super) name: String,
-    /// Its number, and its columns; none where it may not name itself.
+    /// ID and columns; `None` outside the recursive term.
     round: Option<(u32, Vec<Column>)>,
-    /// How often it was named.
     uses: Cell<u32>,
 }
 
 impl Binder<'_> {
-    /// The rows of the last round of a query that names itself.
     pub(super) fn round(&mut self, own: &Own, span: Span) -> Outcome<Bound> {
         let Some((number, columns)) = &own.round else {
             let message = format!("{} can name itself only behind its last UNION", own.name);
@@ -43,7 +42,8 @@ impl Binder<'_> {
         Ok(Bound { plan: Plan { operation: Operation::Round(*number), columns }, names })
     }
 
-    /// A query of WITH RECURSIVE, which may name itself. `before` are those that it sees besides.
+    /// Falls back to an ordinary query if there is no self-reference. `preceding` holds the other
+    /// visible CTEs.
     pub(super) fn recursive(&mut self, found: &Named, before: &With<'_>) -> Outcome<Bound> {
         let (query, up) = (&found.query, Scope::default());
         let own = |round| Own { name: found.name.text.clone(), round, uses: Cell::new(0) };
@@ -113,7 +113,8 @@ impl Binder<'_> {
     }
 }
 
-/// Where a recursive query must not name itself: the rows of one round alone would say something wrong there.
+/// Describes a self-reference in a position where evaluating one iteration at a time would be
+/// wrong.
 fn misplaced(plan: &Plan, number: u32) -> Option<&'static str> {
     let has = |plan: &Plan| has_round(plan, number);
     let wrong = match &plan.operation {
@@ -151,7 +152,7 @@ fn has_round(plan: &Plan, number: u32) -> bool {
     has
 }
 
-/// Whether rows come from the last round with nothing but joins and conditions between.
+/// Whether only joins and filters lie between `plan` and the working table.
 fn sees_round(plan: &Plan, number: u32) -> bool {
     match &plan.operation {
         Operation::Round(round) => *round == number,

@@ -1,4 +1,4 @@
-//! Comparisons of several values at once become comparisons of each.
+//! Expands row-value comparisons into scalar comparisons.
 
 use crate::operator::{Comparison, Infix};
 use crate::parse::ast::{Expr, ExprKind};
@@ -8,7 +8,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 fn made(kind: ExprKind, span: Span) -> Expr {
-    // The parser has left room above a row.
+    // The parser has already reserved height for this expansion.
     Expr { kind, span, height: 0 }
 }
 
@@ -17,7 +17,7 @@ fn pair(how: Comparison, one: &Expr, other: &Expr, span: Span) -> Expr {
     made(ExprKind::Chain(one.clone().into(), rest), span)
 }
 
-/// A comparison of two rows: for an order, the first values that differ decide.
+/// Ordering comparisons are lexicographic.
 pub(super) fn compared(how: Comparison, left: &Expr, right: &Expr, span: Span) -> Outcome<Expr> {
     let (ExprKind::Row(left), ExprKind::Row(right)) = (&left.kind, &right.kind) else {
         return Err(Problem::at(span, "several values are compared with as many others"));
@@ -48,7 +48,6 @@ pub(super) fn compared(how: Comparison, left: &Expr, right: &Expr, span: Span) -
     Ok(made(ExprKind::Any(pairs().enumerate().map(way).collect()), span))
 }
 
-/// Whether a row is one of a list.
 pub(super) fn is_in(row: &Expr, list: &[Expr], negated: bool, span: Span) -> Outcome<Expr> {
     let same = |other: &Expr| compared(Comparison::Equal, row, other, span);
     let any = made(ExprKind::Any(list.iter().map(same).collect::<Outcome<_>>()?), span);

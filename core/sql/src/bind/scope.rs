@@ -1,4 +1,4 @@
-//! Which columns a name may mean at a place.
+//! Column name resolution.
 
 use crate::catalog::Table;
 use crate::parse::ast::Name;
@@ -10,43 +10,38 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::text::nearest;
 
-/// The sources that are visible at a place, and those round it.
+/// The relations visible at one query level, linked to the enclosing levels.
 #[derive(Clone, Debug, Default)]
 pub struct Scope<'s> {
     pub(super) sources: Vec<Visible>,
     pub(super) up: Option<&'s Self>,
 }
 
-/// A source that is visible under a name.
 #[derive(Clone, Debug)]
 pub(super) struct Visible {
-    /// Its name; what a join made of two columns belongs to none.
+    /// `None` for unnamed relations, such as the merged columns of a USING join.
     pub(super) name: Option<String>,
     pub(super) columns: Vec<Seen>,
 }
 
-/// A column of a source.
 #[derive(Clone, Debug)]
 pub(super) struct Seen {
     pub(super) name: String,
     pub(super) id: ColumnId,
-    /// How it can be seen.
     pub(super) how: How,
 }
 
-/// How a column can be seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum How {
-    /// By its name, and in `*`.
+    /// Visible by name and in `*`.
     Plainly,
-    /// Only with the name of its source: a join has another for it.
+    /// Needs a table qualifier, for example because USING merged the column.
     Qualified,
-    /// By its name, but not in `*`: the number of a row.
+    /// Visible by name but not in `*`, like `rowid`.
     Hidden,
 }
 
 impl<'s> Scope<'s> {
-    /// The columns of one table, which may have another name here.
     pub(super) fn table(table: &Table, alias: Option<&Name>, columns: &[ColumnId]) -> Self {
         let names = table.columns.iter().map(|it| it.name.as_str());
         let name = alias.map_or(&table.name, |it| &it.text);
@@ -54,7 +49,7 @@ impl<'s> Scope<'s> {
         Self { sources: vec![visible], up: None }
     }
 
-    /// The column that a name means, here or further out.
+    /// Resolves a column in the innermost scope that has it.
     pub(super) fn find(&self, table: Option<&Name>, name: &Name) -> Outcome<ColumnId> {
         let mut scope = Some(self);
         while let Some(here) = scope {
@@ -66,7 +61,6 @@ impl<'s> Scope<'s> {
         Err(self.unknown(table, name))
     }
 
-    /// The column that a name means here.
     pub(super) fn find_here(&self, table: Option<&Name>, name: &Name) -> Outcome<Option<ColumnId>> {
         let mut found = None;
         for source in &self.sources {
@@ -88,7 +82,7 @@ impl<'s> Scope<'s> {
         Ok(found)
     }
 
-    /// Whether some columns are of sources further out, and none is of one here.
+    /// Whether `referenced` has a column of an enclosing scope and none of this one.
     pub(super) fn is_outside(&self, named: &Ids) -> bool {
         let is_here = self.sources.iter().flat_map(|it| &it.columns).any(|it| named.has(it.id));
         !is_here && self.up.is_some_and(|up| up.has(named))
@@ -125,7 +119,7 @@ impl<'s> Scope<'s> {
 }
 
 impl Visible {
-    /// A source whose columns can all be seen; one more than there are names is the number of the row.
+    /// A column beyond the end of `names` becomes the hidden `rowid`.
     pub(super) fn new<'n>(
         name: Option<String>,
         names: impl Iterator<Item = &'n str>,

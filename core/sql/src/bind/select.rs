@@ -1,4 +1,4 @@
-//! SELECT up to HAVING, and ORDER BY where it belongs to one SELECT.
+//! Binds a single SELECT and its ORDER BY.
 
 use super::expression::Calls;
 use super::scope::How;
@@ -13,11 +13,9 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// Expressions that are selected, with their places.
 type Outputs = Vec<(PlanExpr, Span)>;
 
 impl Binder<'_> {
-    /// SELECT with its ORDER BY.
     pub(super) fn select(
         &mut self,
         select: &Select,
@@ -75,7 +73,7 @@ impl Binder<'_> {
             let asked = windows.iter().flat_map(|(call, _)| call.exprs());
             outputs.extend(asked.map(|it| (it.clone(), select.span)));
             plan = self.grouped(plan, keys, calls.found, &mut outputs)?;
-            // They come back in the same order, in terms of what a group has.
+            // Put the rewritten window expressions back; their order is unchanged.
             let mut asked = outputs.split_off(having_end).into_iter();
             for place in windows.iter_mut().flat_map(|(call, _)| call.exprs_mut()) {
                 if let Some((expr, _)) = asked.next() {
@@ -127,7 +125,7 @@ impl Binder<'_> {
         Ok(Bound { plan, names })
     }
 
-    /// The place of an expression among what is selected, where it is added if it is not there.
+    /// Returns the position of `expr` in `outputs`, appending it if necessary.
     fn output(
         &mut self,
         expr: &ast::Expr,
@@ -148,9 +146,8 @@ impl Binder<'_> {
         }))
     }
 
-    /// How ORDER BY puts a column in order.
     pub(super) fn key_of(&self, order: &Order, column: ColumnId) -> SortKey {
-        // In SQLite NULL is the least, in PostgreSQL the greatest.
+        // NULL sorts lowest in SQLite and highest in PostgreSQL.
         let usual = self.dialect.is_sqlite() != order.descending;
         SortKey {
             column,
@@ -159,8 +156,8 @@ impl Binder<'_> {
         }
     }
 
-    /// The columns of expressions: those that are one of these rows keep it, others get one. What comes from further out
-    /// is not the same: it may be missing here.
+    /// Input columns keep their IDs; other expressions get new ones. So do outer references, whose
+    /// copies may be NULL-extended independently.
     fn columns_of(
         &mut self,
         outputs: Vec<(PlanExpr, Span)>,
@@ -179,7 +176,7 @@ impl Binder<'_> {
         (exprs, columns)
     }
 
-    /// What is selected, with its names.
+    /// Returns the output expressions and their names, with wildcards expanded.
     pub(super) fn items(
         &mut self,
         items: &[Item],
@@ -251,7 +248,6 @@ impl Binder<'_> {
     }
 }
 
-/// Refuses a key of GROUP BY that is known only when there are groups.
 fn no_aggregate(keys: &[PlanExpr], calls: &Calls, group: &[ast::Expr]) -> Outcome<()> {
     let windows = calls.windows.iter().flatten().map(|it| it.1);
     let made: Vec<ColumnId> = calls.found.iter().map(|it| it.1).chain(windows).collect();
@@ -264,7 +260,7 @@ fn no_aggregate(keys: &[PlanExpr], calls: &Calls, group: &[ast::Expr]) -> Outcom
         .hint("an aggregate cannot decide to which group a row belongs"))
 }
 
-/// The item that ORDER BY or GROUP BY means by its number or its name.
+/// Resolves an ordinal or output name in ORDER BY or GROUP BY.
 pub(super) fn place(expr: &ast::Expr, names: &[String], count: usize) -> Outcome<Option<usize>> {
     match &expr.kind {
         ExprKind::Literal(Value::Integer(number)) => {
@@ -284,7 +280,6 @@ pub(super) fn place(expr: &ast::Expr, names: &[String], count: usize) -> Outcome
     }
 }
 
-/// The name of a column that was given none.
 fn named(expr: &ast::Expr) -> String {
     match &expr.kind {
         ExprKind::Column(_, name) => name.text.clone(),

@@ -1,4 +1,4 @@
-//! FROM: tables, views and queries with what is joined to them.
+//! Binds the FROM clause: tables, views, CTEs, subqueries and joins.
 
 use super::expression::Calls;
 use super::scope::{How, Seen, Visible};
@@ -15,11 +15,11 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Rows with the names under which they are seen.
+/// A plan and the relations that it brings into scope.
 pub(super) type Rows = (Plan, Vec<Visible>);
 
 impl Binder<'_> {
-    /// The rows of all sources together; without any there is one row without columns.
+    /// Cross-joins the FROM items. An empty list yields one row without columns.
     pub(super) fn from(
         &mut self,
         sources: &[From],
@@ -44,8 +44,8 @@ impl Binder<'_> {
         Ok((inner(plans, Vec::new()), visible))
     }
 
-    /// A source with those joined to it. `before` sees the sources before it, whose rows are `plans`; if one of these
-    /// sources needs them, it takes them in.
+    /// `plans` and `lateral_scope` describe the preceding FROM items. A lateral reference to them
+    /// moves `plans` into the result.
     fn joined(
         &mut self,
         from: &From,
@@ -132,7 +132,7 @@ impl Binder<'_> {
         if merged.is_empty() {
             return Ok((plan, seen));
         }
-        // One column stands for both: the one that has a value.
+        // USING and NATURAL merge each column pair, taking the side that is not NULL-extended.
         let mut columns = Vec::new();
         for (name, one, other) in merged {
             for source in &mut seen {
@@ -172,7 +172,7 @@ impl Binder<'_> {
                 return self.joined(from, &mut Vec::new(), before, up, with);
             }
             SourceKind::Query(query) => {
-                // Without LATERAL it does not see those beside it, but what is round the whole query.
+                // Without LATERAL, only enclosing queries are in scope.
                 (self.query(query, if source.lateral { before } else { up }, with)?, None)
             }
             SourceKind::Function(name, given) => {
@@ -189,7 +189,7 @@ impl Binder<'_> {
                         |it: &Known| it.source.as_ref().is_some_and(|it| it.0.name == table.name);
                     let is_again = self.columns.iter().any(is_it);
                     let plan = self.scan(&table)?;
-                    // A plan tells the same table apart by its other name.
+                    // Use the alias so that EXPLAIN distinguishes scans of the same table.
                     for (id, alias) in
                         plan.columns.iter().zip(alias.iter().cycle()).filter(|_| is_again)
                     {
@@ -206,7 +206,7 @@ impl Binder<'_> {
         };
         self.settle(&bound.plan);
         let names = renamed(bound.names.iter().map(String::as_str), source)?;
-        // As in PostgreSQL, the name of a source of numbers names its column too.
+        // As in PostgreSQL, a function's alias also names its column.
         let names = match (&source.kind, &alias) {
             (SourceKind::Function(..), Some(alias)) if source.columns.is_empty() => {
                 vec![alias.clone()]
@@ -218,7 +218,6 @@ impl Binder<'_> {
         Ok((bound.plan, vec![Visible { name: alias.or(name), columns }]))
     }
 
-    /// Numbers from one to another.
     fn series(
         &mut self,
         name: &Name,
@@ -256,7 +255,7 @@ impl Binder<'_> {
         Ok(Bound { plan, names: vec![name.text.clone()] })
     }
 
-    /// The query that a name means, if it means one: of WITH, or a view.
+    /// Inlines the CTE or view called `name`, if there is one.
     fn named(&mut self, name: &Name, with: Option<&With<'_>>) -> Outcome<Option<Bound>> {
         let mut level = with;
         while let Some(here) = level {
@@ -265,7 +264,7 @@ impl Binder<'_> {
             }
             if let Some(at) = here.named.iter().rposition(|it| it.name.text == name.text) {
                 let found = &here.named[at];
-                // It sees those before it.
+                // A CTE sees only earlier CTEs.
                 let before = With { named: &here.named[..at], own: None, up: here.up };
                 let mut bound = self.nested(name.span, |binder| {
                     if found.recursive {
@@ -297,10 +296,10 @@ impl Binder<'_> {
         let Some(view) = catalog.views.get(&name.text).map(Rc::clone) else {
             return Ok(None);
         };
-        // A view sees nothing of the statement that names it.
+        // The statement's CTEs are not visible inside a view.
         let before = core::mem::take(&mut self.given);
         let bound = self.nested(name.span, |binder| {
-            // Places within a view are places of another text.
+            // Error spans refer to the view's definition; they are replaced below.
             let bound = binder.query(&view.query, &Scope::default(), None);
             bound.map_err(|it| it.about(&format!("view {}", name.text)))
         });
@@ -328,7 +327,6 @@ impl Binder<'_> {
     }
 }
 
-/// Gives the columns of a query the names of a list.
 pub(super) fn rename(bound: &mut Bound, names: &[Name]) -> Outcome<()> {
     if let Some(extra) = names.get(bound.names.len()) {
         let message = format!("there are only {} columns to name", bound.names.len());
@@ -352,7 +350,6 @@ fn renamed<'n>(names: impl Iterator<Item = &'n str>, source: &Source) -> Outcome
     Ok(names)
 }
 
-/// The names that both sides have.
 fn shared(left: &[Visible], right: &[Visible], span: Span) -> Vec<Name> {
     let plain = |sources: &[Visible]| -> Vec<String> {
         let columns = sources.iter().flat_map(|it| &it.columns);
@@ -379,7 +376,6 @@ pub(super) fn no_name_twice(visible: &[Visible], sources: &[From]) -> Outcome<()
     Ok(())
 }
 
-/// The conditions of an AND, one by one.
 pub(super) fn split(condition: PlanExpr, into: &mut Vec<PlanExpr>) {
     match condition {
         Expr::All(parts) => parts.into_iter().for_each(|it| split(it, into)),
@@ -387,7 +383,7 @@ pub(super) fn split(condition: PlanExpr, into: &mut Vec<PlanExpr>) {
     }
 }
 
-/// Sources whose rows stand together in any order; those of joins within it count as its own.
+/// Builds an n-ary inner join, flattening nested inner joins.
 pub(super) fn inner(plans: Vec<Plan>, mut on: Vec<PlanExpr>) -> Plan {
     let columns = plans.iter().flat_map(|it| it.columns.iter().copied()).collect();
     let mut flat = Vec::with_capacity(plans.len());
@@ -411,7 +407,7 @@ fn outer(left: Plan, right: Plan, full: bool, on: Vec<PlanExpr>) -> Plan {
     Plan { operation: Operation::Outer(Outer { left, right, full, on }.into()), columns }
 }
 
-/// Whether a source may see those before it.
+/// Functions in FROM are implicitly lateral.
 fn sees_others(source: &Source) -> bool {
     match &source.kind {
         SourceKind::Function(..) => true,
@@ -422,7 +418,6 @@ fn sees_others(source: &Source) -> bool {
     }
 }
 
-/// Whether a plan names a column of others.
 fn names_any(plan: &Plan, others: &[Plan]) -> bool {
     let named = Ids::of_plan(plan);
     others.iter().any(|it| named.has_any(&it.columns))
@@ -433,7 +428,7 @@ fn no_right(join: &Join) -> Problem {
         .hint("write it as a LEFT JOIN")
 }
 
-/// Each row with those that a query gives for it, if conditions hold.
+/// Builds a join that evaluates `right`, filtered by `on`, for each row of `left`.
 fn lateral(left: Plan, right: Plan, on: Vec<PlanExpr>, outer: bool) -> Plan {
     let columns = left.columns.iter().chain(&right.columns).copied().collect();
     let right = if on.is_empty() {

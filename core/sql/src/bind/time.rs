@@ -1,4 +1,4 @@
-//! Arithmetic with dates and spans of time: which types go together, and what a text that was written out means there.
+//! Type checking of date, timestamp and interval arithmetic.
 
 use super::Binder;
 use crate::operator::Infix;
@@ -9,7 +9,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 impl Binder<'_> {
-    /// Whether times are about in a chain of operators that reckon.
+    /// Whether the chain is arithmetic and has a date/time operand.
     pub(super) fn has_times(&self, first: &PlanExpr, rest: &[(Infix, PlanExpr)]) -> bool {
         let reckons = |infix: Infix| !matches!(infix, Infix::Concat | Infix::Compare(_));
         let is_time = |expr: &PlanExpr| self.kind(expr).is_some_and(Type::is_time);
@@ -17,7 +17,6 @@ impl Binder<'_> {
             && (is_time(first) || rest.iter().any(|(_, it)| is_time(it)))
     }
 
-    /// Such a chain, if its types go together.
     pub(super) fn times(
         &self,
         mut first: PlanExpr,
@@ -27,7 +26,8 @@ impl Binder<'_> {
         let mut known = self.kind(&first);
         for (at, (infix, value)) in rest.iter_mut().enumerate() {
             let infix = *infix;
-            // A text beside a time is a time too: of the same type, or a span that is added to a moment.
+            // A string literal takes the other operand's type, unless it is added to a timestamp or
+            // used as a factor.
             let beside = |kind: Type| match (infix, kind) {
                 (Infix::Add, Type::Timestamp | Type::Zoned) => Type::Interval,
                 (Infix::Multiply | Infix::Divide, _) => Type::Real,

@@ -1,4 +1,4 @@
-//! Window functions: what they are given, and which rows they look at.
+//! Binds window functions and their frames.
 
 use super::expression::Calls;
 use super::{Binder, Scope, With};
@@ -11,7 +11,6 @@ use alloc::format;
 use alloc::vec::Vec;
 
 impl Binder<'_> {
-    /// A function with OVER.
     pub(super) fn over_window(
         &mut self,
         call: &Call,
@@ -64,7 +63,7 @@ impl Binder<'_> {
         if let (WindowFunction::Lag | WindowFunction::Lead, [value, _, default]) =
             (function, &mut given[..])
         {
-            // What stands for a missing row is of the same type.
+            // The default must have the type of the value.
             self.alike(&mut [value, default], span)?;
         }
         let mut filter = None;
@@ -112,7 +111,6 @@ impl Binder<'_> {
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
     }
-    /// What a frame means, if it can be one.
     fn frame(&mut self, frame: &ast::Frame, order: &[(PlanExpr, bool, bool)]) -> Outcome<Frame> {
         let refuse = |message: &str| Err(Problem::at(frame.span, message));
         match (&frame.from, &frame.to) {
@@ -169,7 +167,7 @@ impl Binder<'_> {
     }
 }
 
-/// A window with all that it takes from those with names.
+/// Merges `window` with the named window that it references.
 fn whole<'w>(window: &'w Window, named: &[(Name, Window)]) -> Outcome<Cow<'w, Window>> {
     let Some((name, is_alone)) = &window.base else { return Ok(Cow::Borrowed(window)) };
     let Some(at) = named.iter().position(|it| it.0.text == name.text) else {
@@ -177,7 +175,7 @@ fn whole<'w>(window: &'w Window, named: &[(Name, Window)]) -> Outcome<Cow<'w, Wi
         let problem = Problem::at(name.span, format!("there is no window {}", name.text));
         return Err(problem.meant(shardlab_base::text::nearest(&name.text, names)));
     };
-    // A window sees those before it.
+    // A window may reference only earlier windows.
     let base = whole(&named[at].1, &named[..at])?.into_owned();
     if *is_alone {
         return Ok(Cow::Owned(base));

@@ -1,4 +1,4 @@
-//! UPDATE and DELETE: which rows they mean, and what becomes of them.
+//! Planning of UPDATE and DELETE: builds the query that finds the target rows and their new values.
 
 use super::change::{Then, filtered, place};
 use super::job::State;
@@ -12,7 +12,7 @@ use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Each row of a table once, if other sources stand beside it: its number is in this column.
+/// Deduplicates by row ID, because a join with FROM or USING can match a target row several times.
 fn once(plan: Plan, number: ColumnId, is_alone: bool) -> Plan {
     if is_alone {
         return plan;

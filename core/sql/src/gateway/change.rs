@@ -1,4 +1,5 @@
-//! Queries, and statements that change rows: what is read for them, and what is done with what was read.
+//! Planning of SELECT and INSERT, row construction and validation, and the step that follows a
+//! statement's read phase.
 
 use super::control::Lock;
 use super::hold::{Hold, renews};
@@ -29,34 +30,35 @@ use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_base::hash::Fold;
 
-/// What is done with rows that were read.
+/// The consumer of the rows produced by a read phase.
 #[derive(Clone, Debug)]
 pub(super) enum Then {
-    /// They are the answer, under these names.
+    /// Return the rows to the client under these column names.
     Show(Vec<String>),
-    /// The plan is, with what was measured.
     Tell(Explain),
-    /// They are all rows of a table that is altered.
+    /// Rewrite or reshard a table, given all its rows.
     Reshape(Box<Reshape>),
-    /// They are the answer, and are locked if there is a transaction.
+    /// Return the rows of a `SELECT ... FOR UPDATE`, applying OFFSET and LIMIT after locking.
     Lock(Box<Lock>),
-    /// They are locked first.
+    /// Lock the rows before running the wrapped continuation.
     Hold(Box<Hold>),
-    /// They come into a table, each value at its place.
+    /// Insert the rows; the vector gives the target column of each value.
     Insert(Rc<Table>, Vec<usize>, Wish),
-    /// Each is an old row with new values for some places, and what RETURNING may name besides.
+    /// Each row holds the old values, the row ID, new values for the listed columns, and joined
+    /// columns for RETURNING.
     Update(Rc<Table>, Vec<usize>, Wish),
-    /// They go: those that are wanted as they were are whole, others have what decides on the shard, and their number.
+    /// Each row holds the shard key and row ID, or the whole row if `full_rows` is set.
     Delete(Rc<Table>, Wish),
-    /// A change goes on with them.
+    /// Resume a write that was evaluating ON CONFLICT or RETURNING.
     Write(Box<Write>),
-    /// If there are any, two rows are equal that must not be; if not, the table gets its new index. For a global or partial
-    /// index they are all rows.
+    /// Finish building the named index. The rows are the whole table for a global or partial index,
+    /// and otherwise duplicate keys, which fail the statement.
     Index(Rc<Table>, String),
 }
 
 impl Gateway {
-    /// A plan on its way; it keeps its notes if anybody asks.
+    /// Optimizes and distributes a logical plan, and collects its predicate locks under
+    /// SERIALIZABLE.
     pub(super) fn read(&self, plan: Plan, known: &[Known], explains: bool) -> Outcome<Read> {
         let plan = push(plan, Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
@@ -100,7 +102,7 @@ impl Gateway {
         })
     }
 
-    /// The table of a name; a view cannot be changed.
+    /// Resolves the target of a write. Views are not updatable.
     pub(super) fn table(&self, name: &Name) -> Outcome<Rc<Table>> {
         if let Some(table) = self.catalog.tables.get(&name.text) {
             return Ok(Rc::clone(table));
@@ -157,7 +159,6 @@ impl Gateway {
         Ok(State::Read(read.into(), Then::Insert(table, places, wish)))
     }
 
-    /// The rows of a COPY.
     fn copied(&mut self, table: &Table, places: &[usize], given: &Csv) -> Outcome<Vec<Row>> {
         let (mut rows, mut skips) = (Vec::new(), given.header);
         csv::read(&given.text, &mut |cells| {
@@ -176,7 +177,6 @@ impl Gateway {
         Ok(rows)
     }
 
-    /// Does what is to be done with rows that were read.
     pub(super) fn go_on(&mut self, then: Then, rows: Vec<Row>) -> Outcome<State> {
         let mut change = Change::default();
         let (table, wish, verb) = match then {
@@ -247,12 +247,12 @@ impl Gateway {
         Ok(State::Write(Write::new(table, change, wish, verb).into()))
     }
 
-    /// The shard on which a row lies.
     pub(super) fn shard(&self, table: &Table, row: &[Value]) -> usize {
         table.sharding.shard(row, self.settings.shards)
     }
 
-    /// A new row of a table: given values at their places, and what the others have without any.
+    /// Builds a row from the values `given` for `positions`, filling in defaults, generated values
+    /// and the row ID.
     fn stored(&mut self, table: &Table, places: &[usize], given: &[Value]) -> Outcome<Row> {
         let mut row: Vec<Value> = table.columns.iter().map(|it| it.default.clone()).collect();
         for (at, value) in places.iter().zip(given) {
@@ -289,7 +289,8 @@ impl Gateway {
         self.checked(table, row)
     }
 
-    /// A row with values of the right types, if it is what its table allows. Its number is the last value.
+    /// Coerces values to the column types and enforces NOT NULL and CHECK. The last value is the
+    /// row ID.
     pub(super) fn checked(&self, table: &Table, mut row: Vec<Value>) -> Outcome<Row> {
         let dialect = self.settings.dialect;
         for (value, column) in row.iter_mut().zip(&table.columns) {
@@ -323,14 +324,14 @@ impl Gateway {
     }
 }
 
-/// A UUID that looks as if drawn by chance, and is the same in every run.
+/// Generates a deterministic version 4 UUID.
 fn uuid(column: &str, number: i64) -> Outcome<Value> {
     let mut rng = Rng::derive(Fold::of(&Value::text(column)), number as u64);
     let (high, low) = (rng.bits() & !0xf000 | 0x4000, rng.bits() >> 2 | 1 << 63);
     cast(&Value::text(&format!("{high:016x}{low:016x}")), Type::Uuid, Dialect::Postgres)
 }
 
-/// What SQLite makes of a value in a column of a type: it keeps what it cannot turn without loss.
+/// Applies SQLite's type affinity: a value is converted only if that is lossless.
 fn lent(value: &Value, kind: Type) -> Value {
     match (kind, value) {
         (Type::Any, _) => value.clone(),
@@ -352,7 +353,7 @@ fn lent(value: &Value, kind: Type) -> Value {
 
 pub(super) fn filtered(plan: Plan, condition: PlanExpr) -> Plan {
     let columns = plan.columns.clone();
-    // Each term by itself may lead to an index or be the key of a join.
+    // Split the conjunction so that each conjunct can select an index or become a join key.
     let terms = if let PlanExpr::All(terms) = condition { terms } else { vec![condition] };
     Plan { operation: Operation::Filter(plan.into(), terms), columns }
 }
@@ -361,7 +362,6 @@ pub(super) fn number(value: &Value) -> i64 {
     if let Value::Integer(number) = value { *number } else { 0 }
 }
 
-/// The place of a column of a table.
 pub(super) fn place(table: &Table, name: &Name) -> Outcome<usize> {
     table.column(&name.text).ok_or_else(|| {
         let message = format!("{} has no column {}", table.name, name.text);
@@ -370,7 +370,6 @@ pub(super) fn place(table: &Table, name: &Name) -> Outcome<usize> {
     })
 }
 
-/// Lines as the rows of a reply.
 pub(super) fn told(lines: Vec<String>) -> Reply {
     let rows = lines.into_iter().map(|line| Row::from([Value::Text(line.into())])).collect();
     Reply { columns: vec!["plan".into()], rows, done: "EXPLAIN".into(), ..Reply::default() }

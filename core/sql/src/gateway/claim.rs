@@ -1,7 +1,8 @@
-//! What a change has to wait for within a transaction: for others who add the same key, or change a row that has it.
+//! Unique-key locks. A write waits for transactions that insert the same key or modify a row that
+//! has it.
 //!
-//! New rows are looked at one by one, and each index by index, as if they came one after the other: a row that is refused or
-//! left out anyway waits for nobody.
+//! New rows are checked in order, index by index, as if inserted one at a time. A row that would be
+//! rejected or skipped anyway does not wait.
 
 use super::Gateway;
 use super::lock::On;
@@ -17,18 +18,17 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Rows that are there already: their numbers, by an index and what they have in it.
+/// Row IDs by index position and key.
 type Found = BTreeMap<(usize, Vec<Value>), Vec<i64>>;
 
 impl Gateway {
-    /// The transaction whose statement is being done.
     pub(super) fn own(&mut self) -> Option<&mut Transaction> {
         self.transactions.open.get_mut(&self.current?)
     }
 }
 
 impl Write {
-    /// Claims the keys of new rows, and remembers which of them others have.
+    /// Locks the unique keys of the new rows and records those held by other transactions.
     pub(super) fn claim(&mut self, gateway: &mut Gateway) {
         self.claimed.clear();
         let Some(own) = gateway.current.filter(|_| self.change.renews) else { return };
@@ -40,7 +40,7 @@ impl Write {
         for (new, row) in self.change.come.iter().enumerate() {
             for (at, index) in self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {
                 let key = index.key(row);
-                // NULL is equal to nothing.
+                // NULL keys never conflict.
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
@@ -52,7 +52,7 @@ impl Write {
         }
     }
 
-    /// Lets go the keys of rows that are left out.
+    /// Releases the key locks of rows skipped by DO NOTHING.
     pub(super) fn unclaim(&mut self, gateway: &mut Gateway) {
         if let (Some(own), Conflict::Ignore) = (gateway.current, self.wish.conflict) {
             gateway.transactions.locks.release(own, self.mark);
@@ -60,8 +60,8 @@ impl Write {
         }
     }
 
-    /// Whether it need not wait for another transaction, now that the rows are known that have the same keys. If it must, it
-    /// holds meanwhile the keys of the rows before that one, and lets go all others.
+    /// Returns whether the write can proceed, given the results of its uniqueness probes. A blocked
+    /// write keeps only the key locks that precede the conflict, and restarts afterwards.
     pub(super) fn is_free(
         &mut self,
         gateway: &mut Gateway,
@@ -78,7 +78,8 @@ impl Write {
         }
         locks.release(own, self.mark);
         let name: Rc<str> = self.table.name.as_str().into();
-        // A row comes into one index after the other, unless it is known before that it may stay out.
+        // A plain insert already holds the blocked row's earlier index keys. With conflict handling
+        // it holds none, since the row may be skipped.
         let stays = self.wish.merge.is_some() || self.wish.conflict != Conflict::Fail;
         for (new, row) in self.change.come.iter().enumerate().take(place.0 + 1) {
             let most = if new < place.0 { usize::MAX } else { place.1 * usize::from(!stays) };
@@ -96,7 +97,7 @@ impl Write {
         Ok(false)
     }
 
-    /// The rows that were found and stay.
+    /// Collects the probed rows that this statement does not delete.
     fn found(&self, asked: &[(usize, usize)], answers: &[Answer]) -> Found {
         let mut gone = BTreeSet::new();
         for (_, number) in &self.change.gone {
@@ -115,7 +116,7 @@ impl Write {
         found
     }
 
-    /// Whom it has to wait for, and because of which new row and index.
+    /// Returns the transactions to wait for, and the positions of the first blocked row and index.
     fn before(
         &self,
         gateway: &mut Gateway,
@@ -126,7 +127,8 @@ impl Write {
         if found.is_empty() && self.claimed.is_empty() {
             return Ok(Default::default());
         }
-        // Rows that stay must be seen; those that change are locked, too.
+        // With conflict handling, an existing row must be visible, and also locked if it will be
+        // modified.
         let stays = self.wish.merge.is_some() || self.wish.conflict != Conflict::Fail;
         let is_asked = |at: &usize| asked.iter().any(|(_, asked)| asked == at);
         let indexes: Vec<usize> = (0..self.table.indexes.len()).filter(is_asked).collect();
@@ -141,7 +143,7 @@ impl Write {
                 }
                 if numbers.is_some() {
                     if !stays {
-                        // The statement fails by this row.
+                        // This row will raise a unique violation, so there is no reason to wait.
                         return Ok(Default::default());
                     }
                     break;
@@ -155,7 +157,7 @@ impl Write {
         Ok(Default::default())
     }
 
-    /// A new row meets one that is there: whom it has to wait for.
+    /// Returns the transactions to wait for when a new row conflicts with row `row_id`.
     fn meets(
         &self,
         gateway: &mut Gateway,
@@ -169,11 +171,11 @@ impl Write {
         let on = On::Row(Rc::clone(&name), number);
         let locks = &mut gateway.transactions.locks;
         if let Some(whom) = locks.writer(own, &on) {
-            // Nobody who comes later changes the row before this one has seen what became of it.
+            // Queue for the row so that later writers cannot change it before the recheck.
             locks.refuse(own, on, Strength::Share);
             return Ok(vec![whom]);
         }
-        // A new row is on its shard a moment before its transaction has ended.
+        // A committing transaction's rows reach their shard before the commit completes.
         if let Some(whom) = gateway.transactions.bringing(&name, number).filter(|it| *it != own) {
             return Ok(vec![whom]);
         }

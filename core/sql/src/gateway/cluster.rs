@@ -1,4 +1,4 @@
-//! A gateway with its shards in one process.
+//! Runs a gateway and its shards in one process, without a network.
 
 use super::{Gateway, Job, Reply, Settings, Turn};
 use crate::parse::{parse, statement::Statement};
@@ -8,28 +8,27 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::Watch;
 
-/// A gateway with its shards.
+/// An in-process database that delivers shard requests synchronously.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(super) gateway: Gateway,
     pub(super) shards: Vec<Store>,
-    /// Statements that wait for other sessions, in the order in which they began to.
+    /// Blocked statements and their sessions, oldest first.
     waiting: Vec<(u32, Job)>,
-    /// How many rows the shards have gone through.
+    /// Total rows processed by the shards.
     pub work: u64,
 }
 
-/// How far a statement of a session has come.
+/// The result of running a statement as far as possible.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Progress {
-    /// It is done, or refused.
     Done(Outcome<Reply>),
-    /// It waits for another session.
+    /// Waiting for another session.
     Waits,
 }
 
 impl Cluster {
-    /// Shards without tables. There is one at least.
+    /// Creates an empty cluster of at least one shard.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let settings = Settings { shards: settings.shards.max(1), ..settings };
@@ -38,30 +37,28 @@ impl Cluster {
         Self::of(Gateway::new(settings), shards)
     }
 
-    /// A gateway with these shards, in their order.
     #[must_use]
     pub fn of(gateway: Gateway, shards: Vec<Store>) -> Self {
         Self { gateway, shards, waiting: Vec::new(), work: 0 }
     }
 
-    /// Somebody waits for its statements from now on.
+    /// Installs a progress and cancellation callback on all nodes.
     pub fn watch(&mut self, watch: Watch) {
         self.gateway.settings.watch = watch;
         self.shards.iter_mut().for_each(|store| store.watch = watch);
     }
 
-    /// Reads tables row by row alone from now on, to hold one way beside the other.
+    /// Forces row-at-a-time execution, for differential tests of the vectorized executor.
     pub fn by_rows(&mut self) {
         self.shards.iter_mut().for_each(|store| store.by_rows = true);
     }
 
-    /// The gateway.
     #[must_use]
     pub fn gateway(&self) -> &Gateway {
         &self.gateway
     }
 
-    /// Does the statements of a text, one after the other, and ends at the first that fails.
+    /// Runs a script, stopping at the first error.
     pub fn run(&mut self, text: &str) -> Outcome<Vec<Reply>> {
         let statements = parse(text, self.gateway.settings.dialect)?;
         let mut replies = Vec::with_capacity(statements.len());
@@ -71,7 +68,7 @@ impl Cluster {
         Ok(replies)
     }
 
-    /// Does one statement of the first session. It fails if it would have to wait for another one.
+    /// Runs a statement in session 0. Fails instead of blocking.
     pub fn statement(&mut self, statement: &Statement) -> Outcome<Reply> {
         match self.start(0, statement) {
             Progress::Done(reply) => reply,
@@ -82,7 +79,7 @@ impl Cluster {
         }
     }
 
-    /// A session begins a statement. It must have none that waits.
+    /// Starts a statement. The session must not be blocked.
     pub fn start(&mut self, session: u32, statement: &Statement) -> Progress {
         match Job::of(&mut self.gateway, session, statement) {
             Ok(job) => self.go(session, job),
@@ -90,13 +87,14 @@ impl Cluster {
         }
     }
 
-    /// Lets the first statement go on that has waited and need not any more: its session, and what it came to.
+    /// Retries blocked statements in order and returns the session and result of the first to
+    /// finish.
     pub fn go_on(&mut self) -> Option<(u32, Outcome<Reply>)> {
         for at in 0..self.waiting.len() {
             let (session, job) = self.waiting.remove(at);
             match self.go(session, job) {
                 Progress::Done(reply) => return Some((session, reply)),
-                // It has put itself behind all others.
+                // `drive` requeued the statement at the back; restore its position.
                 Progress::Waits => {
                     if let Some(own) = self.waiting.pop() {
                         self.waiting.insert(at, own);
@@ -107,20 +105,19 @@ impl Cluster {
         None
     }
 
-    /// Whether a session waits for another one.
     #[must_use]
     pub fn waits(&self, session: u32) -> bool {
         self.waiting.iter().any(|(other, _)| *other == session)
     }
 
-    /// Ends the statement for which a session waits.
+    /// Cancels the session's blocked statement.
     pub fn cancel(&mut self, session: u32) {
         if let Some(at) = self.waiting.iter().position(|(other, _)| *other == session) {
             self.waiting.remove(at).1.give_up(&mut self.gateway);
         }
     }
 
-    /// Lets the transaction of a session fail, or ends it; what it waits for is forgotten.
+    /// Cancels any blocked statement, then rolls the session's transaction back or marks it failed.
     pub fn spoil(&mut self, session: u32, ends: bool) {
         self.cancel(session);
         if ends {

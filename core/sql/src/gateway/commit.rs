@@ -1,6 +1,8 @@
-//! How a transaction ends: all shards that it changed say first that they have everything, then it is decided.
+//! The two-phase commit coordinator. A transaction commits only after every shard it wrote to has
+//! prepared.
 //!
-//! PREPARE TRANSACTION stops between the two rounds. The transaction keeps its locks under a name, and any session may end it.
+//! PREPARE TRANSACTION stops between the phases. The transaction keeps its locks under a global
+//! identifier, and any session may finish it.
 
 use super::Gateway;
 use super::define::done;
@@ -14,7 +16,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 impl Gateway {
-    /// Asks all shards that a transaction changed whether they are ready. If there is none, it is over.
+    /// Starts the prepare phase. A transaction without writes commits immediately.
     pub(super) fn prepare(&mut self, number: u64, reply: Reply) -> Outcome<State> {
         self.transactions.serial.check(number)?;
         let requests = self.prepares(number);
@@ -25,14 +27,13 @@ impl Gateway {
         Ok(State::Tell(requests, State::Decide(reply).into()))
     }
 
-    /// The first round of a commit.
     pub(super) fn prepares(&self, number: u64) -> Vec<(usize, Request)> {
         let Some(own) = self.transactions.open.get(&number) else { return Vec::new() };
         let request = |shard: usize| (shard, Request::Prepare(number, own.changes[shard].clone()));
         own.shards().into_iter().map(request).collect()
     }
 
-    /// All shards are ready: the transaction leaves its session, and nothing can refuse it any more.
+    /// Completes PREPARE TRANSACTION: the transaction leaves its session and can no longer fail.
     pub(super) fn detach(&mut self, name: String) -> Outcome<State> {
         let (number, all) = (self.current.unwrap_or_default(), &mut self.transactions);
         if all.open.values().any(|it| it.name.as_ref() == Some(&name)) {
@@ -48,7 +49,8 @@ impl Gateway {
         Ok(done("PREPARE TRANSACTION"))
     }
 
-    /// COMMIT PREPARED or ROLLBACK PREPARED. Either is a decision, which goes on until all shards have it.
+    /// Starts COMMIT PREPARED or ROLLBACK PREPARED. The decision is final and must reach every
+    /// participant.
     pub(super) fn finish(&mut self, name: &str, commits: bool) -> Outcome<(State, Option<Own>)> {
         let mut open = self.transactions.open.iter_mut();
         let found = open.find(|(_, it)| it.name.as_deref() == Some(name) && !it.is_ending);
@@ -61,14 +63,14 @@ impl Gateway {
         let state = if commits {
             State::Decide(Reply { done: "COMMIT PREPARED".into(), ..Reply::default() })
         } else {
-            // A shard drops the changes that a request does not name.
+            // A shard discards the write intents that a prepare request does not list.
             let request = |shard| (shard, Request::Prepare(number, Vec::new()));
             State::Tell(own.shards().into_iter().map(request).collect(), State::Undone.into())
         };
         Ok((state, Some(Own { number, alone: true })))
     }
 
-    /// All are ready: it is committed, and they are told.
+    /// Records the commit decision and returns the second-phase requests.
     pub(super) fn decide(&mut self) -> Outcome<Vec<(usize, Request)>> {
         let Some(number) = self.current else { return Ok(Vec::new()) };
         self.transactions.serial.check(number)?;
@@ -77,7 +79,7 @@ impl Gateway {
         Ok(self.transactions.decide(number, &shards))
     }
 
-    /// All have done it: everybody may see it, and its locks are free.
+    /// Makes the commit visible and releases its locks, once all participants have acknowledged.
     pub(super) fn settle(&mut self) {
         let Some(number) = self.current.take() else { return };
         for (_, table, more, queued) in self.transactions.settle(number) {
@@ -89,7 +91,7 @@ impl Gateway {
         }
     }
 
-    /// A statement has failed, and with it its transaction, or what that did since its last savepoint.
+    /// Aborts an autocommit transaction, or fails an explicit one back to its last savepoint.
     pub(super) fn give_up(&mut self, own: Own) {
         if own.alone {
             self.transactions.abort(own.number);

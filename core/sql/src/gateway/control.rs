@@ -1,4 +1,4 @@
-//! BEGIN, COMMIT and their like; and the locks that a query asks for.
+//! Transaction control statements, and planning of `SELECT ... FOR UPDATE` and `FOR SHARE`.
 
 use super::Gateway;
 use super::change::Then;
@@ -16,22 +16,22 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What FOR UPDATE asks for.
 #[derive(Clone, Debug)]
 pub(super) struct Lock {
     pub(super) targets: Vec<Target>,
     pub(super) busy: Busy,
-    /// The names of the columns that are shown.
+    /// Output column names, without the appended row IDs.
     pub(super) names: Vec<String>,
-    /// OFFSET and LIMIT, which count rows that are locked.
+    /// OFFSET and LIMIT count only rows that were locked.
     pub(super) skip: u64,
     pub(super) most: Option<u64>,
-    /// There is no ORDER BY.
+    /// Set when the query has no ORDER BY.
     pub(super) sorts: bool,
 }
 
 impl Gateway {
-    /// What begins and ends the transactions of a session. The second part is the transaction that it commits.
+    /// Starts a transaction control statement. Also returns the transaction that it commits or
+    /// prepares, if any.
     pub(super) fn control(
         &mut self,
         session: u32,
@@ -54,7 +54,7 @@ impl Gateway {
                 self.transactions.sessions.insert(session, number);
                 done("BEGIN")
             }
-            // PostgreSQL warns that there is one already, or none, and goes on.
+            // PostgreSQL only warns in these two cases.
             (Control::Begin(_), Some(_)) => done("BEGIN"),
             (Control::Set(_), None) => done("SET"),
             (Control::Set(modes), Some(_)) => {
@@ -117,7 +117,7 @@ impl Gateway {
         Ok((state, None))
     }
 
-    /// Why a transaction may not do a statement, if it may not.
+    /// Rejects any statement in a failed transaction, and writes in a read-only one.
     pub(super) fn forbidden(&self, number: u64, statement: &Statement) -> Outcome<()> {
         let Some(own) = self.transactions.open.get(&number) else { return Ok(()) };
         if own.failed {
@@ -137,7 +137,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// A query that locks what it finds: the numbers of the rows come with it, and LIMIT counts what could be locked.
+    /// Appends the row IDs of the locked tables to the select list, and defers OFFSET and LIMIT
+    /// until after locking.
     pub(super) fn locking(&mut self, query: &Query) -> Outcome<State> {
         let Some(first) = query.locks.first() else { return self.query(query, None) };
         let Part::Select(select) = &query.first else {
@@ -201,14 +202,14 @@ fn outside(what: &str) -> Problem {
     Problem::new(format!("{what} can only be used in transaction blocks"))
 }
 
-/// How the rows of a source are locked, if they are.
+/// Returns the strongest lock that any locking clause requests on a table.
 fn strength(locks: &[Locking], name: &Name) -> Option<Strength> {
     let meant =
         |lock: &&Locking| lock.of.is_empty() || lock.of.iter().any(|of| of.text == name.text);
     locks.iter().filter(meant).map(|lock| lock.strength).max()
 }
 
-/// All sources of FROM, those in joins too.
+/// Flattens a FROM clause, including nested joins.
 fn sources(from: &[ast::From]) -> Vec<&ast::Source> {
     let mut all = Vec::new();
     for from in from {

@@ -1,10 +1,9 @@
-//! DEFAULT: what a column has if nothing is given, put in its place before names are looked up.
+//! Replaces the DEFAULT keyword with the column's default value before binding.
 
 use crate::catalog::Table;
 use crate::parse::ast::{Expr, ExprKind, Part, Query};
 use alloc::borrow::Cow;
 
-/// The value that a column becomes.
 pub(super) fn value<'e>(expr: &'e Expr, table: &Table, at: usize) -> Cow<'e, Expr> {
     if !matches!(expr.kind, ExprKind::Default) {
         return Cow::Borrowed(expr);
@@ -13,7 +12,7 @@ pub(super) fn value<'e>(expr: &'e Expr, table: &Table, at: usize) -> Cow<'e, Exp
     Cow::Owned(Expr { kind, ..*expr })
 }
 
-/// The rows of an INSERT; `places` are the columns that their values are for.
+/// Expands DEFAULT in the VALUES list of an INSERT into the columns at `positions`.
 pub(super) fn rows<'q>(query: &'q Query, table: &Table, places: &[usize]) -> Cow<'q, Query> {
     let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
     let (Part::Values(rows, span), true) = (&query.first, query.rest.is_empty()) else {

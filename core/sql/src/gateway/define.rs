@@ -29,7 +29,6 @@ pub(super) fn done(what: &str) -> State {
     State::Done(Reply { done: what.into(), ..Reply::default() })
 }
 
-/// What a word stands for among some choices.
 pub(super) fn chosen<T: Copy>(word: &Name, choices: &[(&str, T)]) -> Outcome<T> {
     choices.iter().find(|it| it.0 == word.text).map(|it| it.1).ok_or_else(|| {
         let words: Vec<&str> = choices.iter().map(|it| it.0).collect();
@@ -43,7 +42,7 @@ impl Gateway {
         (0..self.settings.shards).map(|shard| (shard, request.clone())).collect()
     }
 
-    /// Refuses a name that is taken; true if that is no fault.
+    /// Fails if the name is in use, or returns true instead under IF NOT EXISTS.
     fn is_taken(&self, name: &Name, unless_exists: bool) -> Outcome<bool> {
         let what = if self.catalog.tables.contains_key(&name.text) {
             "table"
@@ -65,7 +64,7 @@ impl Gateway {
         if !is_replaced && self.is_taken(&create.name, create.unless_exists)? {
             return Ok(done("CREATE VIEW"));
         }
-        // What cannot be asked now could never be.
+        // Bind the query now to reject an invalid view at creation.
         let bound = Binder::new(&self.catalog, self.settings.dialect).bind(&create.query)?;
         if let Some(extra) = create.columns.get(bound.names.len()) {
             return Err(Problem::at(extra.span, "there are more names than columns"));
@@ -138,7 +137,7 @@ impl Gateway {
         Ok(State::Tell(self.to_all(&Request::Define(table)), Box::new(then)))
     }
 
-    /// Adds the columns of a statement to those that are there.
+    /// Appends the columns defined by `create`.
     pub(super) fn columns(
         &self,
         mut columns: Vec<Column>,
@@ -208,7 +207,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// The table with its checks, which name its columns.
+    /// Binds the CHECK constraints and attaches them to the table.
     pub(super) fn with_checks(&self, mut table: Table, create: &CreateTable) -> Outcome<Rc<Table>> {
         let plain_table = Rc::new(table.clone());
         for check in &create.checks {
@@ -223,7 +222,7 @@ impl Gateway {
         Ok(Rc::new(table))
     }
 
-    /// The WHERE of an index, or the one by which ON CONFLICT finds it.
+    /// Binds the WHERE clause of a partial index or of an ON CONFLICT target.
     pub(super) fn partial(
         &self,
         table: &Rc<Table>,
@@ -265,7 +264,7 @@ impl Gateway {
             partial: self.partial(&table, None, create.filter.as_ref())?,
         };
         if create.scope != IndexScope::Local {
-            // Its entries are a table under its name.
+            // A global index is stored as a table of the same name.
             self.is_taken(&create.name, false)?;
             let others = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
             if others.count() >= limit::GLOBAL_INDEXES {
@@ -283,7 +282,7 @@ impl Gateway {
         if !create.unique {
             return self.index_checked(Rc::new(new), &name, &[]);
         }
-        // Rows of different shards may be equal, so it is a question to all.
+        // Duplicates may be on different shards, so finding them takes a distributed query.
         let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
         let keys: Vec<String> = create.columns.iter().map(|it| quoted(&it.text)).collect();
         let known: Vec<String> = keys.iter().map(|it| format!("{it} IS NOT NULL")).collect();
@@ -303,7 +302,7 @@ impl Gateway {
         Ok(State::Read(read.into(), Then::Index(Rc::new(new), name)))
     }
 
-    /// Gives a table its new index, unless there are rows that are equal in it and must not be.
+    /// Installs and backfills a new index, unless `rows` reveal a unique violation.
     pub(super) fn index_checked(
         &mut self,
         table: Rc<Table>,

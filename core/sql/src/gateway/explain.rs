@@ -1,4 +1,4 @@
-//! What EXPLAIN answers: the plan as text or JSON, and with ANALYZE what each shard sent beside the estimate.
+//! EXPLAIN output as text or JSON. ANALYZE adds actual per-shard counts to the estimates.
 
 use super::change::told;
 use super::read::Read;
@@ -10,7 +10,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// What a shard sent for a stage.
+/// The size of one shard's response for one stage.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Actual {
     pub(super) stage: usize,
@@ -20,7 +20,7 @@ pub(super) struct Actual {
 }
 
 impl Read {
-    /// The answer to EXPLAIN; after a run, with the number of rows in the end and what went over the wire.
+    /// Renders the plan. For ANALYZE, `run` holds the result row count and the network traffic.
     pub(super) fn explained(&self, explain: Explain, run: Option<(usize, &Traffic)>) -> Reply {
         if explain.json {
             let measured = run.map(|(count, Traffic { rounds, messages, rows, bytes, .. })| {
@@ -38,7 +38,8 @@ impl Read {
         told(lines)
     }
 
-    /// What each shard sent for a line of the plan, over all rounds; none if it is no stage or was not run.
+    /// Sums a node's statistics per shard over all rounds. `None` if the node is not a stage or the
+    /// query was not analyzed.
     fn sent_for(&self, note: &Note) -> Option<Vec<Actual>> {
         let (stage, mut sums) = (note.stage?, Vec::<Actual>::new());
         for one in self.actual.as_ref()?.iter().filter(|it| it.stage == stage) {

@@ -1,7 +1,7 @@
-//! Foreign keys: what follows from a change of rows that others name, or that name others.
+//! Foreign key checks and referential actions.
 //!
-//! It is done by statements of the same transaction. Who adds a row locks the one that it names, so that nobody takes that away
-//! meanwhile.
+//! As in PostgreSQL, both run as generated statements in the same transaction. Inserting a child
+//! row locks its parent FOR KEY SHARE, which blocks a concurrent delete.
 
 use super::Gateway;
 use super::write::Change;
@@ -20,22 +20,22 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A statement that follows from a change.
+/// A generated statement that checks a foreign key or cascades a write.
 #[derive(Clone, Debug)]
 pub(super) struct Follow {
     pub(super) statement: Statement,
-    /// How many rows it must give, and what is said if it gives another number.
+    /// For a check: the required row count, and the error to raise otherwise.
     pub(super) wants: Option<(usize, Problem)>,
 }
 
 impl Catalog {
-    /// The tables whose rows name those of a table.
+    /// Returns the foreign keys that reference `table`, with their child tables.
     fn naming<'c>(&'c self, table: &'c str) -> impl Iterator<Item = (&'c Rc<Table>, &'c Foreign)> {
         let all = self.tables.values().flat_map(|it| it.foreign.iter().map(move |key| (it, key)));
         all.filter(move |(_, key)| key.table == table)
     }
 
-    /// Whether rows of a table name others, or are named.
+    /// Whether the table is the parent or child of any foreign key.
     #[must_use]
     pub fn is_linked(&self, table: &str) -> bool {
         self.tables.values().any(|it| {
@@ -57,7 +57,7 @@ fn column(table: &Table, at: usize) -> Expr {
     expr(ExprKind::Column(None, name(&table.columns[at].name)))
 }
 
-/// The rows that have one of these keys in some columns.
+/// Builds the predicate `(columns) IN (keys)`.
 fn having(table: &Table, columns: &[usize], keys: &[Vec<Value>]) -> Expr {
     if let [at] = columns {
         let keys = keys.iter().map(|key| expr(ExprKind::Literal(key[0].clone())));
@@ -72,7 +72,6 @@ fn having(table: &Table, columns: &[usize], keys: &[Vec<Value>]) -> Expr {
     expr(ExprKind::Any(keys.iter().map(all).collect()))
 }
 
-/// A query for the rows of a table that have one of these keys, which locks them.
 fn rows(table: &Table, columns: &[usize], keys: &[Vec<Value>], most: Option<i64>) -> Statement {
     let span = Span::default();
     let kind = SourceKind::Named(name(&table.name));
@@ -113,7 +112,7 @@ fn update(table: &Table, set: Vec<(Name, Expr)>, filter: Expr) -> Statement {
     })
 }
 
-/// The keys that rows have in some columns, each once, without those that have a NULL.
+/// Returns the distinct keys without NULLs, as a list and as a set.
 fn keys<'r>(rows: impl Iterator<Item = &'r Row>, columns: &[usize]) -> (Vec<Vec<Value>>, Keys) {
     let (mut all, mut known) = (Vec::new(), Keys::default());
     for row in rows {
@@ -126,7 +125,7 @@ fn keys<'r>(rows: impl Iterator<Item = &'r Row>, columns: &[usize]) -> (Vec<Vec<
 }
 
 impl Gateway {
-    /// Whether a statement changes rows that name others, or are named: then it needs a transaction.
+    /// Whether the statement writes to either side of a foreign key, and so needs a transaction.
     #[must_use]
     pub fn is_linked(&self, statement: &Statement) -> bool {
         let table = match statement {
@@ -138,13 +137,12 @@ impl Gateway {
         self.catalog.is_linked(&table.text)
     }
 
-    /// What follows from a change.
     pub(super) fn follows(&self, table: &Table, change: &Change, verb: &str) -> Vec<Follow> {
         let mut all = Vec::new();
         let old = || change.old.iter().chain(&change.was);
         for foreign in &table.foreign {
             let Some(other) = self.catalog.tables.get(&foreign.table) else { continue };
-            // What a row has named before is there.
+            // Keys that were already referenced need no check.
             let (_, known) = keys(old(), &foreign.columns);
             let (mut new, _) = keys(change.come.iter(), &foreign.columns);
             new.retain(|key| known.find(key).is_none());
@@ -219,7 +217,6 @@ impl Gateway {
         all
     }
 
-    /// The foreign keys of a new table.
     pub(super) fn foreign(
         &self,
         table: &Table,
@@ -256,7 +253,6 @@ impl Gateway {
         Ok(all)
     }
 
-    /// Refuses to drop a table that others name.
     pub(super) fn needs_no(&self, table: &Name) -> Outcome<()> {
         let mut naming = self.catalog.naming(&table.text).filter(|(it, _)| it.name != table.text);
         match naming.next() {

@@ -1,8 +1,9 @@
-//! Global indexes: tables of their own, sharded by the indexed column, that say on which shard a row lies.
+//! Global secondary indexes, stored as tables sharded by the first indexed column.
 //!
-//! An entry has the number and the form of its row, with NULL in all columns but the indexed and included ones and the shard key. So
-//! transactions, snapshots and disks treat it as any row. A synchronous index is written in one more round of the statement.
-//! The changes of an ASYNC one wait in the gateway's outbox from their commit until REFRESH INDEX.
+//! An entry has its row's ID and layout, with NULL in all but the indexed, included and shard key
+//! columns. Transactions, snapshots and storage therefore treat it like any row. A synchronous
+//! index costs a write one more round. Changes to an ASYNC index wait in the gateway's outbox from
+//! commit until REFRESH INDEX.
 
 use super::Gateway;
 use super::change::number;
@@ -22,16 +23,17 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Requests that are sent together.
+/// Requests sent in parallel, each with its destination shard.
 pub(super) type Round = Vec<(usize, Request)>;
 
-/// How the entries of an index change, by their numbers: the one that it has, and the one that it should have.
+/// The old and new index entry for each row ID.
 pub(super) type Delta = BTreeMap<i64, (Option<Row>, Option<Row>)>;
 
-/// Changes of ASYNC indexes, by their names.
+/// Pending changes by index name.
 pub(super) type Queued = Vec<(String, Delta)>;
 
-/// The entry of a row. One without a key has none: no lookup finds NULL.
+/// Returns `None` for a row outside a partial index or with a NULL leading key, which no lookup can
+/// match.
 fn entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
     let value = |(at, value): (usize, &Value)| {
         let is_kept = index.names(at) || table.sharding.columns.contains(&at);
@@ -41,7 +43,6 @@ fn entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
         .then(|| row.iter().enumerate().map(value).collect())
 }
 
-/// What a change of a table means for one of its indexes.
 pub(super) fn delta(table: &Table, index: &Index, change: &Change) -> Delta {
     let mut delta = Delta::new();
     for row in change.old.iter().chain(&change.was).chain(&change.replaced) {
@@ -53,7 +54,6 @@ pub(super) fn delta(table: &Table, index: &Index, change: &Change) -> Delta {
     delta
 }
 
-/// One request for each shard on which rows of a table go or come.
 pub(super) fn round(table: &Table, each: Vec<(Vec<i64>, Vec<Row>)>) -> Round {
     let each = each.into_iter().enumerate();
     let each = each.filter(|(_, (gone, come))| !gone.is_empty() || !come.is_empty());
@@ -61,14 +61,15 @@ pub(super) fn round(table: &Table, each: Vec<(Vec<i64>, Vec<Row>)>) -> Round {
         .collect()
 }
 
-/// Tells shards one round after the other. A shard takes one change a round.
+/// Sends the rounds in sequence, then completes with `tag`. A shard accepts one write per round.
 pub(super) fn tell(rounds: Vec<Round>, what: &str) -> State {
     let rounds = rounds.into_iter().rev().filter(|it| !it.is_empty());
     rounds.fold(done(what), |then, round| State::Tell(round, then.into()))
 }
 
 impl Gateway {
-    /// The table of an index's entries. Where one shard has all rows, its own index is enough.
+    /// Defines the backing table of a global index. `None` if a local index suffices because one
+    /// shard has all rows.
     pub(super) fn entries(&self, table: &Table, index: &Index) -> Option<Rc<Table>> {
         let is_whole = self.settings.shards == 1 || table.sharding.rule == Rule::Reference;
         if is_whole || index.scope == IndexScope::Local {
@@ -85,7 +86,6 @@ impl Gateway {
         }))
     }
 
-    /// The requests that bring entries up to date.
     pub(super) fn apply(&self, entries: &Table, delta: &Delta) -> Round {
         let mut each: Vec<(Vec<i64>, Vec<Row>)> = vec![Default::default(); self.settings.shards];
         let shard = |entry: &Row| self.shard(entries, entry);
@@ -103,14 +103,14 @@ impl Gateway {
         vec![self.to_all(&Request::Define(Rc::clone(entries))), self.apply(entries, &delta)]
     }
 
-    /// The round that drops the entries of an index, if it has any.
     pub(super) fn forget(&mut self, index: &Index) -> Option<Round> {
         let name = &index.entries.as_ref()?.name;
         self.outbox.remove(name);
         Some(self.to_all(&Request::Forget(name.clone())))
     }
 
-    /// Rows that are read as they are now must be found where they are now: so their entries are read likewise.
+    /// Extends a recheck to the rows' global index entries, since the latest version of a row may
+    /// be on another shard.
     pub(super) fn with_entries(&self, newest: Newest) -> Newest {
         let rows = newest?;
         let mut all = rows.to_vec();

@@ -1,7 +1,8 @@
-//! Rows are locked before they are changed, or because a query says FOR UPDATE.
+//! Row locking for UPDATE, DELETE and `SELECT ... FOR UPDATE`.
 //!
-//! Who has to wait for a row looks at it again afterwards: under READ COMMITTED the statement is asked once more with the
-//! newest state of that row, under REPEATABLE READ it is refused.
+//! If a row changed after the snapshot, READ COMMITTED reruns the query against its latest version,
+//! like PostgreSQL's EvalPlanQual. Stricter levels raise a serialization failure (first updater
+//! wins).
 
 use super::Gateway;
 use super::change::{Then, number};
@@ -23,46 +24,41 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     pub(super) table: Rc<str>,
-    /// The place of the number of its row among the values that were read.
     pub(super) at: usize,
     pub(super) strength: Strength,
 }
 
-/// Rows that are being locked.
+/// Resumable state of locking the rows that a statement has read.
 #[derive(Clone, Debug)]
 pub(super) struct Hold {
-    /// What is done with them.
     pub(super) then: Then,
-    /// How they are read again.
     again: Box<Read>,
     targets: Vec<Target>,
     busy: Busy,
-    /// They are changed, too: for an UPDATE the table, and the places that get new values.
+    /// `None` for SELECT, `Some(None)` for DELETE; for UPDATE, the table and the assigned columns.
     writes: Option<Option<(Rc<Table>, Vec<usize>)>>,
     /// So many are wanted.
     most: Option<u64>,
-    /// They are locked in the order of their numbers: nobody asked for another one, and so it does not matter where they lie.
+    /// Lock in row ID order, so that behavior does not depend on row placement.
     sorts: bool,
     rows: Vec<Row>,
-    /// The next row.
+    /// Index of the next row to lock.
     next: usize,
-    /// What became of those before it.
+    /// Output for each row processed so far; empty while its recheck is pending or if that failed.
     held: Vec<Vec<Row>>,
-    /// Rows that others have changed: their places in `held`, and their numbers.
+    /// Concurrently updated rows: the slot in `locked` and the row ID for each target.
     changed: Vec<(usize, Vec<i64>)>,
 }
 
-/// How it goes on.
 pub(super) enum Held {
-    /// Another transaction has a lock.
     Waits,
-    /// They are read again, these as they are now.
+    /// Rerun the query against the latest versions of these rows.
     Again(Newest),
-    /// All are locked.
     Done(Vec<Row>),
 }
 
-/// Whether an UPDATE changes something of a row that must be unique. Behind the row stand the new values.
+/// Whether an UPDATE changes a column of a unique index. In `row`, the new values follow the row
+/// ID.
 pub(super) fn renews(table: &Table, places: &[usize], row: &[Value]) -> bool {
     let new = row.get(table.columns.len() + 1..).unwrap_or_default();
     let mut changed = places.iter().zip(new).filter(|(at, new)| row[**at] != **new);
@@ -70,7 +66,7 @@ pub(super) fn renews(table: &Table, places: &[usize], row: &[Value]) -> bool {
 }
 
 impl Hold {
-    /// What has to be locked before something is done with rows; nothing for most statements.
+    /// Wraps a continuation that needs row locks; returns any other unchanged as `Err`.
     pub(super) fn of(then: Then, read: &Read) -> Result<Self, Then> {
         let target = |table: &Table, at: usize, strength| Target {
             table: table.name.as_str().into(),
@@ -102,7 +98,7 @@ impl Hold {
         self.targets.iter().map(|it| number(&row[it.at])).collect()
     }
 
-    /// Takes rows that were read: all at first, then those that others had changed.
+    /// Accepts the result of the initial read or of a recheck.
     pub(super) fn take(&mut self, rows: Vec<Row>) {
         if self.changed.is_empty() {
             self.rows = rows;
@@ -122,7 +118,6 @@ impl Hold {
         self.changed.clear();
     }
 
-    /// How a row is read again.
     pub(super) fn read(&self) -> Box<Read> {
         self.again.clone()
     }
@@ -135,7 +130,7 @@ impl Hold {
         Some(self.targets.iter().enumerate().map(rows).collect())
     }
 
-    /// Locks row after row.
+    /// Locks rows in order until done, blocked or in need of a recheck.
     pub(super) fn go_on(&mut self, gateway: &mut Gateway, own: u64) -> Outcome<Held> {
         'rows: while let Some(row) = self.rows.get(self.next) {
             let count = || self.held.iter().map(Vec::len).sum::<usize>() as u64;
@@ -144,13 +139,13 @@ impl Hold {
             }
             let (mut changed, mut gone) = (false, false);
             for target in &self.targets {
-                // A join may have left this side empty.
+                // The row ID is NULL on the unmatched side of an outer join.
                 let Value::Integer(number) = row[target.at] else { continue };
                 let is_renewed = self.writes.as_ref().and_then(Option::as_ref);
                 let is_renewed = is_renewed.is_some_and(|(table, at)| renews(table, at, row));
                 let strength = if is_renewed { Strength::Update } else { target.strength };
                 let on = On::Row(Rc::clone(&target.table), number);
-                // Who is to see one state need not wait for a row that is another one already.
+                // Above READ COMMITTED, fail without waiting if the row has already changed.
                 if let Some(is_gone) = gateway.transactions.changed(own, &target.table, number) {
                     gateway.transactions.refuse_changed(own, is_gone)?;
                 }
@@ -192,7 +187,7 @@ impl Hold {
                 self.changed.push((self.held.len(), numbers));
                 self.held.push(Vec::new());
             }
-            // Whether this row counts must be known before more are locked than are wanted.
+            // Recheck now, to avoid locking more rows than LIMIT needs.
             if self.most.is_some() {
                 break;
             }
@@ -205,7 +200,8 @@ impl Hold {
 }
 
 impl super::Transactions {
-    /// Refuses to go on with a row that somebody has changed since the transaction looked, if it is to see one state.
+    /// Handles a row changed since the snapshot: a serialization failure at any level above READ
+    /// COMMITTED.
     pub(super) fn refuse_changed(&self, own: u64, is_gone: bool) -> Outcome<()> {
         if self.open.get(&own).is_none_or(|own| own.level() == Level::ReadCommitted) {
             return Ok(());
@@ -216,7 +212,7 @@ impl super::Transactions {
 }
 
 impl Gateway {
-    /// A transaction waits for others, unless they wait for it.
+    /// Records a lock wait, or fails if it would deadlock.
     pub(super) fn wait(&mut self, own: u64, whom: Vec<u64>) -> Outcome<()> {
         if self.transactions.locks.wait(own, whom) {
             Ok(())

@@ -1,4 +1,5 @@
-//! A statement on its way: it asks shards in rounds, and takes what they answer.
+//! Statement execution as a state machine without I/O: each step consumes shard responses and
+//! yields the next round of requests.
 
 use super::change::Then;
 use super::define::done;
@@ -15,21 +16,20 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A statement on its way.
+/// A running statement.
 #[derive(Clone, Debug)]
 pub struct Job {
     state: State,
     traffic: Traffic,
     session: u32,
-    /// The transaction that it belongs to.
     own: Option<Own>,
-    /// Rows that are read as they are now.
+    /// Rows to read at their latest version during a READ COMMITTED recheck.
     newest: Newest,
-    /// Statements that follow from it, as foreign keys want it.
+    /// Checks and cascades still to run.
     follows: Vec<Follow>,
-    /// The one of them that is being done: what it must come to.
+    /// The row count that the running foreign key check requires, and its error.
     wants: Option<(usize, Problem)>,
-    /// What the statement itself came to.
+    /// The statement's own reply, saved while foreign key actions run.
     came: Option<Reply>,
 }
 
@@ -37,55 +37,47 @@ pub struct Job {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Own {
     pub(super) number: u64,
-    /// It ends with the statement.
+    /// The transaction ends with this statement.
     pub(super) alone: bool,
 }
 
-/// How a statement goes on.
+/// The action that a job needs from its driver.
 #[derive(Clone, Debug)]
 pub enum Turn {
-    /// These shards are asked; their answers are wanted in this order.
+    /// Send each request to its shard, and pass the responses to `step` in the same order.
     Ask(Vec<(usize, Request)>),
-    /// It waits for another transaction. It is to be turned again, without answers, whenever one has ended.
+    /// Blocked on another transaction. Call `step` without responses whenever a transaction ends.
     Wait,
-    /// It is done.
     Done(Reply),
 }
 
-/// How far a statement has come.
 #[derive(Clone, Debug)]
 pub(super) enum State {
-    /// Rows are read; then something is done with them.
     Read(Box<Read>, Then),
-    /// Rows are locked.
     Hold(Box<Hold>),
-    /// Rows are written.
     Write(Box<Write>),
-    /// It begins once no transaction is open.
+    /// DDL waiting until no transaction is open.
     Alone(Box<Statement>),
-    /// All shards are ready to commit.
+    /// All participants have prepared; the commit decision is next.
     Decide(Reply),
-    /// All are ready, and the transaction waits for its end under this name.
+    /// All participants have prepared for PREPARE TRANSACTION with this identifier.
     Detach(String),
-    /// All have dropped what a prepared transaction changed.
+    /// All participants have acknowledged ROLLBACK PREPARED.
     Undone,
-    /// All have committed.
+    /// All participants have acknowledged the commit.
     Settle(Reply),
-    /// Shards are told something, and then something else is done.
+    /// Send the requests, and enter the inner state once they are acknowledged.
     Tell(Vec<(usize, Request)>, Box<Self>),
-    /// They have been told.
     Told(Box<Self>),
-    /// All is done.
     Done(Reply),
 }
 
 impl Job {
-    /// A statement that begins, while nobody has a transaction open.
+    /// Starts a statement in session 0.
     pub fn new(gateway: &mut Gateway, statement: &Statement) -> Outcome<Self> {
         Self::of(gateway, 0, statement)
     }
 
-    /// A statement of a session that begins.
     pub fn of(gateway: &mut Gateway, session: u32, statement: &Statement) -> Outcome<Self> {
         gateway.session = session;
         let mut job = Self::begin(gateway, session, statement)?;
@@ -147,43 +139,42 @@ impl Job {
         }
     }
 
-    /// Ends it before its time: what its transaction did goes, as after any failure.
+    /// Cancels the statement, with the same effect on its transaction as an error.
     pub fn give_up(&mut self, gateway: &mut Gateway) {
         if let Some(own) = self.own.take() {
             gateway.give_up(own);
         }
     }
 
-    /// The transaction that it belongs to, if it does.
     #[must_use]
     pub fn transaction(&self) -> Option<u64> {
         self.own.map(|own| own.number)
     }
 
-    /// Whether it has been decided how its transaction ends: then it goes on, whatever happens.
+    /// Whether the transaction's outcome is decided. If so, the job must be driven to completion.
     #[must_use]
     pub fn is_decided(&self) -> bool {
         matches!(&self.state, State::Told(then) if matches!(**then, State::Settle(_) | State::Undone))
     }
 
-    /// The plan of what it reads, if the gateway keeps plans and it reads anything.
+    /// The EXPLAIN tree of the current read phase; populated only if the gateway keeps plans.
     #[must_use]
     pub fn plan(&self) -> Option<&Note> {
         if let State::Read(read, _) = &self.state { Some(read.plan()) } else { None }
     }
 
-    /// The stage of its plan to which each request belongs that was made last; none if it writes.
+    /// The plan stage of each request in the last round; empty for writes.
     #[must_use]
     pub fn stages(&self) -> Vec<usize> {
         match &self.state {
-            // What is read on the way to a change is in no plan that anybody has.
+            // ON CONFLICT and RETURNING queries are not part of the displayed plan.
             State::Read(_, Then::Write(_)) => Vec::new(),
             State::Read(read, _) => read.stages(),
             _ => Vec::new(),
         }
     }
 
-    /// Goes on with the answers to what was asked last; at first there are none.
+    /// Advances with the responses to the last round, which are empty on the first call.
     pub fn turn(&mut self, gateway: &mut Gateway, answers: Vec<Answer>) -> Outcome<Turn> {
         self.traffic.answered(&answers);
         (gateway.current, gateway.session) = (self.transaction(), self.session);
@@ -266,7 +257,8 @@ impl Job {
                     self.state = State::Told(then);
                     requests
                 }
-                // A shard that has forgotten the transaction already refuses, which is as good.
+                // Ignore errors: a shard that has already discarded the transaction rejects the
+                // request.
                 State::Told(then) if matches!(*then, State::Undone) => {
                     self.state = *then;
                     continue;
@@ -335,7 +327,7 @@ impl Job {
     }
 }
 
-/// A statement of a transaction that begins: what it reads is locked first, if it has to be.
+/// Adds a locking phase after the read if the statement needs one.
 fn held(state: State) -> State {
     let State::Read(read, then) = state else { return state };
     let then = match Hold::of(then, &read) {
@@ -345,7 +337,6 @@ fn held(state: State) -> State {
     State::Read(read, then)
 }
 
-/// Whether a statement changes what tables, views and indexes there are.
 fn defines(statement: &Statement) -> bool {
     matches!(
         statement,

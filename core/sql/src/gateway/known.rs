@@ -1,7 +1,7 @@
-//! Lookups whose plans are known: the same query with another number has the same plan, so it is bound and planned once.
+//! Plan cache for point lookups.
 //!
-//! Only queries of one form are remembered: one table, `column = number`, an index that has the column. Of their plans it is
-//! known where the number stands, and which shard it decides on.
+//! Only single-table queries of the form `indexed_column = integer` are cached. Reusing a plan
+//! replaces the literal and recomputes the target shard.
 
 use super::Gateway;
 use super::change::Then;
@@ -20,20 +20,18 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// So many plans are remembered.
 const MOST: usize = 16;
 
-/// A lookup with its plan.
 #[derive(Clone, Debug)]
 pub(super) struct Known {
     form: String,
-    /// The table as it was then: it is another one when it has changed.
+    /// Compared by pointer to detect schema changes.
     table: Rc<Table>,
     schedule: Schedule,
     names: Vec<String>,
 }
 
-/// A lookup: what it selects, from which table, by which column, and which number.
+/// A query of the form `SELECT columns FROM table WHERE column = parameter`.
 pub(super) struct Lookup<'q> {
     pub(super) select: &'q Select,
     pub(super) table: &'q Name,
@@ -66,7 +64,7 @@ impl<'q> Lookup<'q> {
         is_lookup.then_some(Self { select, table, column, number })
     }
 
-    /// All that it says but for its number.
+    /// Encodes everything but the parameter.
     fn form(&self) -> String {
         let mut form = String::new();
         let mut say = |sign: char, name: Option<&Name>| {
@@ -95,7 +93,7 @@ impl<'q> Lookup<'q> {
     }
 }
 
-/// A condition that wants a column to be equal to a number.
+/// Matches `column = integer`.
 fn equality(filter: &Said) -> Option<(&Name, i32)> {
     let ExprKind::Chain(first, rest) = &filter.kind else { return None };
     let [(Infix::Compare(Comparison::Equal), value)] = &rest[..] else { return None };
@@ -112,7 +110,7 @@ fn are_columns(codes: &[Code]) -> bool {
 }
 
 impl Known {
-    /// Puts another number into the plan; none if that has another form.
+    /// Substitutes the parameter. `None` if the plan is not a simple index lookup.
     fn with(&mut self, number: i32, shards: usize) -> Option<()> {
         let [stage] = &mut self.schedule.stages[..] else { return None };
         let Work::Ask { step, shards: asked, ships } = &mut stage.work else { return None };
@@ -130,7 +128,7 @@ impl Known {
         }
         let Step::Filter(input, codes) = step else { return None };
         let Step::Scan(_, Access::Index(at, reaches)) = &mut **input else { return None };
-        // A partial index may have the rows of one number and not those of another.
+        // A partial index may cover one parameter value but not another.
         if self.table.indexes.get(*at)?.partial.is_some() {
             return None;
         }
@@ -153,7 +151,7 @@ impl Known {
         *other = one.clone();
         let sharding = &self.table.sharding;
         if sharding.rule != Rule::Reference && sharding.columns.contains(column) {
-            // A part of a key may lead to several shards.
+            // Part of a composite shard key does not determine the shard.
             if sharding.columns.len() > 1 {
                 return None;
             }
@@ -164,7 +162,6 @@ impl Known {
 }
 
 impl Gateway {
-    /// A query whose plan is known.
     pub(super) fn known(&mut self, query: &Query) -> Option<State> {
         if self.settings.explains || self.is_watched() || !self.catalog.with.is_empty() {
             return None;
@@ -174,7 +171,7 @@ impl Gateway {
         let form = lookup.form();
         let known = self.known.iter_mut().find(|it| it.form == form)?;
         let is_same = Rc::ptr_eq(table, &known.table);
-        // A table that has become small is read row by row.
+        // The planner prefers a sequential scan once the table is small.
         let rows: u64 = self.sizes.get(&lookup.table.text)?.iter().sum();
         if !is_same || rows <= crate::spread::SMALL {
             return None;
@@ -184,7 +181,7 @@ impl Gateway {
         Some(State::Read(read.into(), Then::Show(known.names.clone())))
     }
 
-    /// Remembers the plan of a query, if it is a lookup.
+    /// Caches the plan of a point lookup, evicting the oldest entry if necessary.
     pub(super) fn remember(&mut self, query: &Query, read: &Read, names: &[String]) {
         if self.settings.explains || self.is_watched() || !self.catalog.with.is_empty() {
             return;

@@ -1,6 +1,8 @@
-//! Who may change what: locks on rows and on keys that must be unique, all kept by the gateway.
+//! The gateway's central lock table for rows and unique keys, with PostgreSQL's four row lock
+//! modes.
 //!
-//! Those that wait ask again in the order in which they began to wait. A lock that is free again is kept for them until then.
+//! Waiters retry in arrival order, and a released lock is reserved for them until they do. A wait
+//! that would close a cycle in the waits-for graph is rejected immediately.
 
 use crate::parse::ast::Strength;
 use crate::value::Value;
@@ -8,12 +10,11 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// What is locked.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum On {
-    /// A row of a table, by its number.
+    /// Table name and row ID.
     Row(Rc<str>, i64),
-    /// Values that a row is to have in an index in which no two may be equal.
+    /// Table name, position of a unique index, and key.
     Key(Rc<str>, usize, Vec<Value>),
 }
 
@@ -21,25 +22,24 @@ pub(super) enum On {
 struct Lock {
     by: u64,
     strength: Strength,
-    /// The row is changed, too.
+    /// The holder also modifies the row.
     writes: bool,
-    /// Its place in the order of all locks.
+    /// Acquisition order, for releasing back to a savepoint.
     at: u64,
 }
 
-/// All locks, and who waits for whom.
+/// Granted locks and the waits-for graph.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Locks {
     held: BTreeMap<On, Vec<Lock>>,
     waits: BTreeMap<u64, Vec<u64>>,
-    /// What those that wait want.
+    /// The lock that each waiting transaction requested.
     wants: BTreeMap<u64, (On, Strength)>,
-    /// What was refused last, and to whom.
+    /// The latest denied request; `wait` moves it to `queued`.
     refused: Option<(u64, On, Strength)>,
     last: u64,
 }
 
-/// Whether two transactions cannot have such locks at once.
 fn excludes(one: Strength, other: Strength) -> bool {
     let (weak, strong) = (one.min(other), one.max(other));
     match strong {
@@ -50,7 +50,7 @@ fn excludes(one: Strength, other: Strength) -> bool {
 }
 
 impl Locks {
-    /// Takes a lock, or says who has one that forbids it.
+    /// Acquires a lock, or returns the blocking transactions.
     pub(super) fn take(
         &mut self,
         by: u64,
@@ -72,19 +72,18 @@ impl Locks {
         Ok(())
     }
 
-    /// Somebody has to wait for a lock, though he has not asked for it.
+    /// Makes the next `wait` queue for a lock without first trying to acquire it.
     pub(super) fn refuse(&mut self, by: u64, on: On, strength: Strength) {
         self.refused = Some((by, on, strength));
     }
 
-    /// Who holds a lock that forbids another one.
     fn holders(&self, by: u64, on: &On, strength: Strength) -> Vec<u64> {
         let held = self.held.get(on).into_iter().flatten();
         let others = held.filter(|it| it.by != by && excludes(it.strength, strength));
         others.map(|it| it.by).collect()
     }
 
-    /// Whom a transaction has to wait for: those who hold a lock, or for whom it is kept.
+    /// Returns the conflicting holders, or else the waiters for which the lock is reserved.
     fn before(&self, by: u64, on: &On, strength: Strength) -> Vec<u64> {
         let holders = self.holders(by, on, strength);
         let has_one = self.held.get(on).is_some_and(|held| held.iter().any(|it| it.by == by));
@@ -100,18 +99,17 @@ impl Locks {
         first.map(|(first, _)| *first).collect()
     }
 
-    /// Who else is changing a row.
+    /// Returns another transaction that is modifying the target.
     pub(super) fn writer(&self, by: u64, on: &On) -> Option<u64> {
         let held = self.held.get(on)?;
         held.iter().find(|it| it.by != by && it.writes).map(|it| it.by)
     }
 
-    /// The place of the next lock.
     pub(super) fn mark(&self) -> u64 {
         self.last + 1
     }
 
-    /// Lets go what a transaction has locked from a place on.
+    /// Releases the transaction's locks with sequence numbers of at least `from`.
     pub(super) fn release(&mut self, by: u64, from: u64) {
         self.go_on(by);
         self.held.retain(|_, held| {
@@ -120,7 +118,7 @@ impl Locks {
         });
     }
 
-    /// A transaction waits for others. False if one of them waits for it.
+    /// Adds waits-for edges. Returns false if they would form a cycle.
     pub(super) fn wait(&mut self, by: u64, whom: Vec<u64>) -> bool {
         let (mut open, mut seen) = (whom.clone(), Vec::new());
         while let Some(next) = open.pop() {
@@ -139,18 +137,15 @@ impl Locks {
         true
     }
 
-    /// A statement begins: what was refused before concerns nobody.
     pub(super) fn begin(&mut self) {
         self.refused = None;
     }
 
-    /// It waits no more.
     pub(super) fn go_on(&mut self, by: u64) {
         self.waits.remove(&by);
         self.wants.remove(&by);
     }
 
-    /// Whom a transaction waits for.
     pub(super) fn waits_for(&self, by: u64) -> &[u64] {
         self.waits.get(&by).map_or(&[], Vec::as_slice)
     }
@@ -198,7 +193,7 @@ mod tests {
         assert_eq!(locks.take(1, row(), Share, false), Ok(()));
         assert_eq!(locks.take(2, row(), Update, true), Err(vec![1]));
         assert!(locks.wait(2, vec![1]));
-        // It is not free for the other one yet.
+        // Transaction 2 is still blocked, so the lock is not yet reserved.
         assert_eq!(locks.take(3, row(), Share, false), Ok(()));
         locks.release(3, 0);
         locks.release(1, 0);

@@ -1,4 +1,4 @@
-//! ON CONFLICT: rows that meet others in what must be unique are left out, or change those that they meet.
+//! `INSERT ... ON CONFLICT DO NOTHING` and `DO UPDATE`.
 
 use super::change::{number, place};
 use super::read::Read;
@@ -19,24 +19,21 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// ON CONFLICT as it is done.
 #[derive(Clone, Debug)]
 pub(super) struct Merge {
-    /// The indexes in which rows meet.
+    /// Positions of the unique indexes checked for conflicts.
     pub(super) arbiters: Vec<usize>,
-    /// The places of columns that change, and what they become; none if new rows are left out.
+    /// Assigned columns and their expressions; `None` for DO NOTHING.
     change: Option<(Vec<usize>, Over)>,
 }
 
 impl Merge {
-    /// Whether rows change that are there already.
     pub(super) fn changes(&self) -> bool {
         self.change.is_some()
     }
 }
 
 impl Gateway {
-    /// What ON CONFLICT means for a table.
     pub(super) fn merge(
         &self,
         table: &Rc<Table>,
@@ -63,14 +60,14 @@ impl Gateway {
         Ok(Rc::new(Merge { arbiters, change: Some((places, over)) }))
     }
 
-    /// Works expressions out for rows at hand.
+    /// Plans the evaluation of expressions over materialized rows.
     pub(super) fn over(&self, over: &Over, rows: &[Row]) -> Outcome<Read> {
         self.read(over.plan(rows), &over.known, false)
     }
 }
 
-/// The indexes that ON CONFLICT means: those of just these columns, or the one of a name.
-/// A partial one counts if its WHERE follows from that of the statement.
+/// Infers the arbiter indexes from a column list or constraint name. A partial index qualifies if
+/// the conflict target's WHERE implies its predicate.
 fn arbiters(
     table: &Table,
     merge: &statement::Merge,
@@ -107,8 +104,8 @@ fn arbiters(
 }
 
 impl Write {
-    /// Takes the rows that new ones meet. If these are changed, it is worked out what becomes of them; if not, all is
-    /// decided.
+    /// Pairs new rows with the existing rows they conflict with. Returns the query that evaluates
+    /// DO UPDATE, or `None` after applying DO NOTHING.
     pub(super) fn meet(
         &mut self,
         gateway: &Gateway,
@@ -157,7 +154,8 @@ impl Write {
         Ok(Some(Wrote::Read(gateway.over(over, &pairs)?.into())))
     }
 
-    /// Decides on each new row in turn, as if it came alone. `made` has what those that meet others make of them.
+    /// Inserts, skips or updates for each new row in order. `evaluated` holds the SET values and
+    /// WHERE result for each conflict.
     pub(super) fn merge(
         &mut self,
         gateway: &Gateway,
@@ -170,7 +168,7 @@ impl Write {
             let keys = merge.arbiters.iter().map(|at| (*at, table.indexes[*at].key(row)));
             keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
         };
-        // The keys of rows that came or changed by this statement, and the numbers of those that changed.
+        // Keys written and row IDs updated by this statement so far.
         let mut own: Vec<Keys> = table.indexes.iter().map(|_| Keys::default()).collect();
         let mut changed = Keys::default();
         let mut met = met.iter().zip(0..).peekable();
@@ -187,7 +185,7 @@ impl Write {
                     .hint("the rows of one INSERT must differ in what ON CONFLICT names"));
             }
             let number_of = |row: &Row| [Value::Integer(row.last().map_or(0, number))];
-            // A row that an earlier one has changed is met no more.
+            // The old key of an already updated row no longer conflicts.
             let old = old.filter(|((_, _, old), _)| changed.find(&number_of(old)).is_none());
             let row = match (old, &merge.change) {
                 (None, _) => row,

@@ -1,8 +1,8 @@
-//! A gateway: it takes statements, knows what tables there are, and leads each statement from one round of messages to
-//! the next. Who carries the messages is not its business; [`Cluster`] does it within one process.
+//! The gateway (coordinator): owns the catalog, plans statements and runs them as rounds of shard
+//! requests. It does no I/O; `Cluster` delivers requests in process.
 //!
-//! Sessions may have transactions open side by side (`transaction`). While nobody has one, a statement goes to the shards as
-//! it is; else each is a transaction, if only for itself.
+//! While no transaction is open, statements that involve no foreign keys bypass the transaction
+//! layer. Otherwise every statement runs in an explicit or autocommit transaction.
 
 mod alter;
 mod change;
@@ -47,46 +47,40 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a gateway knows.
+/// Coordinator state shared by all sessions.
 #[derive(Clone, Debug, Default)]
 pub struct Gateway {
-    /// What holds for all statements.
     pub settings: Settings,
     catalog: Catalog,
-    /// How many rows of each table lie on each shard.
+    /// Row counts by table and shard.
     sizes: BTreeMap<String, Vec<u64>>,
-    /// What is known of the columns of each table.
     statistics: BTreeMap<String, Statistics>,
-    /// The number of the next row of each table.
+    /// The next row ID of each table, and the last value of each generated column (keyed by table,
+    /// NUL, column).
     numbers: BTreeMap<String, i64>,
-    /// Lookups whose plans are known.
     known: Vec<known::Known>,
-    /// Transactions that are open.
     pub transactions: Transactions,
-    /// The one whose statement is being done.
+    /// The transaction of the executing statement.
     current: Option<u64>,
-    /// The session whose statement is being done.
+    /// The session of the executing statement.
     session: u32,
-    /// What sessions have set.
     options: BTreeMap<u32, options::Options>,
     /// Committed changes that ASYNC indexes do not have yet.
     outbox: BTreeMap<String, global::Delta>,
 }
 
 impl Gateway {
-    /// A gateway that knows no table.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self { settings, ..Self::default() }
     }
 
-    /// What tables and views there are.
     #[must_use]
     pub fn catalog(&self) -> &Catalog {
         &self.catalog
     }
 
-    /// How many rows of a table lie on each shard.
+    /// Returns the table's row count on each shard.
     #[must_use]
     pub fn sizes(&self, table: &str) -> Option<&[u64]> {
         self.sizes.iter().find(|(name, _)| name.as_str() == table).map(|(_, sizes)| &**sizes)

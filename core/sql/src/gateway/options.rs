@@ -1,4 +1,4 @@
-//! What a session sets for itself: `SET scatter = off`, `SET join_strategy = broadcast`. ROLLBACK does not undo it.
+//! Session options, such as `SET scatter = off`. Unlike in PostgreSQL, ROLLBACK does not undo them.
 
 use super::Gateway;
 use super::change::Then;
@@ -8,25 +8,23 @@ use crate::parse::ast::Name;
 use crate::problem::{Outcome, Problem};
 use crate::spread::{JoinStrategy, Rewrites};
 
-/// What strict mode says to a statement that it refuses.
 pub const SCATTERS: &str = "this would ask all shards, and scatter is off";
 
-/// The options of a session.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Options {
-    /// Strict mode: what would read from all shards is refused.
+    /// Reject statements that read from all shards.
     strict: bool,
     pub(super) join: Option<JoinStrategy>,
     pub(super) rewrites: Rewrites,
 }
 
 impl Gateway {
-    /// The options of the session whose statement is being done.
+    /// Returns the current session's options.
     pub(super) fn options(&self) -> Options {
         self.options.get(&self.session).copied().unwrap_or_default()
     }
 
-    /// Forgets what sessions have set: they end when their gateway restarts.
+    /// Clears all sessions' options, as on a gateway restart.
     pub fn reset_options(&mut self) {
         self.options.clear();
     }
@@ -49,14 +47,14 @@ impl Gateway {
         Ok(done("SET"))
     }
 
-    /// Whether a statement that begins reads from all shards. Changes of the schema have to, and do not count.
+    /// Whether a planned statement reads from all shards. DDL is exempt.
     pub(super) fn scatters(&self, state: &State) -> bool {
         let State::Read(read, then) = state else { return false };
         !matches!(then, Then::Index(..) | Then::Reshape(_))
             && read.schedule().scatters(self.settings.shards)
     }
 
-    /// Refuses a scatter in strict mode, before any shard is asked.
+    /// Rejects a scatter in strict mode before any request is sent.
     pub(super) fn allowed(&self, state: State) -> Outcome<State> {
         if self.options().strict && self.scatters(&state) {
             let hint = "name the shard key, create a GLOBAL index, or SET scatter = on";

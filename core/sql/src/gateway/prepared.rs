@@ -1,5 +1,5 @@
-//! A lookup that is prepared once and asked with many numbers. As in Citus's fast path, nothing is planned for it: the number
-//! says which shard is asked, and an index there which rows are meant.
+//! Prepared point lookups. Like Citus's fast path, they skip the planner: the parameter selects the
+//! shard and probes an index there.
 
 use super::Cluster;
 use crate::catalog::Table;
@@ -13,27 +13,25 @@ use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// A statement in which `$1` stands for a whole number.
+/// A query with one integer parameter, `$1`.
 #[derive(Clone, Debug)]
 pub struct Prepared {
     text: String,
     path: Option<Path>,
 }
 
-/// The way of a lookup to its rows.
 #[derive(Clone, Debug)]
 struct Path {
-    /// The table as it was then: it is another one when it has changed.
+    /// Compared by pointer to detect schema changes.
     table: Rc<Table>,
     index: usize,
-    /// Whether the number is the shard key.
+    /// Whether the parameter is the shard key.
     is_routed: bool,
-    /// The columns that are shown.
     places: Vec<usize>,
 }
 
 impl Cluster {
-    /// Prepares a query for the first session.
+    /// Prepares a query for session 0.
     pub fn prepare(&mut self, text: &str) -> Outcome<Prepared> {
         let mut statements = parse(&text.replace("$1", "0"), self.gateway.settings.dialect)?;
         let (Some((Statement::Query(query), _)), true) = (statements.pop(), statements.is_empty())
@@ -67,7 +65,8 @@ impl Cluster {
         Ok(Prepared { text: text.into(), path })
     }
 
-    /// The rows of a prepared query. Within transactions, and once its table has changed, it is planned like any other.
+    /// Runs a prepared query. Falls back to the planner if a transaction is open, a session option
+    /// is set or the schema has changed.
     pub fn execute(&mut self, prepared: &Prepared, number: i64) -> Outcome<Vec<Row>> {
         let (gateway, value) = (&self.gateway, Value::Integer(number));
         let path = prepared.path.as_ref().filter(|path| {

@@ -1,4 +1,5 @@
-//! A query on its way: one stage after the other, those together that do not need each other.
+//! Executes a distributed plan stage by stage. Consecutive independent shard stages share one
+//! round.
 
 use super::Settings;
 use super::explain::Actual;
@@ -14,30 +15,26 @@ use alloc::vec;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
-/// A query on its way.
 #[derive(Clone, Debug)]
 pub(super) struct Read {
     schedule: Schedule,
-    /// What the stages gave.
+    /// The output of each completed stage.
     given: Vec<Option<Rc<Given>>>,
-    /// The stages that are being answered: from, to.
+    /// Half-open range of the stages awaiting responses.
     asked: (usize, usize),
-    /// The stage and the shard of each request that was made for them.
+    /// Stage and shard of each outstanding request.
     sent: SmallVec<[(usize, usize); 1]>,
-    /// What shards have sent, if anybody wants to know.
+    /// Collected only for EXPLAIN ANALYZE.
     pub(super) actual: Option<Vec<Actual>>,
-    /// Recursive queries on their way, each with its last stage.
+    /// Stack of running recursive CTEs, each with its final stage.
     open: Vec<(usize, Rounds)>,
     settings: Settings,
-    /// What it looks for, if somebody has to know.
+    /// Collected only under SERIALIZABLE.
     pub(super) looks: Vec<Look>,
 }
 
-/// How a query goes on.
 pub(super) enum Next {
-    /// Shards are asked.
     Ask(Vec<(usize, Request)>),
-    /// These are the rows.
     Rows(Vec<Row>),
 }
 
@@ -56,17 +53,16 @@ impl Read {
         }
     }
 
-    /// What is done.
     pub(super) fn schedule(&self) -> &Schedule {
         &self.schedule
     }
 
-    /// The plan, if it was kept.
+    /// The EXPLAIN tree; populated only if the planner kept it.
     pub(super) fn plan(&self) -> &Note {
         &self.schedule.note
     }
 
-    /// The stage of each request that was made last.
+    /// The stage of each outstanding request.
     pub(super) fn stages(&self) -> Vec<usize> {
         self.sent.iter().map(|(stage, _)| *stage).collect()
     }
@@ -76,7 +72,7 @@ impl Read {
         Self { actual: Some(Vec::new()), ..self }
     }
 
-    /// Goes on until shards must be asked, or all is known.
+    /// Runs until shard requests are needed or the result is complete.
     pub(super) fn next(&mut self, answers: Vec<Answer>) -> Outcome<Next> {
         self.take(answers)?;
         let mut at = self.asked.1;
@@ -88,7 +84,7 @@ impl Read {
                     at += 1;
                 }
                 Work::Repeat { .. } => at = self.repeat(at)?,
-                // It was answered in an earlier round.
+                // Reuse the result of an earlier iteration.
                 Work::Ask { .. } if self.given[at].is_some() => at += 1,
                 Work::Ask { .. } => {
                     let stages = &self.schedule.stages;
@@ -105,7 +101,7 @@ impl Read {
                     if !requests.is_empty() {
                         return Ok(Next::Ask(requests));
                     }
-                    // No shard gets a key.
+                    // No key was routed to any shard.
                     self.take(Vec::new())?;
                     at += count;
                 }
@@ -115,7 +111,7 @@ impl Read {
         self.run(&self.schedule.last).map(Next::Rows)
     }
 
-    /// Does the last step of a round, and says with which stage it goes on.
+    /// Finishes one iteration of a recursive CTE and returns the stage to run next.
     fn repeat(&mut self, at: usize) -> Outcome<usize> {
         let Work::Repeat { step, from, fixed, all, most } = &self.schedule.stages[at].work else {
             return Ok(at + 1);
@@ -206,7 +202,7 @@ impl Read {
         requests
     }
 
-    /// What each shard gets of an earlier stage; a single piece is for all.
+    /// Splits an earlier stage's output by destination shard. A single partition is broadcast.
     fn pieces(&self, ship: &Ship) -> Vec<Rc<Given>> {
         let Some(given) = &self.given[ship.stage] else {
             return vec![Rc::new(Given::new(Vec::new(), false))];

@@ -1,4 +1,4 @@
-//! What a statement has come to.
+//! Statement results and network statistics.
 
 use crate::shard::{Answer, Request};
 use crate::value::Row;
@@ -6,36 +6,31 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a statement has come to.
+/// The result of a successful statement.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reply {
-    /// The names of the columns; none if it gives no rows.
+    /// Column names; empty if the statement has no result set.
     pub columns: Vec<String>,
-    /// The rows.
     pub rows: Vec<Row>,
-    /// What was done, as PostgreSQL says it: `INSERT 3`.
+    /// PostgreSQL-style command tag, such as `INSERT 3`.
     pub done: String,
-    /// What went over the wire for it.
     pub traffic: Traffic,
 }
 
-/// What went over the wire between a gateway and its shards.
+/// Network traffic between the gateway and the shards for one statement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// How often the gateway asked and waited.
+    /// Sequential round trips.
     pub rounds: u64,
-    /// How many messages went, questions and answers.
+    /// Requests plus responses.
     pub messages: u64,
-    /// How many rows they carried.
     pub rows: u64,
-    /// How many bytes they had.
     pub bytes: u64,
-    /// Whether its plan reads from all of several shards.
+    /// Whether the plan reads from every shard of a multi-shard cluster.
     pub scatters: bool,
 }
 
 impl Traffic {
-    /// Counts questions of one round.
     pub fn asked(&mut self, requests: &[(usize, Request)]) {
         self.rounds += 1;
         self.messages += requests.len() as u64;
@@ -43,14 +38,12 @@ impl Traffic {
         self.bytes += requests.iter().map(|(_, it)| it.bytes()).sum::<u64>();
     }
 
-    /// Counts answers.
     pub fn answered(&mut self, answers: &[Answer]) {
         self.messages += answers.len() as u64;
         self.rows += answers.iter().map(Answer::rows).sum::<u64>();
         self.bytes += answers.iter().map(Answer::bytes).sum::<u64>();
     }
 
-    /// In one line.
     #[must_use]
     pub fn shown(&self) -> String {
         let Self { rounds, messages, rows, bytes, .. } = self;

@@ -1,5 +1,7 @@
-//! ALTER TABLE: a column more or less, a constraint more, or another shard key. The gateway reads all rows first, so a statement that is refused
-//! has changed nothing. A new key moves only the rows that get another shard; other columns rewrite the table.
+//! Offline ALTER TABLE: adding or dropping columns, adding constraints, and resharding.
+//!
+//! The gateway reads and validates all rows first, so a rejected statement changes nothing.
+//! Resharding moves only rows whose shard changes; adding or dropping a column rewrites the table.
 
 use super::Gateway;
 use super::change::{Then, number, place};
@@ -22,20 +24,19 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-/// A table that is about to change.
 #[derive(Clone, Debug)]
 pub(super) struct Reshape {
     old: Rc<Table>,
     new: Rc<Table>,
-    /// The catalog afterwards.
+    /// The catalog to install on success.
     catalog: Catalog,
 }
 
-/// Renumbers columns for a table without the one at this place.
+/// Renumbers column references after the column at this position is dropped.
 struct Without(usize);
 
 impl Without {
-    /// False if the column is among them.
+    /// Returns false if `positions` includes the dropped column.
     fn shift(&self, places: &mut [usize]) -> bool {
         let stays = !places.contains(&self.0);
         places.iter_mut().for_each(|at| *at -= usize::from(*at > self.0));
@@ -92,7 +93,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Name) -> Outcome
 }
 
 impl Gateway {
-    /// Reads all rows of a table, with their numbers.
+    /// Plans a scan of all columns and the row ID.
     pub(super) fn read_all(&self, table: &Rc<Table>) -> Outcome<Read> {
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (plan, _) = binder.target(table, None, &[])?;
@@ -129,7 +130,7 @@ impl Gateway {
         }
         let new = Rc::new(new);
         catalog.tables.insert(new.name.clone(), Rc::clone(&new));
-        // Views are bound anew whenever they are used, so they must keep their columns.
+        // Views are rebound on every use, so their output columns must not change.
         for (called, view) in catalog.views.iter() {
             let names = |catalog| {
                 Binder::new(catalog, self.settings.dialect)
@@ -146,7 +147,6 @@ impl Gateway {
         Ok(State::Read(read.into(), Then::Reshape(Reshape { old, new, catalog }.into())))
     }
 
-    /// The shards that have a row.
     fn holders(&self, table: &Table, row: &Row) -> Range<usize> {
         let shard = self.shard(table, row);
         if table.sharding.rule == Rule::Reference {
@@ -156,7 +156,7 @@ impl Gateway {
         }
     }
 
-    /// Changes a table whose rows were read.
+    /// Validates all rows against the new definition, then rewrites or moves them.
     pub(super) fn reshape(&mut self, reshape: Reshape, mut rows: Vec<Row>) -> Outcome<State> {
         let Reshape { old, new, catalog } = reshape;
         let rewrites = old.columns.len() != new.columns.len();
@@ -184,7 +184,8 @@ impl Gateway {
                 }
             }
         }
-        // An ASYNC index may have let equal keys in, which a shard would refuse halfway.
+        // An ASYNC index may have admitted duplicates, which a shard would reject midway through
+        // the rewrite.
         for index in new.indexes.iter().filter(|it| it.entries.is_none()) {
             new.refuse_twins(index, &rows)?;
         }
@@ -193,7 +194,7 @@ impl Gateway {
         rounds.extend([self.to_all(&Request::Define(Rc::clone(&new))), round(&new, each)]);
         rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
         if new.numbered.is_none() {
-            // An UPDATE of a dropped SERIAL key may have given a row a number that is yet to come.
+            // An UPDATE of the dropped SERIAL key may have set a row ID ahead of the sequence.
             let next = self.numbers.entry(new.name.clone()).or_default();
             for row in &rows {
                 *next = row.last().map_or(0, number).saturating_add(1).max(*next);

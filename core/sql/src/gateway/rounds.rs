@@ -1,4 +1,4 @@
-//! What the rounds of a recursive query have given so far.
+//! Accumulated results of a recursive CTE under semi-naive evaluation.
 
 use crate::limit;
 use crate::problem::{Outcome, Problem};
@@ -7,20 +7,18 @@ use crate::value::Row;
 use alloc::format;
 use alloc::vec::Vec;
 
-/// What the rounds of a recursive query have given so far.
 #[derive(Clone, Debug)]
 pub(super) struct Rounds {
-    /// All rows, round by round.
     pub(super) all: Vec<Row>,
-    /// The rows that came, if each is wanted once.
+    /// Deduplication set; unused for UNION ALL.
     seen: Keys,
     count: u64,
-    /// How many rows all rounds together went through, and how many values are held.
+    /// Rows processed and values materialized over all iterations.
     cost: (u64, u64),
 }
 
 impl Rounds {
-    /// The first rows; each is there once if equal ones do not stay.
+    /// Starts from the rows of the non-recursive term.
     pub(super) fn new(base: &[Row], all: bool) -> Self {
         let mut seen = Keys::default();
         if !all {
@@ -31,12 +29,12 @@ impl Rounds {
         Self { all: base.to_vec(), seen, count: 0, cost: (0, 0) }
     }
 
-    /// What a round may cost, if all together may go through so many rows.
+    /// Returns a meter for the next iteration. All iterations share `work_limit`.
     pub(super) fn meter(&self, most: u64) -> Meter {
         Meter::after(most, self.cost.0, self.cost.1)
     }
 
-    /// Takes the rows of a round with what it has cost, and leaves those that are new.
+    /// Records an iteration's output and cost, leaving only the new rows in `rows`.
     pub(super) fn take(&mut self, rows: &mut Vec<Row>, all: bool, meter: &Meter) -> Outcome<()> {
         self.cost = (meter.done(), meter.held());
         self.count += 1;

@@ -1,8 +1,13 @@
-//! SERIALIZABLE: transactions that could not have come one after the other are refused (Cahill, Röhm and Fekete, 2008).
+//! Serializable snapshot isolation (SSI; Cahill, Röhm and Fekete, 2008), with the commit ordering
+//! and read-only optimizations of Ports and Grittner (2012).
 //!
-//! Whoever reads what another one changes, and does not see the change, must have come before it. If somebody has to come
-//! before one transaction and behind another, and that other one was the first to commit, there may be a circle: then one of them is
-//! refused. What was read is remembered as the conditions on each table, not as rows; so a row that comes later is noticed too.
+//! A transaction that reads data without seeing a concurrent write to it has an rw-conflict out to
+//! the writer. Every serialization anomaly contains a dangerous structure `in -> pivot -> out` of
+//! two such edges in which `out` commits first. One of the three is aborted, so false positives are
+//! possible.
+//!
+//! Unlike PostgreSQL's tuple and page locks, predicate locks here are the scan predicates
+//! themselves, which also catches phantoms.
 
 use super::Gateway;
 use crate::dialect::Dialect;
@@ -17,44 +22,44 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// What a transaction is told that could not have come before or behind all others.
 const REFUSED: &str =
     "could not serialize access due to read/write dependencies among transactions";
 
-/// Rows of a table that somebody looked for: those for which all conditions hold.
+/// A SIREAD lock on the rows of a table that satisfy all conditions.
 #[derive(Clone, Debug)]
 pub(super) struct Look {
     table: Rc<str>,
     conditions: Vec<Code>,
 }
 
-/// A row as it was or as it became; none if that is not known.
+/// A table and a row's before or after image. `None` is an unknown row and matches every predicate.
 type Changed = (Rc<str>, Option<Row>);
 
-/// What is remembered of a transaction.
 #[derive(Clone, Debug, Default)]
 struct Marks {
     snapshot: Snapshot,
     looks: Vec<Look>,
     changed: Vec<Changed>,
-    /// Those that must have come before it, and behind it.
+    /// Readers that must serialize before this transaction; `out_conflicts` are writers that must
+    /// follow it.
     before: Vec<u64>,
     behind: Vec<u64>,
-    /// How many had committed when it did, itself among them.
+    /// Commit sequence number, once committed.
     commit: Option<u64>,
-    /// It is refused with its next statement.
+    /// Chosen as a victim; fails at its next check.
     doomed: bool,
-    /// It is prepared, so it cannot be refused and may commit at any time.
+    /// A prepared transaction cannot be a victim and may commit at any time.
     prepared: bool,
-    /// It began as READ ONLY.
+    /// Declared READ ONLY.
     read_only: bool,
 }
 
-/// Transactions that are to be serializable: those that are open, and those that committed beside them.
+/// The rw-conflict graph of active serializable transactions and the committed ones that overlap
+/// them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Serial(BTreeMap<u64, Marks>);
 
-/// The rows that a plan looks for.
+/// Returns one lock for each table scan in the plan, including subqueries.
 pub(super) fn looks(plan: &Plan) -> Vec<Look> {
     let mut all = Vec::new();
     gather(plan, &mut all);
@@ -67,7 +72,7 @@ fn gather(plan: &Plan, all: &mut Vec<Look>) {
         Operation::Scan(table) => all.push(look(&table.name, Vec::new())),
         Operation::Filter(input, conditions) => match &input.operation {
             Operation::Scan(table) => {
-                // A condition with a query in it is left out: so more rows count, not fewer.
+                // Dropping a predicate with a subquery is safe: it only widens the lock.
                 let codes = conditions.iter().filter_map(|it| plain(it, &input.columns).ok());
                 all.push(look(&table.name, codes.collect()));
             }
@@ -86,7 +91,6 @@ fn queries(expr: &PlanExpr, all: &mut Vec<Look>) {
 }
 
 impl Look {
-    /// Whether a row is one that was looked for.
     fn finds(&self, (table, row): &Changed) -> bool {
         if self.table != *table {
             return false;
@@ -95,19 +99,18 @@ impl Look {
         let meter = Meter::new(limit::WORK);
         let dialect = Dialect::Postgres;
         let run = Run { dialect, store: None, given: &[], outer: None, meter: &meter };
-        // What cannot be worked out may be meant.
+        // Conservatively treat an evaluation error as a match.
         self.conditions.iter().all(|it| run.truth(it, row).map_or(true, |it| it == Some(true)))
     }
 }
 
 impl Serial {
-    /// A transaction looks for the first time.
+    /// Starts tracking a transaction when it takes its snapshot.
     pub(super) fn enter(&mut self, number: u64, snapshot: &Snapshot, read_only: bool) {
         let marks = || Marks { snapshot: snapshot.clone(), read_only, ..Marks::default() };
         self.0.entry(number).or_insert_with(marks);
     }
 
-    /// Those that are open and may change rows.
     pub(super) fn writers(&self) -> Vec<u64> {
         self.0
             .iter()
@@ -116,13 +119,14 @@ impl Serial {
             .collect()
     }
 
-    /// The commits of those that must come behind a transaction.
+    /// Returns the commit sequence numbers of the transaction's committed out-conflicts.
     pub(super) fn commits_behind(&self, number: u64) -> Vec<u64> {
         let behind = self.0.get(&number).map_or(&[][..], |it| &it.behind);
         behind.iter().filter_map(|it| self.0.get(it)?.commit).collect()
     }
 
-    /// The last moment at which a transaction can be refused. From now on others are refused in its place.
+    /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
+    /// instead.
     pub(super) fn prepare(&mut self, number: u64) -> Outcome<()> {
         self.check(number)?;
         if let Some(own) = self.0.get_mut(&number) {
@@ -131,12 +135,11 @@ impl Serial {
         self.check(number)
     }
 
-    /// Whether it is to be serializable.
     pub(super) fn has(&self, number: u64) -> bool {
         self.0.contains_key(&number)
     }
 
-    /// The others that a transaction does not see, or that do not see it.
+    /// Returns the other transactions that are invisible to this one's snapshot.
     fn beside(&self, number: u64) -> Vec<u64> {
         let Some(own) = self.0.get(&number) else { return Vec::new() };
         let unseen = |it: &Marks| it.commit.is_none_or(|commit| !own.snapshot.sees(commit));
@@ -144,7 +147,6 @@ impl Serial {
         others.map(|(other, _)| *other).collect()
     }
 
-    /// One must have come before the other.
     fn order(&mut self, first: u64, second: u64) {
         for (one, other, is_first) in [(first, second, true), (second, first, false)] {
             if let Some(marks) = self.0.get_mut(&one) {
@@ -156,7 +158,6 @@ impl Serial {
         }
     }
 
-    /// A transaction looks for rows.
     pub(super) fn look(&mut self, number: u64, looks: Vec<Look>) -> Outcome<()> {
         for other in self.beside(number) {
             let changed = self.0.get(&other).map_or(&[][..], |it| &it.changed);
@@ -170,7 +171,6 @@ impl Serial {
         self.check(number)
     }
 
-    /// A transaction changes rows.
     fn change(&mut self, number: u64, changed: Vec<Changed>) -> Outcome<()> {
         for other in self.beside(number) {
             let looks = self.0.get(&other).map_or(&[][..], |it| &it.looks);
@@ -184,7 +184,7 @@ impl Serial {
         self.check(number)
     }
 
-    /// Whether a transaction may go on. Others that may not are refused with their next statement.
+    /// Dooms a victim in every dangerous structure, and fails if this transaction is doomed.
     pub(super) fn check(&mut self, number: u64) -> Outcome<()> {
         while let Some(victim) = self.victim() {
             if let Some(marks) = self.0.get_mut(&victim) {
@@ -197,13 +197,13 @@ impl Serial {
         }
     }
 
-    /// A transaction that stands between two others, of which the later one was the first to commit.
+    /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
     fn victim(&self) -> Option<u64> {
         let is_open = |it: &Marks| it.commit.is_none() && !it.doomed && !it.prepared;
         for (number, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
             for behind in &pivot.behind {
                 let Some(last) = self.0.get(behind).filter(|it| !it.doomed) else { continue };
-                // One that is still open may commit first.
+                // An active transaction may still commit first.
                 let commit = last.commit.unwrap_or(u64::MAX);
                 if pivot.commit.is_some_and(|it| it < commit) {
                     continue;
@@ -211,13 +211,14 @@ impl Serial {
                 for first in &pivot.before {
                     let Some(marks) = self.0.get(first).filter(|it| !it.doomed) else { continue };
                     let is_later = marks.commit.is_none_or(|it| it >= commit);
-                    // Who only reads, and saw neither, can have come before both.
+                    // A read-only transaction is safe unless `out_txn` committed before its
+                    // snapshot.
                     let reads = marks.commit.is_some() && marks.changed.is_empty();
                     if !is_later || reads && !marks.snapshot.sees(commit) {
                         continue;
                     }
                     if is_open(last) {
-                        // Its commit would leave nobody who can be refused.
+                        // If `out_txn` committed, no abortable transaction would remain.
                         if pivot.prepared && (marks.prepared || first == behind) {
                             return Some(*behind);
                         }
@@ -235,7 +236,6 @@ impl Serial {
         None
     }
 
-    /// A transaction has committed, when so many had.
     pub(super) fn commit(&mut self, number: u64, commit: u64) {
         if let Some(own) = self.0.get_mut(&number) {
             own.commit = Some(commit);
@@ -244,7 +244,6 @@ impl Serial {
         self.forget();
     }
 
-    /// A transaction is gone.
     pub(super) fn abort(&mut self, number: u64) {
         if self.0.get(&number).is_some_and(|it| it.commit.is_none()) {
             self.0.remove(&number);
@@ -256,7 +255,7 @@ impl Serial {
         }
     }
 
-    /// Forgets those that all who are open have seen.
+    /// Drops committed transactions that every active snapshot sees.
     fn forget(&mut self) {
         let open: Vec<Snapshot> = self
             .0
@@ -267,7 +266,8 @@ impl Serial {
         let unseen = |it: &Marks| {
             it.commit.is_none_or(|commit| !open.iter().all(|snapshot| snapshot.sees(commit)))
         };
-        // Whoever is beside those that are open may have somebody behind it that all have seen.
+        // Keep the out-conflicts of retained transactions: they can still complete a dangerous
+        // structure.
         let beside = self.0.values().filter(|it| unseen(it));
         let behind: Vec<u64> = beside.flat_map(|it| it.behind.iter().copied()).collect();
         self.0.retain(|number, it| unseen(it) || behind.contains(number));
@@ -275,12 +275,12 @@ impl Serial {
 }
 
 impl Gateway {
-    /// Whether the statement that is being done belongs to a transaction that is to be serializable.
     pub(super) fn is_watched(&self) -> bool {
         self.current.is_some_and(|own| self.transactions.serial.has(own))
     }
 
-    /// Rows of a table change: as they were, and as they become. `unknown` says that some are not at hand.
+    /// Records the before and after images of a write. `unknown` means that some images are
+    /// unavailable.
     pub(super) fn watch(&mut self, table: &str, rows: &[&[Row]], unknown: bool) -> Outcome<()> {
         let Some(own) = self.current.filter(|_| self.is_watched()) else { return Ok(()) };
         let table: Rc<str> = table.into();

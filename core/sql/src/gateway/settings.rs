@@ -1,33 +1,29 @@
-//! What holds for all statements of a gateway.
+//! Gateway configuration.
 
 use crate::dialect::Dialect;
 use crate::limit;
 use shardlab_base::Watch;
 
-/// What holds for all statements of a gateway.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// How many shards there are.
     pub shards: usize,
-    /// Whose rules hold.
     pub dialect: Dialect,
-    /// How tables are spread that do not say it.
     pub spread: Spread,
-    /// How many rows a node may go through for one statement before it is stopped.
+    /// Maximum number of rows a node may process for one statement.
     pub work: u64,
-    /// Whether every query keeps its plan, to be shown.
+    /// Keep the EXPLAIN tree of every query for display.
     pub explains: bool,
-    /// Who is told how far a statement has come, and may stop it.
+    /// Progress callback, which may cancel the statement.
     pub watch: Watch,
 }
 
-/// How tables are spread that do not say it.
+/// The sharding of tables created without SHARD BY.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Spread {
-    /// By the digest of the primary key's first column, or of the first column.
+    /// By hash of the first primary key column, or else of the first column.
     #[default]
     Key,
-    /// By the digest of the last column.
+    /// By hash of the last column.
     Last,
     /// By consistent hashing of the same column as `Key`.
     Ring,
@@ -53,7 +49,7 @@ impl Default for Settings {
 }
 
 impl Spread {
-    /// All ways, each with its word.
+    /// Every variant with its keyword.
     pub const ALL: [(&'static str, Self); 6] = [
         ("key", Self::Key),
         ("last", Self::Last),

@@ -1,4 +1,4 @@
-//! SHARD BY: from what a statement says to the rule that places rows.
+//! Binds SHARD BY clauses to sharding rules.
 
 use super::change::place;
 use super::define::chosen;
@@ -16,7 +16,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 impl Gateway {
-    /// How the rows of a new table are spread: as it says, or as is usual here.
+    /// Binds the SHARD BY clause, or falls back to the configured default.
     pub(super) fn sharding(&self, table: &Table, by: Option<&ShardBy>) -> Outcome<Sharding> {
         if let Some(by) = by {
             return self.levels(table, by);
@@ -47,7 +47,6 @@ impl Gateway {
         })
     }
 
-    /// A rule with its sub-partitions, if it has any.
     fn levels(&self, table: &Table, by: &ShardBy) -> Outcome<Sharding> {
         let outer = self.level(table, by)?;
         let Some((below, said)) = by.sub.as_deref() else { return Ok(outer) };
@@ -124,7 +123,7 @@ impl Gateway {
         Ok(Sharding { columns, rule })
     }
 
-    /// Lists of fixed values. The values of each take the types in turn.
+    /// Evaluates range bounds or list values, casting each list's items to `types` cyclically.
     fn typed(&self, lists: &[Vec<Expr>], kinds: &[Type]) -> Outcome<Vec<Vec<Value>>> {
         let dialect = self.settings.dialect;
         let mut binder = Binder::new(&self.catalog, dialect);

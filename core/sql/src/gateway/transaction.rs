@@ -1,4 +1,8 @@
-//! Transactions that are open at a gateway: what they see, what they have changed, and what they hold.
+//! The gateway's transaction manager: snapshots, write sets, savepoints and commit sequence
+//! numbers.
+//!
+//! A commit becomes visible only after all participants acknowledge it, so no snapshot sees part of
+//! a transaction.
 
 use super::global::Queued;
 use super::lock::Locks;
@@ -14,62 +18,57 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// What the gateway answers a statement that comes after a failure.
 pub(super) const FAILED: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
-/// A transaction.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transaction {
     pub(super) modes: Modes,
-    /// What it sees, once it has looked.
+    /// Taken by the first statement, or by every statement under READ COMMITTED.
     pub(super) snapshot: Option<Snapshot>,
-    /// What it saw before a foreign key made it look anew.
+    /// The regular snapshot, while a foreign key action uses a newer one.
     seen: Option<Snapshot>,
-    /// For each shard, the numbers of the changes that it made there.
+    /// IDs of the writes on each shard that have not been rolled back.
     pub(super) changes: Vec<Vec<u32>>,
-    /// The number of the next change.
     next: u32,
-    /// Rows that it changed: by which change, and whether they are gone.
+    /// Write ID, table, row ID, and whether the row was deleted.
     touched: Vec<(u32, Rc<str>, i64, bool)>,
-    /// How many rows shards have more.
+    /// Applied at commit: write ID, table, row count change per shard, and ASYNC index changes.
     sizes: Vec<(u32, String, Vec<i64>, Queued)>,
     pub(super) points: Vec<Point>,
-    /// A statement has failed, so that nothing else is done.
+    /// A statement failed; further statements are rejected until a rollback.
     pub(super) failed: bool,
-    /// The name under which it is prepared.
+    /// The identifier given to PREPARE TRANSACTION.
     pub(super) name: Option<String>,
-    /// Somebody is committing it by that name, or rolling it back.
+    /// COMMIT PREPARED or ROLLBACK PREPARED is in progress.
     pub(super) is_ending: bool,
     /// DEFERRABLE: the transactions that may yet make its snapshot unsafe.
     awaits: Vec<u64>,
 }
 
-/// A savepoint.
 #[derive(Clone, Debug)]
 pub(super) struct Point {
     pub(super) name: String,
-    /// The number of the first change after it.
+    /// The first write after the savepoint.
     change: u32,
-    /// The place of the first lock after it.
+    /// The first lock after the savepoint.
     lock: u64,
 }
 
-/// All transactions of a gateway.
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
-    /// The number of the last one.
     last: u64,
-    /// The number of the last commit.
+    /// Latest commit sequence number.
     commits: u64,
-    /// Commits that shards have not confirmed yet: the transaction, the number, and the shards.
+    /// Decided but unacknowledged commits: transaction ID, commit sequence number and participants.
     pub(super) deciding: Vec<(u64, u64, Vec<usize>)>,
     pub(super) open: BTreeMap<u64, Transaction>,
     /// The open transaction of each session.
     pub(super) sessions: BTreeMap<u32, u64>,
     pub(super) locks: Locks,
     pub(super) serial: Serial,
-    /// Rows that were changed since the oldest snapshot: by which commit, and whether they are gone.
+    /// Rows written since the oldest snapshot, with the commit sequence number and whether they
+    /// were deleted.
     recent: BTreeMap<(Rc<str>, i64), (u64, bool)>,
 }
 
@@ -78,51 +77,50 @@ impl Transaction {
         self.modes.level.unwrap_or_default()
     }
 
-    /// The shards on which it has changed something.
+    /// The shards that the transaction has written to.
     pub(super) fn shards(&self) -> Vec<usize> {
         (0..self.changes.len()).filter(|shard| !self.changes[*shard].is_empty()).collect()
     }
 
-    /// Takes back what it did from a change on.
     fn forget(&mut self, from: u32) {
         self.changes.iter_mut().for_each(|changes| changes.retain(|it| *it < from));
         self.touched.retain(|it| it.0 < from);
         self.sizes.retain(|it| it.0 < from);
     }
 
-    /// Remembers rows that the next change changes.
+    /// Records the next write's row IDs, each with whether it is a deletion.
     pub(super) fn touch(&mut self, table: &str, rows: impl Iterator<Item = (i64, bool)>) {
         let name: Rc<str> = table.into();
         let next = self.next;
         self.touched.extend(rows.map(|(number, gone)| (next, Rc::clone(&name), number, gone)));
     }
 
-    /// Remembers how many rows the last change brought to each shard.
+    /// Saves the last write's row count and ASYNC index changes until commit.
     pub(super) fn grow(&mut self, table: String, more: Vec<i64>, queued: Queued) {
         self.sizes.push((self.next.saturating_sub(1), table, more, queued));
     }
 }
 
 impl Transactions {
-    /// Whether nobody has a transaction open.
+    /// Whether no transaction is open or committing.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.open.is_empty() && self.deciding.is_empty()
     }
 
-    /// How many are open.
+    /// The number of open transactions.
     #[must_use]
     pub fn count(&self) -> usize {
         self.open.len()
     }
 
-    /// Whether a session is in a transaction that it began itself.
+    /// Whether the session is in an explicit transaction block.
     #[must_use]
     pub fn is_open(&self, session: u32) -> bool {
         self.sessions.contains_key(&session)
     }
 
-    /// Whether the transaction of a session is to be serializable, and has looked at something.
+    /// Whether SSI tracks the session's transaction, which starts with its first snapshot.
     #[must_use]
     pub fn is_strict(&self, session: u32) -> bool {
         self.sessions.get(&session).is_some_and(|number| self.serial.has(*number))
@@ -135,13 +133,12 @@ impl Transactions {
         self.last
     }
 
-    /// What has been committed by now.
     fn now(&self) -> Snapshot {
         let without = self.deciding.iter().map(|(_, commit, _)| *commit).collect();
         Snapshot { upto: self.commits, without }
     }
 
-    /// A statement begins: it looks anew, unless the transaction goes on seeing what it saw first.
+    /// Takes a snapshot if the isolation level calls for a new one.
     pub(super) fn look(&mut self, number: u64) {
         self.locks.begin();
         let now = self.now();
@@ -165,21 +162,22 @@ impl Transactions {
         }
     }
 
-    /// Whether a DEFERRABLE transaction still waits for a safe snapshot (Ports and Grittner, 2012). On such a snapshot it is
-    /// never refused, and makes nobody else fail.
+    /// Whether a DEFERRABLE transaction still waits for a safe snapshot (Ports and Grittner, 2012),
+    /// on which it can neither suffer nor cause a serialization failure.
     pub(super) fn defers(&mut self, number: u64) -> bool {
         let Some(own) = self.open.get_mut(&number).filter(|it| !it.awaits.is_empty()) else {
             return false;
         };
         let writers = self.serial.writers();
         own.awaits.retain(|it| writers.contains(it));
-        // It has no locks, so this closes no circle.
+        // The transaction holds no locks, so this wait cannot deadlock.
         self.locks.wait(number, own.awaits.clone());
         !own.awaits.is_empty()
     }
 
-    /// Until its next statement it sees what is committed now: a foreign key holds for rows that it does not see, too. But
-    /// rows that new ones name must be among those that it sees.
+    /// Switches to the latest snapshot until the next statement, since foreign keys also bind
+    /// invisible child rows. Above READ COMMITTED, a parent row must be visible in the
+    /// transaction's own snapshot.
     pub(super) fn renew(&mut self, number: u64, names: bool) {
         let now = self.now();
         if let Some(own) = self.open.get_mut(&number) {
@@ -203,7 +201,7 @@ impl Transactions {
         Tide { transaction, commit: seen.min().unwrap_or(0) }
     }
 
-    /// Requests as a transaction makes them: with what it sees, and whose changes hold.
+    /// Wraps reads and writes in a `TxnContext`, and assigns a write ID if the round writes.
     pub(super) fn within(
         &mut self,
         number: u64,
@@ -240,24 +238,24 @@ impl Transactions {
         requests
     }
 
-    /// Whether somebody has changed a row since a transaction looked, and if so, whether it is gone.
+    /// Returns `Some(deleted)` if a commit invisible to the transaction wrote the row.
     pub(super) fn changed(&self, number: u64, table: &Rc<str>, row: i64) -> Option<bool> {
         let (commit, gone) = self.recent.get(&(Rc::clone(table), row))?;
         let own = self.open.get(&number)?;
-        // What a foreign key finds must be what the whole transaction sees, if that is to be one state.
+        // Above READ COMMITTED, foreign key actions also compare against the transaction's own
+        // snapshot.
         let first = own.seen.as_ref().filter(|_| own.level() != Level::ReadCommitted);
         let snapshot = first.or(own.snapshot.as_ref())?;
         (!snapshot.sees(*commit)).then_some(*gone)
     }
 
-    /// Who is committing a row, if somebody is.
+    /// Returns the transaction that is committing a write to the row.
     pub(super) fn bringing(&self, table: &Rc<str>, row: i64) -> Option<u64> {
         let has = |own: &Transaction| own.touched.iter().any(|it| it.2 == row && it.1 == *table);
         let mut deciding = self.deciding.iter().map(|(number, ..)| *number);
         deciding.find(|number| self.open.get(number).is_some_and(has))
     }
 
-    /// Sets a savepoint.
     pub(super) fn mark(&mut self, number: u64, name: &str) {
         let lock = self.locks.mark();
         if let Some(own) = self.open.get_mut(&number) {
@@ -265,7 +263,7 @@ impl Transactions {
         }
     }
 
-    /// Goes back to a savepoint, or forgets it and what is behind it.
+    /// ROLLBACK TO SAVEPOINT if `roll_back`, otherwise RELEASE SAVEPOINT.
     pub(super) fn point(&mut self, number: u64, name: &str, goes_back: bool) -> Outcome<()> {
         let Some(own) = self.open.get_mut(&number) else { return Ok(()) };
         let Some(at) = own.points.iter().rposition(|point| point.name == name) else {
@@ -284,7 +282,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// A statement has failed: what was done since the last savepoint is taken back, and all else waits for the end.
+    /// Marks the transaction failed, and discards its writes and locks since the last savepoint.
     pub(super) fn fail(&mut self, number: u64) {
         let Some(own) = self.open.get_mut(&number) else { return };
         own.failed = true;
@@ -297,7 +295,7 @@ impl Transactions {
         }
     }
 
-    /// Ends a transaction without a trace.
+    /// Removes a transaction and releases its locks. Shards discard its intents lazily.
     pub(super) fn abort(&mut self, number: u64) {
         self.open.remove(&number);
         self.sessions.retain(|_, own| *own != number);
@@ -305,13 +303,13 @@ impl Transactions {
         self.serial.abort(number);
     }
 
-    /// Ends a transaction that has changed nothing.
     pub(super) fn close(&mut self, number: u64) {
         self.serial.commit(number, self.commits);
         self.abort(number);
     }
 
-    /// All shards have what it changed: from now on it is committed, whatever happens.
+    /// The commit point: assigns the commit sequence number and returns the commit requests. All
+    /// participants must have prepared.
     pub(super) fn decide(&mut self, number: u64, shards: &[usize]) -> Vec<(usize, Request)> {
         self.commits += 1;
         let commit = self.commits;
@@ -321,14 +319,15 @@ impl Transactions {
         shards.iter().map(request).collect()
     }
 
-    /// All shards have confirmed it. Gives back how many rows of which tables shards have more.
+    /// Completes a commit that all participants have acknowledged, and returns its deferred
+    /// effects.
     pub(super) fn settle(&mut self, number: u64) -> Vec<(u32, String, Vec<i64>, Queued)> {
         let at = self.deciding.iter().position(|it| it.0 == number);
         let commit = at.map(|at| self.deciding.remove(at).1);
         if let Some(commit) = commit {
             let (behind, now) = (self.serial.commits_behind(number), self.now());
             self.serial.commit(number, commit);
-            // A snapshot is unsafe if it lacks this transaction and has one that must come behind it.
+            // A snapshot is unsafe if it misses this transaction but sees one of its out-conflicts.
             for other in self.open.values_mut().filter(|it| it.awaits.contains(&number)) {
                 if other.snapshot.as_ref().is_some_and(|it| behind.iter().any(|at| it.sees(*at))) {
                     (other.snapshot, other.awaits) = (Some(now.clone()), self.serial.writers());
@@ -347,7 +346,6 @@ impl Transactions {
         own.sizes
     }
 
-    /// The sessions for which a transaction waits.
     #[must_use]
     pub fn blocking(&self, transaction: Option<u64>) -> Vec<u32> {
         let Some(number) = transaction else { return Vec::new() };
@@ -356,8 +354,8 @@ impl Transactions {
         others.map(|(session, _)| *session).collect()
     }
 
-    /// Those that are open end by a crash; what was prepared by name or decided goes on. Later ones have numbers from this
-    /// one on at least.
+    /// Aborts all transactions except named prepared and decided ones. Later IDs exceed
+    /// `min_txn_id`.
     pub fn crash(&mut self, next: u64) {
         let decided = |number: &u64| self.deciding.iter().any(|it| it.0 == *number);
         let gone = self.open.iter().filter(|(number, it)| it.name.is_none() && !decided(number));
@@ -366,14 +364,12 @@ impl Transactions {
         self.last = self.last.max(next);
     }
 
-    /// Ends the transaction of a session, if it has one.
     pub fn end(&mut self, session: u32) {
         if let Some(number) = self.sessions.get(&session).copied() {
             self.abort(number);
         }
     }
 
-    /// The transaction of a session is to do nothing more, as a statement has failed.
     pub fn spoil(&mut self, session: u32) {
         if let Some(number) = self.sessions.get(&session).copied() {
             self.fail(number);

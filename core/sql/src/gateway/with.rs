@@ -1,4 +1,4 @@
-//! WITH before INSERT, UPDATE and DELETE: whatever such a statement asks may name these queries.
+//! WITH clauses on INSERT, UPDATE and DELETE.
 
 use super::Gateway;
 use super::job::State;
@@ -6,7 +6,7 @@ use crate::parse::ast::Named;
 use crate::problem::Outcome;
 
 impl Gateway {
-    /// Begins a change that has such queries.
+    /// Runs `begin` with the CTEs in scope.
     pub(super) fn with(
         &mut self,
         with: &[Named],

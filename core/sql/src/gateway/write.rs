@@ -1,5 +1,5 @@
-//! Rows go and come. If more than one shard has a say, all are asked first whether a row would not be unique, so that
-//! either all of them change or none.
+//! The write phase of INSERT, UPDATE and DELETE. If several shards are involved, unique keys are
+//! probed before anything is written, so that a violation leaves all shards unchanged.
 
 use super::foreign::Follow;
 use super::global::{Queued, Round, delta, round};
@@ -19,51 +19,44 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Which rows go and which come.
+/// The rows written by a statement. An update is a delete plus an insert.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Change {
-    /// Those that go: their shards and numbers.
+    /// Shard and row ID of each deleted row.
     pub(super) gone: Vec<(usize, i64)>,
-    /// Those that come.
     pub(super) come: Vec<Row>,
-    /// What RETURNING may name besides each of those that come.
+    /// For each inserted row, the `UPDATE ... FROM` values that RETURNING may reference.
     pub(super) beside: Vec<Row>,
-    /// Those that go as they were, if somebody wants to know.
+    /// Before images for DELETE; filled only when needed.
     pub(super) was: Vec<Row>,
-    /// Those that change as they were, if somebody has to know.
+    /// Before images for UPDATE; filled only when needed.
     pub(super) old: Vec<Row>,
-    /// Those that REPLACE has pushed out.
+    /// Rows displaced by REPLACE.
     pub(super) replaced: Vec<Row>,
-    /// Some have new values in what must be unique.
+    /// Whether any row may have a new key in a unique index.
     pub(super) renews: bool,
 }
 
-/// What a statement wants besides its change.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Wish {
-    /// What happens to a row that is there already.
+    /// The default handling of a unique violation.
     pub(super) conflict: Conflict,
-    /// ON CONFLICT, if it says more than that.
+    /// An ON CONFLICT clause with a conflict target.
     pub(super) merge: Option<Rc<Merge>>,
-    /// RETURNING.
     pub(super) returning: Option<Rc<Over>>,
-    /// Of a DELETE: whether the rows were read as a whole.
+    /// Whether a DELETE reads whole rows instead of only shard keys and row IDs.
     pub(super) whole: bool,
 }
 
-/// How a change goes on.
 pub(super) enum Wrote {
-    /// Shards are asked.
     Ask(Vec<(usize, Request)>),
-    /// Something is read first, and the rows are given back.
+    /// Run this query and pass its result to `accept_rows`.
     Read(Box<Read>),
-    /// Another transaction has a lock.
+    /// Blocked on a lock.
     Wait,
-    /// It is done.
     Done,
 }
 
-/// A change on its way.
 #[derive(Clone, Debug)]
 pub(super) struct Write {
     pub(super) table: Rc<Table>,
@@ -72,28 +65,29 @@ pub(super) struct Write {
     verb: &'static str,
     pub(super) count: usize,
     pub(super) phase: Phase,
-    /// What RETURNING gave.
+    /// The result of RETURNING.
     returned: Vec<Row>,
-    /// What follows from it.
     pub(super) follows: Vec<Follow>,
-    /// The place of the first lock that it took.
+    /// Zero until the write starts locking keys.
     pub(super) mark: u64,
-    /// Keys that other transactions have claimed: of which new row, in which index, and whose they are.
+    /// Keys locked by others: position of the new row, position of the index, and blocking
+    /// transactions.
     pub(super) claimed: Vec<(usize, usize, Vec<u64>)>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Phase {
     Begin,
-    /// These shards look for rows that new ones meet, by these indexes.
+    /// Awaiting ON CONFLICT probes, given as shard and index position.
     Meet(Vec<(usize, usize)>),
-    /// It is worked out what the new rows, by their places, make of those that they met: their shards, and they.
+    /// Evaluating DO UPDATE. Each conflict has the new row's position, a shard and the existing
+    /// row.
     Merge(Vec<(usize, usize, Row)>),
-    /// It is worked out what RETURNING gives.
     Return,
-    /// These shards look for rows by these indexes.
+    /// Awaiting uniqueness probes, given as shard and index position.
     Find(Vec<(usize, usize)>),
-    /// Shards change: how many rows each has more, and what follows for global indexes, now and later.
+    /// Awaiting writes. Holds row count changes per shard, remaining global index rounds, and ASYNC
+    /// index changes.
     Change(Vec<i64>, Vec<Round>, Queued),
 }
 
@@ -121,7 +115,7 @@ impl Write {
         Reply { columns, rows, done, ..Reply::default() }
     }
 
-    /// What is asked next; nothing if it is done.
+    /// Advances with the responses to the last round.
     pub(super) fn next(&mut self, gateway: &mut Gateway, answers: Vec<Answer>) -> Outcome<Wrote> {
         match core::mem::replace(&mut self.phase, Phase::Begin) {
             Phase::Begin => {
@@ -199,8 +193,8 @@ impl Write {
         }
     }
 
-    /// All is decided: what RETURNING gives is worked out before anything changes, so that queries in it see what was
-    /// there, and a mistake changes nothing.
+    /// Evaluates RETURNING before writing, so that its subqueries see the old state and an error
+    /// changes nothing.
     fn settled(&mut self, gateway: &mut Gateway) -> Outcome<Wrote> {
         let Some(returning) = self.wish.returning.clone() else {
             return Ok(Wrote::Ask(self.changes(gateway)));
@@ -219,7 +213,7 @@ impl Write {
         Ok(Wrote::Read(rows.into()))
     }
 
-    /// Takes rows that were read on the way.
+    /// Accepts the result of a `WriteStep::Read`.
     pub(super) fn take(&mut self, gateway: &Gateway, rows: Vec<Row>) -> Outcome<()> {
         match core::mem::replace(&mut self.phase, Phase::Return) {
             Phase::Merge(met) => self.merge(gateway, &met, &rows),
@@ -238,7 +232,7 @@ impl Write {
         gateway.shard(&self.table, row)
     }
 
-    /// Whether rows that are equal in an index lie on one shard.
+    /// Whether rows with equal keys in the index are on the same shard.
     fn is_local(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
             || self.is_reference()
@@ -246,7 +240,7 @@ impl Write {
                 && self.table.sharding.columns.iter().all(|at| index.columns.contains(at))
     }
 
-    /// Whether one shard alone, or each for itself with the same outcome, can say if all rows are unique.
+    /// Whether the shards' local uniqueness checks suffice and cannot disagree.
     fn is_settled_there(&self, gateway: &Gateway) -> bool {
         let unique = self.table.indexes.iter().filter(|it| it.unique);
         let mut unique = unique.peekable();
@@ -254,7 +248,8 @@ impl Write {
             return false;
         }
         if gateway.current.is_some() {
-            // Others may be changing rows that are in the way, so these must be looked for.
+            // Concurrent transactions may be modifying conflicting rows, so new keys must be
+            // probed.
             return !self.change.renews;
         }
         let come = self.change.come.iter().map(|row| self.shard(gateway, row));
@@ -264,7 +259,8 @@ impl Write {
         unique.peek().is_none() || is_one && unique.all(|it| self.is_local(gateway, it))
     }
 
-    /// Asks for rows that are equal to new ones in these indexes: the questions, and the shard and index of each.
+    /// Builds lookups of the new rows' keys in `indexes`. Also returns each request's shard and
+    /// index.
     #[expect(clippy::type_complexity, reason = "both go into one place only")]
     fn finds(
         &self,
@@ -274,14 +270,14 @@ impl Write {
         let (mut requests, mut asked) = (Vec::new(), Vec::new());
         for at in indexes.iter().copied() {
             let index = &self.table.indexes[at];
-            // An entry says that a key is taken. To change or replace that row, one needs all of it.
+            // A global index entry proves a conflict, but updating or replacing needs the base row.
             let needs_rows = self.wish.conflict == Conflict::Replace
                 || self.wish.merge.as_ref().is_some_and(|it| it.changes());
             let entries = index.entries.as_ref().filter(|_| !needs_rows);
             let mut wanted: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
             for row in &self.change.come {
                 let key: Row = index.key(row).into();
-                // NULL is equal to nothing.
+                // NULL keys never conflict.
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
@@ -302,7 +298,8 @@ impl Write {
         (requests, asked)
     }
 
-    /// Decides what becomes of rows whose key is there already.
+    /// Fails, skips or replaces on duplicate keys, both against existing rows and among the new
+    /// ones.
     fn settle(&mut self, asked: &[(usize, usize)], answers: Vec<Answer>) -> Outcome<()> {
         let table = Rc::clone(&self.table);
         let last = table.columns.len();

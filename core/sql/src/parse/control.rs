@@ -1,4 +1,4 @@
-//! BEGIN, COMMIT and their like, and the locks that a query asks for.
+//! Transaction control statements and locking clauses.
 
 use super::Parser;
 use super::ast::{Busy, Locking, Strength};
@@ -9,7 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
-    /// What begins with one of these words, which stands here.
+    /// `keyword` is the next token, in lower case.
     pub(super) fn control(&mut self, word: &str) -> Outcome<Control> {
         self.at += 1;
         match word {
@@ -52,7 +52,7 @@ impl Parser<'_> {
         }
     }
 
-    /// The name of a prepared transaction.
+    /// Parses the global identifier of a prepared transaction.
     fn identifier(&mut self) -> Outcome<String> {
         let Kind::Text(name) = &self.peek().kind else {
             return Err(self.unexpected("a name in single quotes"));
@@ -93,7 +93,7 @@ impl Parser<'_> {
             Ok(Level::Serializable)
         } else if self.takes_all(&["repeatable", "read"]) {
             Ok(Level::RepeatableRead)
-        // As in PostgreSQL, nobody ever reads what is not committed.
+        // READ UNCOMMITTED behaves as READ COMMITTED, as in PostgreSQL.
         } else if self.takes_all(&["read", "committed"]) || self.takes_all(&["read", "uncommitted"])
         {
             Ok(Level::ReadCommitted)
@@ -102,7 +102,6 @@ impl Parser<'_> {
         }
     }
 
-    /// FOR UPDATE and its like.
     pub(super) fn locking(&mut self) -> Outcome<Locking> {
         let span = self.peek().span;
         self.needs("for")?;

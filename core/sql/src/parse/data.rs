@@ -50,7 +50,7 @@ impl Parser<'_> {
         }))
     }
 
-    /// What stands behind SQLite's OR.
+    /// Parses the keyword after SQLite's INSERT OR and UPDATE OR.
     fn resolution(&mut self) -> Outcome<Conflict> {
         Ok(if self.takes("replace") {
             Conflict::Replace
@@ -63,7 +63,7 @@ impl Parser<'_> {
         })
     }
 
-    /// ON CONFLICT; nothing if rows are left out wherever they meet others.
+    /// Returns `None` for DO NOTHING without a conflict target.
     fn on_conflict(&mut self) -> Outcome<Option<Box<Merge>>> {
         let from = self.peek().span;
         self.at += 2;
@@ -96,7 +96,7 @@ impl Parser<'_> {
         Ok(Some(Merge { span, target, among, change: Some((set, filter)) }.into()))
     }
 
-    /// What stands behind SET: `a = 1`, or `(a, b) = (1, 2)`.
+    /// Parses a list of `a = 1` or `(a, b) = (1, 2)`.
     fn assignments(&mut self) -> Outcome<Vec<Assignment>> {
         let parts = self.listed(|parser| {
             if !parser.is_sign("(") {
@@ -128,7 +128,6 @@ impl Parser<'_> {
         if self.takes("returning") { self.listed(Self::item) } else { Ok(Vec::new()) }
     }
 
-    /// Another name of a table that is changed.
     fn own_name(&mut self) -> Outcome<Option<Name>> {
         if self.takes("as") {
             return self.name("the table here").map(Some);
@@ -136,7 +135,6 @@ impl Parser<'_> {
         Ok(if self.is("set") { None } else { self.takes_name() })
     }
 
-    /// UPDATE.
     pub(super) fn update(&mut self) -> Outcome<Statement> {
         self.needs("update")?;
         let mut conflict = Conflict::Fail;
@@ -162,7 +160,6 @@ impl Parser<'_> {
         }))
     }
 
-    /// DELETE.
     pub(super) fn delete(&mut self) -> Outcome<Statement> {
         self.needs("delete")?;
         self.needs("from")?;

@@ -1,4 +1,4 @@
-//! Expressions: operators by their ranks.
+//! Pratt parser for operators. A higher precedence binds tighter.
 
 use super::Parser;
 use super::ast::{Expr, ExprKind, Like};
@@ -10,7 +10,7 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// What stands between or behind operands.
+/// An infix or postfix operator.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Operator {
     Or,
@@ -26,32 +26,28 @@ enum Operator {
     Collate,
 }
 
-/// The rank of NOT: what binds tighter belongs to its operand.
 const NOT: u8 = 3;
-/// The rank of a sign before an operand.
 const SIGN: u8 = 10;
 
 impl Parser<'_> {
-    /// An expression.
     pub(super) fn expression(&mut self) -> Outcome<Expr> {
         self.above(0)
     }
 
-    /// An expression of operators that bind tighter than AND, so that AND may follow it.
+    /// Parses an expression that stops before AND and OR.
     pub(super) fn operand(&mut self) -> Outcome<Expr> {
         self.above(NOT)
     }
 
-    /// An operand with its signs and casts, such as the value of DEFAULT.
+    /// Parses a primary expression with signs and casts, such as a DEFAULT value.
     pub(super) fn signed_operand(&mut self) -> Outcome<Expr> {
         self.above(SIGN)
     }
 
-    /// An expression of operators that rank so high at least.
     fn above(&mut self, least: u8) -> Outcome<Expr> {
         self.enter()?;
         let mut left = self.prefix()?;
-        // The rank of the operators that `left` is a chain of, if it was made here.
+        // Precedence of `left` if it is a chain built by this loop, otherwise 0.
         let mut chained = 0;
         while let Some((operator, negated, rank)) = self.operator() {
             if rank < least {
@@ -64,7 +60,6 @@ impl Parser<'_> {
         Ok(left)
     }
 
-    /// What stands before an operand, and the operand.
     fn prefix(&mut self) -> Outcome<Expr> {
         let from = self.peek().span;
         if self.takes("not") {
@@ -89,7 +84,7 @@ impl Parser<'_> {
         }
     }
 
-    /// A part that begins at a place, over parts of a height.
+    /// Builds a node from `start` to the last consumed token, enforcing the height limit.
     pub(super) fn node(&mut self, kind: ExprKind, from: Span, below: u16) -> Outcome<Expr> {
         let height = below + 1;
         if height > limit::DEPTH {
@@ -99,10 +94,11 @@ impl Parser<'_> {
         Ok(Expr { kind, span: from.upto(self.last()), height })
     }
 
-    /// The operator that comes next, whether NOT stands before it, and its rank.
+    /// Returns the operator, whether NOT precedes it, and its precedence.
     fn operator(&self) -> Option<(Operator, bool, u8)> {
         let is_sqlite = self.dialect.is_sqlite();
-        // Ranks of: equality, IN and its like, order, bits, sums, products, joining of texts.
+        // Equality; IN, LIKE and BETWEEN; ordering; bitwise; additive; multiplicative;
+        // concatenation.
         let ranks: [u8; 7] = if is_sqlite { [4, 4, 5, 6, 7, 8, 9] } else { [5, 6, 5, 7, 8, 9, 7] };
         if let Kind::Sign(sign) = self.peek().kind {
             let (infix, rank) = match sign {
@@ -151,7 +147,7 @@ impl Parser<'_> {
         (may_be_negated || !negated).then_some((operator, negated, rank))
     }
 
-    /// An operand with the operator behind it, and what that takes.
+    /// Parses the remaining operands of an operator that has just been consumed.
     fn join(
         &mut self,
         left: Expr,
@@ -194,7 +190,7 @@ impl Parser<'_> {
                 self.node(ExprKind::Cast(left.into(), kind), from, height)
             }
             Operator::Collate => {
-                // Texts are compared by their bytes, whatever is asked for.
+                // Only bytewise collations are supported.
                 let name = self.name("a collation")?;
                 if matches!(name.text.as_str(), "binary" | "c" | "posix" | "ucs_basic") {
                     return Ok(left);
@@ -205,7 +201,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Whether ANY, SOME or ALL of a query comes next.
+    /// Whether ANY, SOME or ALL and a subquery follow.
     fn begins_any(&self) -> bool {
         let is_query = ["select", "values", "with"].iter().any(|it| self.is_ahead(2, it));
         is_query
@@ -213,7 +209,7 @@ impl Parser<'_> {
             && ["any", "some", "all"].iter().any(|it| self.is(it))
     }
 
-    /// A comparison with the values of a query: two of them are IN and NOT IN.
+    /// Rewrites `= ANY` to IN and `<> ALL` to NOT IN. Other forms are unsupported.
     fn any(&mut self, left: Expr, how: Comparison) -> Outcome<Expr> {
         let (from, height, word) = (left.span, left.height, self.peek().span);
         let negated = match (how, self.is("all")) {
@@ -230,7 +226,7 @@ impl Parser<'_> {
         self.node(ExprKind::InQuery(left.into(), query, negated), from, height.max(below))
     }
 
-    /// Two operands of AND, OR or an operator; the left one is taken up if it is a chain of the same rank.
+    /// Appends `right` to `left` if `is_chain`; otherwise starts a new chain.
     fn chain(
         &mut self,
         left: Expr,
@@ -267,7 +263,6 @@ impl Parser<'_> {
         self.node(kind, from, joined - 1)
     }
 
-    /// What stands behind IS.
     fn is_what(&mut self, left: Expr) -> Outcome<Expr> {
         let (from, height) = (left.span, left.height);
         let negated = self.takes("not");
@@ -291,11 +286,10 @@ impl Parser<'_> {
         self.node(ExprKind::Distinct(parts, is_distinct == negated), from, height)
     }
 
-    /// What stands behind IN.
     fn is_in(&mut self, left: Expr, negated: bool) -> Outcome<Expr> {
         let (from, height) = (left.span, left.height);
         if self.dialect.is_sqlite() && !self.is_sign("(") {
-            // SQLite takes a table without parentheses.
+            // SQLite accepts `x IN table`.
             let query = self.whole_table()?;
             return self.node(ExprKind::InQuery(left.into(), query.into(), negated), from, height);
         }

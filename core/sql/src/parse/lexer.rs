@@ -1,4 +1,4 @@
-//! From letters to words, signs, numbers and texts.
+//! SQL lexer.
 
 use crate::dialect::Dialect;
 use crate::limit;
@@ -7,37 +7,30 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a piece of the text is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A word without quotes: a name, or one of the language.
+    /// An unquoted identifier or keyword.
     Word,
-    /// A name in quotes.
     Quoted(String),
-    /// A text.
     Text(String),
-    /// A number.
     Number,
-    /// A sign.
     Sign(&'static str),
-    /// The end of the text.
     End,
 }
 
-/// A piece of the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Token {
     pub(super) kind: Kind,
     pub(super) span: Span,
 }
 
-/// Signs; the longer ones before those with which they begin.
+/// Each symbol precedes its prefixes, so the first match is the longest.
 const SIGNS: [&str; 32] = [
     "<=>", "::", "||", "<>", "!=", "<=", ">=", "<<", ">>", "==", "->", "(", ")", ",", ";", ".",
     "+", "-", "*", "/", "%", "=", "<", ">", "&", "|", "~", "[", "]", ":", "^", "!",
 ];
 
-/// The pieces of a text, the end among them.
+/// The last token is always `Eof`.
 pub(super) fn tokens(text: &str, dialect: Dialect) -> Outcome<Vec<Token>> {
     if text.len() > limit::TEXT {
         let message = format!("a text of {} bytes is longer than {}", text.len(), limit::TEXT);
@@ -117,7 +110,7 @@ impl Lexer<'_> {
             _ if from >= self.text.len() => Ok(Kind::End),
             b'\'' => self.quoted('\'', false).map(Kind::Text),
             b'"' => self.quoted('"', false).map(Kind::Quoted),
-            // MySQL's quotes: where a text stands in double ones itself, names can have these.
+            // Backticks allow quoted identifiers in SQL that is itself embedded in double quotes.
             b'`' => self.quoted('`', false).map(Kind::Quoted),
             b'[' if self.dialect.is_sqlite() => self.quoted(']', false).map(Kind::Quoted),
             b'e' | b'E' if self.peek(1) == b'\'' && !self.dialect.is_sqlite() => {
@@ -150,7 +143,7 @@ impl Lexer<'_> {
         Err(Problem::at(self.since(from), format!("{letter:?} means nothing here")))
     }
 
-    /// What stands in quotes; the quote itself is written twice.
+    /// A doubled quote stands for itself. `escapes` enables backslash escapes.
     fn quoted(&mut self, end: char, escapes: bool) -> Outcome<String> {
         let from = self.at;
         let mut said = String::new();
@@ -190,7 +183,7 @@ impl Lexer<'_> {
             .hint(format!("it ends with {end}")))
     }
 
-    /// A text between `$$`, or between `$word$`.
+    /// Scans `$$…$$` or `$tag$…$tag$`.
     fn dollars(&mut self) -> Outcome<String> {
         let (from, rest) = (self.at, &self.text[self.at..]);
         let tag = rest[1..].find('$').map(|end| &rest[..end + 2]);

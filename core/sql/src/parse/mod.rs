@@ -1,4 +1,8 @@
-//! From a text to statements: a lexer, and a parser that goes by the rank of operators (Pratt, 1973).
+//! SQL parser: recursive descent for statements, top-down operator precedence for expressions
+//! (Pratt, 1973).
+//!
+//! `at_*` tests the next token, `eat_*` consumes it if it matches, and `expect_*` fails if it does
+//! not. Nesting is bounded, so no input overflows the stack.
 
 pub mod ast;
 mod control;
@@ -26,7 +30,7 @@ pub use plain::without_quotes;
 use shardlab_base::text::nearest;
 use statement::Statement;
 
-/// The statements of a text, each with its place; they end with semicolons.
+/// Parses semicolon-separated statements.
 pub fn parse(text: &str, dialect: Dialect) -> Outcome<Vec<(Statement, Span)>> {
     let mut parser = Parser::new(text, dialect)?;
     let mut statements = Vec::new();
@@ -44,21 +48,19 @@ pub fn parse(text: &str, dialect: Dialect) -> Outcome<Vec<(Statement, Span)>> {
     }
 }
 
-/// Reads the pieces of a text one after the other.
 struct Parser<'t> {
     text: &'t str,
     tokens: Vec<Token>,
     at: usize,
     dialect: Dialect,
-    /// How deep the part is that is being read.
+    /// Current nesting depth of expressions and joins.
     depth: u16,
-    /// How many queries stand round it.
     queries: u16,
-    /// The deepest expression so far of the query that is being read.
+    /// Greatest expression height so far in the current query.
     tallest: u16,
 }
 
-/// Words that end an expression or a source, so they name nothing unless they are quoted.
+/// Keywords that must be quoted to serve as identifiers.
 pub const RESERVED: [&str; 56] = [
     "all",
     "and",
@@ -118,7 +120,7 @@ pub const RESERVED: [&str; 56] = [
     "with",
 ];
 
-/// Words with which a statement can begin.
+/// Keywords that start a statement.
 pub const BEGINNINGS: [&str; 23] = [
     "select",
     "values",
@@ -215,7 +217,6 @@ impl<'t> Parser<'t> {
         &self.tokens[(self.at + by).min(self.tokens.len() - 1)]
     }
 
-    /// The place of the last piece that was taken.
     fn last(&self) -> Span {
         self.tokens[self.at.saturating_sub(1).min(self.tokens.len() - 1)].span
     }
@@ -224,7 +225,7 @@ impl<'t> Parser<'t> {
         self.text.get(span.from as usize..span.to as usize).unwrap_or_default()
     }
 
-    /// The word that comes next; empty if it is none.
+    /// The next token if it is an unquoted word, otherwise the empty string.
     fn word(&self) -> &'t str {
         self.word_ahead(0)
     }
@@ -276,13 +277,12 @@ impl<'t> Parser<'t> {
         RESERVED.iter().any(|known| known.eq_ignore_ascii_case(word))
     }
 
-    /// The name that comes next, if it is one.
     fn takes_name(&mut self) -> Option<Name> {
         let token = self.peek();
         let span = token.span;
         let text = match &token.kind {
             Kind::Word if !Self::is_reserved(self.said(span)) => self.said(span).to_lowercase(),
-            // SQLite does not mind the size of letters even in quotes.
+            // In SQLite even quoted identifiers are case-insensitive.
             Kind::Quoted(name) if self.dialect.is_sqlite() => name.to_lowercase(),
             Kind::Quoted(name) => name.clone(),
             _ => return None,
@@ -295,7 +295,7 @@ impl<'t> Parser<'t> {
         self.takes_name().ok_or_else(|| self.unexpected(&format!("the name of {what}")))
     }
 
-    /// The name of a table. There is one schema, which may be named.
+    /// Accepts an optional `public.` qualifier; there is no other schema.
     fn table(&mut self) -> Outcome<Name> {
         if self.is("public") && matches!(self.ahead(1).kind, Kind::Sign(".")) {
             self.at += 2;
@@ -303,7 +303,7 @@ impl<'t> Parser<'t> {
         self.name("a table")
     }
 
-    /// Names in parentheses.
+    /// Parses `(a, b, …)`.
     fn names(&mut self, what: &str) -> Outcome<Vec<Name>> {
         self.needs_sign("(")?;
         let names = self.listed(|parser| parser.name(what))?;
@@ -311,7 +311,7 @@ impl<'t> Parser<'t> {
         Ok(names)
     }
 
-    /// One or more parts with commas between them.
+    /// Requires at least one item.
     fn listed<T>(&mut self, mut part: impl FnMut(&mut Self) -> Outcome<T>) -> Outcome<Vec<T>> {
         let mut parts = Vec::new();
         loop {
@@ -322,7 +322,6 @@ impl<'t> Parser<'t> {
         }
     }
 
-    /// What stands here in place of what should.
     fn found(&self, wanted: &str) -> String {
         let token = self.peek();
         let found = match &token.kind {
@@ -336,7 +335,7 @@ impl<'t> Parser<'t> {
         format!("{wanted} is expected, but {found}")
     }
 
-    /// What stands here does not belong here. A word before it may have been meant otherwise.
+    /// A syntax error at the next token, with a hint if it or its predecessor resembles a keyword.
     fn unexpected(&self, wanted: &str) -> Problem {
         let problem = Problem::at(self.peek().span, self.found(wanted));
         let near = |word: &str| {
@@ -349,7 +348,7 @@ impl<'t> Parser<'t> {
             nearest(word, known).filter(|_| is_word).map(str::to_ascii_uppercase)
         };
         let before = self.said(self.last());
-        // A misspelt word was taken for a name, and what follows it does not fit.
+        // A misspelt keyword parses as an identifier, so the error surfaces one token later.
         if let Some(near) = near(before).filter(|_| self.at > 0) {
             return problem.hint(format!("did you mean {near} by {before}?"));
         }
@@ -359,7 +358,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    /// Goes a level deeper; what is too deep is refused before it can do harm.
+    /// Increments `depth` and checks the limit. The caller decrements it.
     fn enter(&mut self) -> Outcome<()> {
         self.depth += 1;
         if self.depth > limit::DEPTH { Err(self.too_deep()) } else { Ok(()) }

@@ -1,11 +1,12 @@
-//! SQL without double quotes, which means the same: so it can stand in them.
+//! Rewrites SQL so that it can be embedded in a double-quoted string.
 
 use super::lexer::{Kind, tokens};
 use crate::dialect::Dialect;
 use alloc::format;
 use alloc::string::String;
 
-/// The same statements without double quotes: names have MySQL's instead, and texts a code. What cannot be read stays.
+/// Replaces double quotes with backticks around identifiers and with `\x22` in strings. Input that
+/// does not tokenize is returned unchanged.
 #[must_use]
 pub fn without_quotes(text: &str) -> String {
     let Ok(tokens) = tokens(text, Dialect::Postgres) else { return text.into() };
@@ -13,7 +14,7 @@ pub fn without_quotes(text: &str) -> String {
     let mut at = 0;
     for token in tokens {
         let (from, to) = (token.span.from as usize, token.span.to as usize);
-        // Between two pieces are only blanks and comments.
+        // Only whitespace and comments separate tokens.
         plain += &text[at..from].replace('"', "");
         let said = &text[from..to];
         plain += &match &token.kind {

@@ -1,4 +1,4 @@
-//! Operands: values, names, functions, CASE, and what stands in parentheses.
+//! Primary expressions: literals, column references, calls, CASE and parentheses.
 
 use super::Parser;
 use super::ast::{Call, Expr, ExprKind, Name, Query, Window};
@@ -11,11 +11,10 @@ use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// The clock stands still, so that the same text has the same answers.
+/// `now()` is constant to keep results deterministic.
 const NOW: &str = "2026-01-01 00:00:00";
 
 impl Parser<'_> {
-    /// An operand.
     pub(super) fn primary(&mut self) -> Outcome<Expr> {
         let from = self.peek().span;
         match &self.peek().kind {
@@ -32,7 +31,6 @@ impl Parser<'_> {
         }
     }
 
-    /// A number, perhaps with its sign.
     pub(super) fn number(&mut self, negative: bool, from: Span) -> Outcome<Expr> {
         let span = self.peek().span;
         let said = self.said(span);
@@ -64,7 +62,7 @@ impl Parser<'_> {
         self.node(ExprKind::Literal(value), from, 0)
     }
 
-    /// Whether a query begins here, perhaps in parentheses of its own.
+    /// Whether a query follows, after any number of opening parentheses.
     pub(super) fn begins_query(&self) -> bool {
         let mut by = 0;
         while matches!(self.ahead(by).kind, Kind::Sign("(")) {
@@ -74,7 +72,6 @@ impl Parser<'_> {
         ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word))
     }
 
-    /// A value, or DEFAULT in its place.
     pub(super) fn value(&mut self) -> Outcome<Expr> {
         let from = self.peek().span;
         if self.takes("default") {
@@ -83,7 +80,7 @@ impl Parser<'_> {
         self.expression()
     }
 
-    /// A query within an expression, and how deep it is.
+    /// Returns the subquery and its expression height.
     pub(super) fn subquery(&mut self) -> Outcome<(Box<Query>, u16)> {
         let outside = core::mem::replace(&mut self.tallest, 0);
         let query = self.query()?;
@@ -95,7 +92,7 @@ impl Parser<'_> {
     fn parentheses(&mut self) -> Outcome<Expr> {
         let from = self.peek().span;
         self.at += 1;
-        // `((SELECT 1) + 2)` begins with a query in parentheses, but is none.
+        // Not `at_query`: `((SELECT 1) + 2)` is an expression.
         let word = self.word();
         if ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word)) {
             let (query, below) = self.subquery()?;
@@ -107,7 +104,7 @@ impl Parser<'_> {
             let mut parts = vec![inside];
             parts.append(&mut self.listed(Self::expression)?);
             self.needs_sign(")")?;
-            // A comparison of rows becomes one of their values, which is deeper.
+            // Reserve height for the binder's expansion of row comparisons.
             let height = parts.iter().fold(0, |height, it| height.max(it.height)) + 3;
             return self.node(ExprKind::Row(parts), from, height);
         }
@@ -116,7 +113,6 @@ impl Parser<'_> {
         Ok(inside)
     }
 
-    /// What begins with a word.
     fn worded(&mut self) -> Outcome<Expr> {
         let from = self.peek().span;
         let word = self.word().to_ascii_lowercase();
@@ -182,14 +178,14 @@ impl Parser<'_> {
             }
             "extract" if is_call && !self.dialect.is_sqlite() => self.extract(from),
             _ if is_call && !Self::is_reserved(&word) => self.call(),
-            // These are functions too, though their names are words of the language.
+            // Reserved keywords that are also function names.
             "left" | "right" | "values" if is_call => self.call(),
             _ if Self::is_reserved(&word) => Err(self.unexpected("an expression")),
             _ => self.named(),
         }
     }
 
-    /// A time with its type before it: DATE '2024-01-31', or INTERVAL '3' MONTH.
+    /// Parses `DATE '2024-01-31'` or `INTERVAL '3' MONTH`.
     fn time(&mut self, from: Span) -> Outcome<Expr> {
         let kind = self.kind()?;
         let Kind::Text(text) = &self.peek().kind else { return Err(self.unexpected("a text")) };
@@ -211,7 +207,7 @@ impl Parser<'_> {
         self.node(ExprKind::Literal(value), from, 0)
     }
 
-    /// EXTRACT (part FROM time): a function with the part as a text.
+    /// Rewrites `EXTRACT(field FROM x)` to `extract('field', x)`.
     fn extract(&mut self, from: Span) -> Outcome<Expr> {
         let name = Name { text: "extract".into(), span: from };
         self.at += 2;
@@ -233,7 +229,6 @@ impl Parser<'_> {
         self.node(ExprKind::Call(call.into()), from, height)
     }
 
-    /// A column, perhaps with its table.
     fn named(&mut self) -> Outcome<Expr> {
         let name = self.name("a column")?;
         let from = name.span;
@@ -304,7 +299,7 @@ impl Parser<'_> {
         self.node(ExprKind::Call(call.into()), span, height)
     }
 
-    /// The name of a type, with sizes that say nothing here.
+    /// Length modifiers are ignored, except for NUMERIC.
     pub(super) fn kind(&mut self) -> Outcome<Type> {
         let span = self.peek().span;
         let word = self.word().to_ascii_lowercase();
@@ -342,7 +337,6 @@ impl Parser<'_> {
         Ok(kind)
     }
 
-    /// How many digits a NUMERIC has, and how many of them behind the point.
     fn digits(&mut self, from: Span) -> Outcome<Type> {
         let sizes = self.listed(|parser| {
             let negative = parser.takes_sign("-");
@@ -370,7 +364,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Goes into a query; too many in each other are refused.
+    /// Increments `query_depth` and checks the limit. The caller decrements it.
     pub(super) fn enter_query(&mut self) -> Outcome<()> {
         self.queries += 1;
         if self.queries > limit::QUERIES {
@@ -382,7 +376,6 @@ impl Parser<'_> {
     }
 }
 
-/// Whether a text is a whole number.
 fn is_whole(text: &str) -> bool {
     text.trim().parse::<i64>().is_ok()
 }

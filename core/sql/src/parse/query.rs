@@ -1,4 +1,4 @@
-//! Queries: WITH, SELECT, VALUES, UNION and its like, ORDER BY, LIMIT.
+//! Queries: WITH, SELECT, VALUES, set operations, ORDER BY and LIMIT.
 
 use super::Parser;
 use super::ast::{
@@ -14,14 +14,13 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
-    /// A query.
     pub(super) fn query(&mut self) -> Outcome<Query> {
         self.enter_query()?;
         let with = self.with()?;
         self.behind(with)
     }
 
-    /// What begins with WITH: a query, or a change with queries that have names.
+    /// Parses WITH followed by a query or a DML statement.
     pub(super) fn with_names(&mut self) -> Outcome<Statement> {
         self.enter_query()?;
         let with = self.with()?;
@@ -44,7 +43,7 @@ impl Parser<'_> {
         Ok(statement)
     }
 
-    /// A query behind its WITH.
+    /// Parses the query after its WITH clause, and undoes the caller's `enter_query`.
     fn behind(&mut self, with: Vec<Named>) -> Outcome<Query> {
         let first = self.part()?;
         let mut rest = Vec::new();
@@ -140,7 +139,6 @@ impl Parser<'_> {
         Some(SetOperator { kind, all })
     }
 
-    /// What UNION and its like stand between.
     fn part(&mut self) -> Outcome<Part> {
         let from = self.peek().span;
         if self.takes_sign("(") {
@@ -224,7 +222,7 @@ impl Parser<'_> {
         Ok(Item::Expr(expr, name))
     }
 
-    /// Any word as a name: behind AS, those of the language may be one too.
+    /// Parses an alias after AS, where reserved keywords are allowed.
     fn any_word(&mut self, what: &str) -> Outcome<super::ast::Name> {
         let (span, text) = (self.peek().span, self.word().to_lowercase());
         if text.is_empty() {
@@ -234,7 +232,6 @@ impl Parser<'_> {
         Ok(super::ast::Name { text, span })
     }
 
-    /// One key of ORDER BY.
     pub(super) fn order_key(&mut self) -> Outcome<Order> {
         let by = self.expression()?;
         let descending = self.takes("desc");
@@ -251,7 +248,7 @@ impl Parser<'_> {
         Ok(Order { by, descending, nulls_first })
     }
 
-    /// `SELECT * FROM` a table that is only named.
+    /// Parses a table name `t` as `SELECT * FROM t`.
     pub(super) fn whole_table(&mut self) -> Outcome<Query> {
         let name = self.table()?;
         let span = name.span;

@@ -1,4 +1,4 @@
-//! FROM: tables, queries, and what is joined to them.
+//! The FROM clause.
 
 use super::Parser;
 use super::ast::{From, Join, JoinKind, On, Source, SourceKind};
@@ -9,7 +9,6 @@ use alloc::format;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
-    /// What stands behind FROM.
     pub(super) fn sources(&mut self) -> Outcome<Vec<From>> {
         let sources = self.listed(Self::joined)?;
         let count: usize = sources.iter().map(|it| 1 + it.joins.len()).sum();
@@ -20,7 +19,6 @@ impl Parser<'_> {
         Ok(sources)
     }
 
-    /// A source with those joined to it.
     fn joined(&mut self) -> Outcome<From> {
         self.enter()?;
         let first = self.source()?;
@@ -48,7 +46,7 @@ impl Parser<'_> {
         Ok(From { first, joins })
     }
 
-    /// The words of a join, if one follows: its kind, whether it is natural, whether it is a cross join.
+    /// Returns `(kind, is_natural, is_cross)` if a join follows.
     fn join_words(&mut self) -> Outcome<Option<(JoinKind, bool, bool)>> {
         if self.takes("cross") {
             self.needs("join")?;
@@ -112,7 +110,7 @@ impl Parser<'_> {
         };
         let is_renamed = alias.is_some() && self.is_sign("(");
         let columns = if is_renamed { self.names("a column")? } else { Vec::new() };
-        // SQLite's advice on indexes; the planner chooses for itself.
+        // SQLite's index hints are ignored.
         if self.dialect.is_sqlite() && !self.takes_all(&["not", "indexed"]) && self.takes("indexed")
         {
             self.needs("by")?;
@@ -121,7 +119,7 @@ impl Parser<'_> {
         Ok(Source { kind, alias, columns, lateral, span: span.upto(self.last()) })
     }
 
-    /// Whether what stands in these parentheses is a query, and not joins that begin with one.
+    /// Distinguishes a parenthesized query from a parenthesized join that starts with a subquery.
     fn is_whole_query(&self) -> bool {
         if !self.begins_query() {
             return false;
@@ -129,7 +127,7 @@ impl Parser<'_> {
         if !matches!(self.ahead(1).kind, Kind::Sign("(")) {
             return true;
         }
-        // What follows the inner parentheses decides.
+        // Decide by the token after the inner parentheses.
         let (mut depth, mut by) = (0_usize, 1);
         loop {
             match self.ahead(by).kind {

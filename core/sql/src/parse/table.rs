@@ -14,7 +14,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
-    /// CREATE.
     pub(super) fn create(&mut self) -> Outcome<Statement> {
         self.needs("create")?;
         let replace = self.takes_all(&["or", "replace"]);
@@ -68,7 +67,7 @@ impl Parser<'_> {
         self.needs_sign("(")?;
         let columns = self.listed(|parser| {
             let column = parser.name("a column")?;
-            // An index is read in both directions.
+            // The direction is ignored: indexes can be scanned both ways.
             if !parser.takes("desc") {
                 parser.takes("asc");
             }
@@ -115,7 +114,7 @@ impl Parser<'_> {
         if self.dialect.is_sqlite() {
             self.takes_all(&["without", "rowid"]);
         }
-        // How full its pages are, and the like, has no meaning here.
+        // Storage parameters such as `fillfactor` are ignored.
         if !self.dialect.is_sqlite() && self.takes("with") {
             self.needs_sign("(")?;
             self.listed(|parser| {
@@ -137,7 +136,7 @@ impl Parser<'_> {
         Ok(Statement::CreateTable(table))
     }
 
-    /// A column, or a constraint on several.
+    /// Parses a column definition or a table constraint.
     fn table_part(&mut self, table: &mut CreateTable) -> Outcome<()> {
         if self.takes("constraint") {
             self.name("the constraint")?;
@@ -160,7 +159,6 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// What stands behind REFERENCES.
     fn references(&mut self, columns: Vec<Name>) -> Outcome<ForeignKey> {
         let table = self.table()?;
         let targets = if self.is_sign("(") { self.names("a column")? } else { Vec::new() };
@@ -249,7 +247,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// SHARD BY a rule, perhaps with SUBPARTITION BY another one and SUBPARTITIONS 2.
+    /// Parses `SHARD BY … [SUBPARTITION BY … SUBPARTITIONS n]`.
     fn shard_by(&mut self) -> Outcome<ShardBy> {
         let mut by = self.shard_level()?;
         if self.is("subpartition") {
@@ -260,8 +258,9 @@ impl Parser<'_> {
         Ok(by)
     }
 
-    /// A word, BY, and HASH (a, b), HASH (c) USING citus, RING (c), RANGE (c) AT (10, 20), RANGE (a, b) AT ((1, 5), (2)),
-    /// LIST (c) IN (('a', 'b'), ('c')), (c) COLOCATE WITH t, or REFERENCE.
+    /// Parses SHARD BY or SUBPARTITION BY and one of: `HASH (a, b)`, `HASH (c) USING citus`, `RING
+    /// (c)`, `RANGE (c) AT (10, 20)`, `RANGE (a, b) AT ((1, 5), (2))`, `LIST (c) IN (('a', 'b'),
+    /// ('c'))`, `(c) COLOCATE WITH t`, `REFERENCE`.
     fn shard_level(&mut self) -> Outcome<ShardBy> {
         let from = self.peek().span;
         self.at += 1;
@@ -292,7 +291,7 @@ impl Parser<'_> {
         Ok(ShardBy { span: from.upto(self.last()), columns, how, sub: None })
     }
 
-    /// A word, and lists of values in parentheses.
+    /// Parses `keyword ((…), (…))`.
     fn lists(&mut self, word: &str) -> Outcome<Vec<Vec<super::ast::Expr>>> {
         self.needs(word)?;
         self.needs_sign("(")?;
@@ -308,7 +307,6 @@ impl Parser<'_> {
         Ok(values)
     }
 
-    /// ALTER TABLE.
     pub(super) fn alter(&mut self) -> Outcome<Statement> {
         self.needs("alter")?;
         self.needs("table")?;
@@ -329,7 +327,6 @@ impl Parser<'_> {
         Ok(Statement::Alter(name, alteration))
     }
 
-    /// DROP.
     pub(super) fn drop(&mut self) -> Outcome<Statement> {
         self.needs("drop")?;
         let what = if self.takes("table") {

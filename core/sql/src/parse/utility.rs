@@ -8,10 +8,10 @@ use crate::problem::Outcome;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
-    /// What stands behind EXPLAIN: ANALYZE, or `(ANALYZE, FORMAT JSON)`.
+    /// Parses `ANALYZE` or `(ANALYZE, FORMAT JSON)`.
     pub(super) fn explain(&mut self) -> Outcome<Explain> {
         let mut explain = Explain { analyze: self.takes("analyze"), json: false };
-        // SQLite's words for the same.
+        // SQLite's EXPLAIN QUERY PLAN.
         if !explain.analyze && self.takes("query") {
             self.needs("plan")?;
         }
@@ -51,7 +51,8 @@ impl Parser<'_> {
         Ok(Statement::Set(name, Some(Name { text, span: self.last() })))
     }
 
-    /// `COPY t (a, b) FROM CSV HEADER '…'`. The engine has no files, so the records stand in the statement.
+    /// Parses `COPY t (a, b) FROM CSV HEADER '…'`. The data is inline because the engine has no
+    /// files.
     pub(super) fn copy(&mut self) -> Outcome<Statement> {
         self.needs("copy")?;
         let table = self.table()?;
@@ -62,7 +63,7 @@ impl Parser<'_> {
         let Kind::Text(text) = &self.peek().kind else {
             return Err(self.unexpected("a text with the records"));
         };
-        // The records may begin on a line of their own.
+        // Ignore a newline after the opening quote.
         let text = text.strip_prefix('\n').unwrap_or(text).into();
         self.at += 1;
         Ok(Statement::Insert(Insert::copy(table, columns, Csv { text, header })))

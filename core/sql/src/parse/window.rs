@@ -1,4 +1,4 @@
-//! OVER and WINDOW: which rows a window function looks at.
+//! OVER and WINDOW clauses.
 
 use super::Parser;
 use super::ast::{Edge, Expr, Frame, FrameUnit, Name, Window, Without};
@@ -7,7 +7,6 @@ use crate::problem::Outcome;
 use alloc::vec::Vec;
 
 impl Window {
-    /// Its expressions.
     pub(super) fn exprs(&self) -> impl Iterator<Item = &Expr> {
         let edges = self.frame.iter().flat_map(|it| [&it.from, &it.to]);
         let far = edges.filter_map(|edge| match edge {
@@ -19,7 +18,7 @@ impl Window {
 }
 
 impl Parser<'_> {
-    /// OVER, if it is there: a window in parentheses, or the name of one.
+    /// Parses an optional `OVER (…)` or `OVER name`.
     pub(super) fn over(&mut self) -> Outcome<Option<Window>> {
         if !self.is("over") {
             return Ok(None);
@@ -41,12 +40,11 @@ impl Parser<'_> {
         Ok(Some(Window { base, ..Window::default() }))
     }
 
-    /// Whether WINDOW begins here; elsewhere it is a name like any other.
+    /// WINDOW is not reserved, so this looks ahead for `name AS (`.
     pub(super) fn begins_windows(&self) -> bool {
         self.is("window") && self.is_ahead(2, "as") && matches!(self.ahead(3).kind, Kind::Sign("("))
     }
 
-    /// WINDOW, if it is there.
     pub(super) fn windows(&mut self) -> Outcome<Vec<(Name, Window)>> {
         if !self.begins_windows() {
             return Ok(Vec::new());
@@ -59,7 +57,6 @@ impl Parser<'_> {
         })
     }
 
-    /// A window in parentheses.
     fn window(&mut self) -> Outcome<Window> {
         self.needs_sign("(")?;
         let mut window = Window::default();

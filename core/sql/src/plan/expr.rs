@@ -1,5 +1,4 @@
-//! Expressions whose names are known. They are the same before and after rows have their places: `C` says which column
-//! is meant, `Q` which query.
+//! Bound expression trees, shared by logical and physical plans.
 
 use super::Function;
 use crate::operator::{Comparison, Infix};
@@ -9,70 +8,51 @@ use crate::value::{Type, Value};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// An expression.
+/// An expression, generic over column references `C` and subqueries `Q`. A trailing `bool` means
+/// negated.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expr<C, Q> {
-    /// A value.
     Literal(Value),
-    /// A column.
     Column(C),
-    /// Operators of one rank, from left to right.
+    /// Left-associative operators of equal precedence.
     Chain(Box<Self>, Vec<(Infix, Self)>),
-    /// A comparison of two operands.
     Compare(Comparison, Box<(Self, Self)>),
-    /// AND.
     All(Vec<Self>),
-    /// OR.
     Any(Vec<Self>),
-    /// NOT.
     Not(Box<Self>),
-    /// `-`
     Negate(Box<Self>),
-    /// `~`
     Invert(Box<Self>),
-    /// IS `[NOT]` NULL.
     IsNull(Box<Self>, bool),
-    /// IS `[NOT]` TRUE or FALSE: the operand, which of them, whether negated.
+    /// `IS TRUE` or `IS FALSE`: operand, expected value, negated.
     IsTruth(Box<Self>, bool, bool),
-    /// IS `[NOT]` DISTINCT FROM.
     Distinct(Box<(Self, Self)>, bool),
-    /// `[NOT]` BETWEEN.
     Between(Box<(Self, Self, Self)>, bool),
-    /// `[NOT]` IN with a list.
     In(Box<Self>, Vec<Self>, bool),
-    /// `[NOT]` IN with a query.
     InQuery(Box<Self>, Q, bool),
     /// `[NOT]` LIKE: text, pattern, escape.
     Like(Box<(Self, Self, Option<Self>)>, Like),
     /// CASE: operand, pairs of WHEN and THEN, ELSE.
     Case(Option<Box<Self>>, Vec<(Self, Self)>, Option<Box<Self>>),
-    /// CAST.
     Cast(Box<Self>, Type),
-    /// The value as one of a type if it can be one without loss: what SQLite does before it compares. By PostgreSQL's
-    /// rules it is a whole number that must fit into its type, after each step of a chain.
+    /// SQLite: applies type affinity before a comparison. PostgreSQL: checks that each step of an
+    /// integer chain fits the type.
     Prefer(Box<Self>, Type),
-    /// A function.
     Call(Function, Vec<Self>),
-    /// A query that gives one value.
     Query(Q),
-    /// Whether a query gives any row.
     Exists(Q),
 }
 
-/// How one kind of expression becomes another.
+/// Maps the columns and subqueries of an expression.
 pub trait Turn<C, Q, C2, Q2> {
-    /// What stands for a column.
     fn column(&mut self, column: &C) -> Outcome<Expr<C2, Q2>>;
-    /// What stands for a query.
     fn query(&mut self, query: &Q) -> Outcome<Q2>;
-    /// What stands for a whole part; without it, its own parts are turned.
+    /// Called before descending; `Some` replaces the whole subtree.
     fn whole(&mut self, _part: &Expr<C, Q>) -> Option<Expr<C2, Q2>> {
         None
     }
 }
 
 impl<C, Q> Expr<C, Q> {
-    /// Another expression of the same form.
     pub fn turn<C2, Q2>(&self, to: &mut dyn Turn<C, Q, C2, Q2>) -> Outcome<Expr<C2, Q2>> {
         if let Some(whole) = to.whole(self) {
             return Ok(whole);
@@ -124,7 +104,7 @@ impl<C, Q> Expr<C, Q> {
         })
     }
 
-    /// Shows each direct part, in the order in which they are written.
+    /// Visits direct children in source order, without entering subqueries.
     pub fn parts<'e>(&'e self, see: &mut dyn FnMut(&'e Self)) {
         match self {
             Self::Literal(_) | Self::Column(_) | Self::Query(_) | Self::Exists(_) => {}
@@ -167,7 +147,7 @@ impl<C, Q> Expr<C, Q> {
         }
     }
 
-    /// The query that this is about, if it is about one.
+    /// The subquery of this node itself, ignoring children.
     pub fn own_query(&self) -> Option<&Q> {
         match self {
             Self::InQuery(_, query, _) | Self::Query(query) | Self::Exists(query) => Some(query),
@@ -175,7 +155,6 @@ impl<C, Q> Expr<C, Q> {
         }
     }
 
-    /// The value, if it is written out.
     pub fn literal(&self) -> Option<&Value> {
         if let Self::Literal(value) = self { Some(value) } else { None }
     }

@@ -1,69 +1,46 @@
-//! Functions by their names.
+//! Built-in scalar, aggregate and window functions.
 
 use crate::dialect::Dialect;
 
-/// A function of values.
+/// A scalar function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
-    /// Without its sign.
     Abs,
-    /// The first that is not NULL.
     Coalesce,
-    /// NULL if both are equal, else the first.
     NullIf,
-    /// How many letters.
     Length,
-    /// In small letters.
     Lower,
-    /// In capitals.
     Upper,
-    /// A part of a text: from where, how many letters.
     Substr,
-    /// Without blanks, or other letters, on both sides.
     Trim,
-    /// The same on the left.
     TrimLeft,
-    /// The same on the right.
     TrimRight,
-    /// With one text in place of another.
     Replace,
-    /// To so many digits.
     Round,
-    /// The least of all.
     Least,
-    /// The greatest of all.
     Greatest,
-    /// -1, 0 or 1.
     Sign,
-    /// The rest of a division.
     Mod,
-    /// Where a text stands in another, from 1; 0 if it does not.
+    /// One-based position of a substring; 0 if absent.
     Position,
-    /// All as one text; NULL is empty.
     Concat,
-    /// The name of the value's type, in SQLite.
     TypeOf,
-    /// The next whole number that is not greater.
     Floor,
-    /// The next whole number that is not less.
     Ceil,
-    /// With so many digits; the others are left out.
     Trunc,
-    /// One part of a time, as a number with a fraction.
+    /// A date or time field as a double.
     DatePart,
-    /// The same, as an exact number.
+    /// A date or time field as NUMERIC.
     Extract,
-    /// A time without its smaller parts.
     DateTrunc,
-    /// The date of a year, a month and a day.
     MakeDate,
-    /// A seeded draw from a range.
+    /// Seeded uniform sample.
     Uniform,
-    /// A seeded draw of a rank, the first ones most often.
+    /// Seeded Zipf sample.
     Zipf,
 }
 
-/// Names, whether SQLite and PostgreSQL have them, and how many values they take.
+/// Name, function, in SQLite, in PostgreSQL, minimum and maximum arity.
 const FUNCTIONS: [(&str, Function, bool, bool, usize, usize); 36] = [
     ("abs", Function::Abs, true, true, 1, 1),
     ("coalesce", Function::Coalesce, true, true, 1, usize::MAX),
@@ -104,7 +81,7 @@ const FUNCTIONS: [(&str, Function, bool, bool, usize, usize); 36] = [
 ];
 
 impl Function {
-    /// The function of a name, with how many values it takes at least and at most.
+    /// Returns the function with its minimum and maximum arity.
     #[must_use]
     pub fn named(name: &str, given: usize, dialect: Dialect) -> Option<(Self, usize, usize)> {
         let known = FUNCTIONS.iter().filter(|it| it.0 == name);
@@ -115,85 +92,61 @@ impl Function {
         (!is_aggregate).then_some((first.1, first.4, first.5))
     }
 
-    /// All names.
+    /// Names of all scalar, aggregate and window functions.
     pub fn names() -> impl Iterator<Item = &'static str> {
         let windows = WINDOWS.iter().map(|it| it.0);
         FUNCTIONS.iter().map(|it| it.0).chain(AGGREGATES.iter().map(|it| it.0)).chain(windows)
     }
 
-    /// Its name.
     #[must_use]
     pub fn word(self) -> &'static str {
         FUNCTIONS.iter().find(|it| it.1 == self).map_or("", |it| it.0)
     }
 }
 
-/// A function of many rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Aggregate {
-    /// How many.
     Count,
-    /// All together.
     Sum,
-    /// All together, as an exact number: of whole numbers that fill eight bytes.
+    /// Sum of BIGINT values, returned as NUMERIC.
     LongSum,
-    /// All together, 0 if there are none: SQLite's.
+    /// SQLite's `total`: 0 for empty input.
     Total,
-    /// The mean.
     Avg,
-    /// The least.
     Min,
-    /// The greatest.
     Max,
-    /// Texts one after the other.
     Join,
-    /// Whether all are true.
     Every,
-    /// Whether any is true.
     Some,
-    /// The value of one row of the group: for a column that is no key.
+    /// The first value seen; used for ungrouped columns.
     First,
-    /// About how many different values, by HyperLogLog.
+    /// HyperLogLog estimate.
     ApproxDistinct,
-    /// The variance.
     Variance {
-        /// Of a sample, not of the population.
+        /// Sample rather than population variance.
         sample: bool,
-        /// Its root: the standard deviation.
         root: bool,
     },
 }
 
-/// A function that looks at the rows round a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WindowFunction {
     /// An aggregate over the rows of the frame.
     Aggregate,
-    /// Which row it is, from 1.
     RowNumber,
-    /// How many come before it and its peers, and one.
     Rank,
-    /// How many different ones come before it, and one.
     DenseRank,
-    /// In which of so many parts it lies.
     Ntile,
-    /// A value of an earlier row.
     Lag,
-    /// A value of a later row.
     Lead,
-    /// A value of the first row.
     FirstValue,
-    /// A value of the last row.
     LastValue,
-    /// A value of the row of some number.
     NthValue,
-    /// How much of the others comes before it and its peers.
     PercentRank,
-    /// How much of all comes before it or with it.
     CumeDist,
 }
 
-/// Names of window functions, and how many values they take at least and at most.
+/// Name, function, minimum and maximum arity.
 const WINDOWS: [(&str, WindowFunction, usize, usize); 11] = [
     ("row_number", WindowFunction::RowNumber, 0, 0),
     ("rank", WindowFunction::Rank, 0, 0),
@@ -209,14 +162,14 @@ const WINDOWS: [(&str, WindowFunction, usize, usize); 11] = [
 ];
 
 impl WindowFunction {
-    /// The function of a name, with how many values it takes at least and at most.
+    /// Returns the function with its minimum and maximum arity.
     #[must_use]
     pub fn named(name: &str) -> Option<(Self, usize, usize)> {
         WINDOWS.iter().find(|it| it.0 == name).map(|it| (it.1, it.2, it.3))
     }
 }
 
-/// Names of aggregates, and whether SQLite and PostgreSQL have them.
+/// Name, aggregate, in SQLite, in PostgreSQL.
 const AGGREGATES: [(&str, Aggregate, bool, bool); 18] = [
     ("count", Aggregate::Count, true, true),
     ("sum", Aggregate::Sum, true, true),
@@ -239,27 +192,25 @@ const AGGREGATES: [(&str, Aggregate, bool, bool); 18] = [
 ];
 
 impl Aggregate {
-    /// The aggregate of a name.
     #[must_use]
     pub fn named(name: &str, dialect: Dialect) -> Option<Self> {
         let has = |it: &&(&str, Self, bool, bool)| if dialect.is_sqlite() { it.2 } else { it.3 };
         AGGREGATES.iter().filter(|it| it.0 == name).find(has).map(|it| it.1)
     }
 
-    /// Its name.
     #[must_use]
     pub fn word(self) -> &'static str {
         let known = if self == Self::LongSum { Self::Sum } else { self };
         AGGREGATES.iter().find(|it| it.1 == known).map_or("first", |it| it.0)
     }
 
-    /// Whether shards can do a part, and the gateway the rest.
+    /// Whether partial states computed on shards can be merged.
     #[must_use]
     pub fn is_split(self) -> bool {
         self != Self::Join
     }
 
-    /// How many values carry what a shard has done.
+    /// Number of columns in the partial state.
     #[must_use]
     pub fn width(self) -> usize {
         match self {

@@ -3,12 +3,11 @@
 use super::{ColumnId, Plan, PlanExpr};
 use alloc::vec::Vec;
 
-/// A set of columns of one statement.
+/// A bitset of column IDs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ids(Vec<u64>);
 
 impl Ids {
-    /// Those of a list.
     #[must_use]
     pub fn of(columns: &[ColumnId]) -> Self {
         let mut ids = Self::default();
@@ -16,7 +15,7 @@ impl Ids {
         ids
     }
 
-    /// Those that an expression names, also in queries within it, whosever they are.
+    /// Columns referenced by `expr`, including all those in its subqueries.
     #[must_use]
     pub fn named(expr: &PlanExpr) -> Self {
         let mut ids = Self::default();
@@ -24,7 +23,7 @@ impl Ids {
         ids
     }
 
-    /// Those that a plan names, its own among them.
+    /// Columns referenced anywhere in `plan`, correlated or not.
     #[must_use]
     pub fn of_plan(plan: &Plan) -> Self {
         let mut ids = Self::default();
@@ -32,7 +31,6 @@ impl Ids {
         ids
     }
 
-    /// One more.
     pub fn add(&mut self, id: ColumnId) {
         let word = id as usize / 64;
         if word >= self.0.len() {
@@ -41,7 +39,6 @@ impl Ids {
         self.0[word] |= 1 << (id % 64);
     }
 
-    /// Those that an expression names too.
     pub fn add_named(&mut self, expr: &PlanExpr) {
         if let PlanExpr::Column(id) = expr {
             self.add(*id);
@@ -57,19 +54,17 @@ impl Ids {
         plan.inputs(&mut |input| self.add_plan(input));
     }
 
-    /// Whether a column is in it.
     #[must_use]
     pub fn has(&self, id: ColumnId) -> bool {
         self.0.get(id as usize / 64).is_some_and(|word| word >> (id % 64) & 1 == 1)
     }
 
-    /// Whether any column of a list is in it.
     #[must_use]
     pub fn has_any(&self, columns: &[ColumnId]) -> bool {
         columns.iter().any(|id| self.has(*id))
     }
 
-    /// Its columns, the lowest first.
+    /// Iterates in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = ColumnId> {
         (0..self.0.len() as u32 * 64).filter(|id| self.has(*id))
     }

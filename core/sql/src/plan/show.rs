@@ -1,4 +1,4 @@
-//! Expressions of a plan as a text, for EXPLAIN.
+//! Expression formatting for EXPLAIN.
 
 use super::{Expr, Known, PlanExpr};
 use crate::value::Value;
@@ -6,10 +6,9 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// Longer texts are cut.
 const LONGEST: usize = 160;
 
-/// An expression as it could be written, with the names of its columns.
+/// Formats `expr` as SQL, truncated to `MAX_CHARS`.
 #[must_use]
 pub fn shown(expr: &PlanExpr, columns: &[Known]) -> String {
     let mut text = String::new();
@@ -21,7 +20,7 @@ pub fn shown(expr: &PlanExpr, columns: &[Known]) -> String {
 }
 
 fn write(expr: &PlanExpr, columns: &[Known], text: &mut String) {
-    // What is cut in the end needs not be written.
+    // Skip output that would be truncated.
     if text.len() > 4 * LONGEST {
         return;
     }
@@ -33,7 +32,6 @@ fn write(expr: &PlanExpr, columns: &[Known], text: &mut String) {
         if is_simple { inner } else { format!("({inner})") }
     };
     let all = |parts: &[PlanExpr], between: &str| {
-        // Those behind the cut need no text.
         let parts: Vec<String> = parts.iter().take(LONGEST).map(of).collect();
         parts.join(between)
     };

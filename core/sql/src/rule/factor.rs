@@ -1,25 +1,24 @@
-//! What all branches of an OR have in common is a condition of its own: `(a AND b) OR (a AND c)` implies `a`.
+//! Extracts conjuncts common to all branches of an OR: `(a AND b) OR (a AND c)` implies `a`.
 //!
-//! Without this a join whose key stands in each branch, as in TPC-H's query 19, would pair all rows with all.
+//! Otherwise a join whose key is repeated in each branch, as in TPC-H Q19, would be a cross join.
 
 use crate::plan::{Expr, PlanExpr};
 use alloc::vec::Vec;
 
-/// The first branch is compared with all others, so only so many of its terms are tried.
+/// Bounds the work: each conjunct of the first branch is compared with all branches.
 const TERMS: usize = 32;
 
 fn terms(branch: &PlanExpr) -> &[PlanExpr] {
     if let Expr::All(terms) = branch { terms } else { core::slice::from_ref(branch) }
 }
 
-/// Whether a term cannot fail, so that it may be asked of rows that an earlier term would have kept from it.
+/// Only infallible terms may be evaluated ahead of the terms that guard them.
 fn is_safe(term: &PlanExpr) -> bool {
     let mut is_safe = matches!(term, Expr::Compare(..) | Expr::In(..) | Expr::Between(..));
     term.parts(&mut |it| is_safe &= matches!(it, Expr::Column(_) | Expr::Literal(_)));
     is_safe
 }
 
-/// Adds the terms that all branches of a condition have.
 pub(super) fn factor(conditions: &mut Vec<PlanExpr>) {
     let mut common = Vec::new();
     for condition in conditions.iter() {

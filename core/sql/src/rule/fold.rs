@@ -1,4 +1,4 @@
-//! What needs no row is worked out once, before there are rows.
+//! Constant folding.
 
 use crate::dialect::Dialect;
 use crate::plan::{ColumnId, Expr, Plan, PlanExpr, Turn};
@@ -7,27 +7,27 @@ use crate::step::{Code, Inner, Slot, constant};
 use crate::value::{Type, Value};
 use alloc::boxed::Box;
 
-/// An expression whose parts are folded already. What fails is left to fail when a row needs it.
+/// Folds a node whose children are already folded. Errors are deferred to execution.
 pub fn fold(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
     if matches!(expr, Expr::Literal(_) | Expr::Column(_)) || expr.own_query().is_some() {
         return expr;
     }
     let mut is_fixed = true;
-    // A chain is worked out together with the type into which it must fit.
+    // Fold a chain together with its range check.
     let chain = if let Expr::Prefer(chain, _) = &expr { chain } else { &expr };
     chain.parts(&mut |part| is_fixed &= part.literal().is_some());
     if !is_fixed {
         return expr;
     }
     match plain(&expr, &[]).and_then(|code| constant(&code, dialect)) {
-        // Its cast alone says how long this number may become.
+        // Keep the cast: the literal would have a different integer type.
         Ok(Value::Integer(number))
             if matches!(expr, Expr::Cast(_, kind) if kind.is_whole() && kind != Type::of_whole(number))
                 && !dialect.is_sqlite() =>
         {
             expr
         }
-        // A NULL has no type of its own, so the expression stays that says which.
+        // Keep the expression: a NULL literal is untyped.
         Ok(Value::Null)
             if !dialect.is_sqlite()
                 && matches!(expr, Expr::Cast(..) | Expr::Call(..) | Expr::Case(..)) =>
@@ -39,7 +39,7 @@ pub fn fold(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
     }
 }
 
-/// An expression without queries as code for rows with these columns.
+/// Compiles a subquery-free expression against the row layout `columns`.
 pub fn plain(expr: &PlanExpr, columns: &[ColumnId]) -> Outcome<Code> {
     struct Plain<'c>(&'c [ColumnId]);
     impl Turn<ColumnId, Box<Plan>, Slot, Inner> for Plain<'_> {

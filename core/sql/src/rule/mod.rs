@@ -1,4 +1,4 @@
-//! Rules that make a plan better without changing what it asks for, one a file.
+//! Rule-based rewrites of logical plans.
 
 mod factor;
 mod fold;

@@ -1,4 +1,4 @@
-//! Conditions move down to the rows that they are about, so that fewer rows go up.
+//! Predicate pushdown.
 
 use super::factor::factor;
 use super::transitive::transitive;
@@ -9,7 +9,7 @@ use crate::problem::Outcome;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// A plan in which conditions stand as low as they can. `conditions` are asked for besides its own.
+/// Pushes the plan's filters, and the extra `conditions`, as close to the scans as possible.
 pub fn push(plan: Plan, mut conditions: Vec<PlanExpr>) -> Plan {
     let Plan { operation, columns } = plan;
     let (operation, above) = match operation {
@@ -29,7 +29,7 @@ pub fn push(plan: Plan, mut conditions: Vec<PlanExpr>) -> Plan {
         }
         Operation::Group(group) => {
             let Group { input, keys, calls } = *group;
-            // Only what is said of keys is said of whole groups.
+            // Only predicates on grouping keys commute with aggregation.
             let is_key = |condition: &PlanExpr| {
                 let named = Ids::named(condition);
                 !keys.is_empty() && !named.has_any(&columns[keys.len()..])
@@ -53,7 +53,7 @@ pub fn push(plan: Plan, mut conditions: Vec<PlanExpr>) -> Plan {
             (Operation::First(push(*input, Vec::new()).into(), keys), conditions)
         }
         Operation::Lateral(lateral) => below_lateral(*lateral, conditions),
-        // What a window sees must not change.
+        // Filtering the input would change the window frames.
         Operation::Window(input, calls) => {
             (Operation::Window(push(*input, Vec::new()).into(), calls), conditions)
         }
@@ -68,7 +68,7 @@ pub fn push(plan: Plan, mut conditions: Vec<PlanExpr>) -> Plan {
             });
             (Operation::Set(operator, inputs.collect()), above)
         }
-        // What one round leaves out would be missing in all that follow from it.
+        // Filtering one iteration would also drop the rows derived from it.
         Operation::Recursive(recursive) => {
             let (base, next) = (recursive.base, recursive.next);
             let (base, next) = (push(base, Vec::new()), push(next, Vec::new()));
@@ -86,21 +86,18 @@ pub fn push(plan: Plan, mut conditions: Vec<PlanExpr>) -> Plan {
     Plan { columns: plan.columns.clone(), operation: Operation::Filter(plan.into(), above) }
 }
 
-/// Whether a query stands in an expression.
 pub fn has_query(expr: &PlanExpr) -> bool {
     let mut found = expr.own_query().is_some();
     expr.parts(&mut |part| found = found || has_query(part));
     found
 }
 
-/// Whether a query in an expression names columns of a source.
 fn asks_each(expr: &PlanExpr, source: &Plan) -> bool {
     let mut found = expr.own_query().is_some_and(|it| Ids::of_plan(it).has_any(&source.columns));
     expr.parts(&mut |part| found = found || asks_each(part, source));
     found
 }
 
-/// Conditions that name the columns of one source alone go to it.
 fn below_inner(inputs: Vec<Plan>, mut on: Vec<PlanExpr>) -> Operation {
     factor(&mut on);
     transitive(&mut on);
@@ -110,7 +107,7 @@ fn below_inner(inputs: Vec<Plan>, mut on: Vec<PlanExpr>) -> Operation {
         let named = Ids::named(&condition);
         let mut about = (0..inputs.len()).filter(|at| named.has_any(&inputs[*at].columns));
         match (about.next(), about.next()) {
-            // What asks a query for each row asks best once the others have spoken.
+            // Correlated subqueries run after the join has reduced the rows.
             (Some(at), None) if inputs.len() == 1 || !asks_each(&condition, &inputs[at]) => {
                 down[at].push(condition);
             }
@@ -127,7 +124,7 @@ fn below_outer(outer: Outer, conditions: Vec<PlanExpr>) -> (Operation, Vec<PlanE
         let named = Ids::named(condition);
         named.has_any(&side.columns) && !named.has_any(&other.columns) && !has_query(condition)
     };
-    // If rows without a partner are refused anyway, it is a plain join.
+    // A null-rejecting predicate reduces a left join to an inner join.
     let refuses = |it: &PlanExpr| refuses_null(it, &Ids::of(&right.columns));
     if !full && conditions.iter().any(refuses) {
         on.extend(conditions);
@@ -149,7 +146,7 @@ fn below_outer(outer: Outer, conditions: Vec<PlanExpr>) -> (Operation, Vec<PlanE
     (Operation::Outer(Outer { left, right, full, on: stay }.into()), above)
 }
 
-/// The query for each row sees that row, so all that is asked of both can be asked there.
+/// The right side sees the left row, so it can evaluate predicates on both.
 fn below_lateral(lateral: Lateral, conditions: Vec<PlanExpr>) -> (Operation, Vec<PlanExpr>) {
     let Lateral { left, right, outer } = lateral;
     let (mut to_left, mut to_right, mut above) = (Vec::new(), Vec::new(), Vec::new());
@@ -167,7 +164,7 @@ fn below_lateral(lateral: Lateral, conditions: Vec<PlanExpr>) -> (Operation, Vec
     (Operation::Lateral(Lateral { left, right, outer }.into()), above)
 }
 
-/// Whether a condition cannot hold if these columns are all NULL.
+/// Whether `condition` cannot be true when all `columns` are NULL.
 fn refuses_null(condition: &PlanExpr, columns: &Ids) -> bool {
     fn is_null(expr: &PlanExpr, columns: &Ids) -> bool {
         match expr {
@@ -191,7 +188,6 @@ fn refuses_null(condition: &PlanExpr, columns: &Ids) -> bool {
     }
 }
 
-/// Puts what a column is made of in its place.
 struct Below<'p>(&'p [(ColumnId, &'p PlanExpr)]);
 
 impl Turn<ColumnId, Box<Plan>, ColumnId, Box<Plan>> for Below<'_> {
@@ -205,14 +201,13 @@ impl Turn<ColumnId, Box<Plan>, ColumnId, Box<Plan>> for Below<'_> {
     }
 }
 
-/// How many parts an expression has.
 fn size(expr: &PlanExpr) -> usize {
     let mut all = 1;
     expr.parts(&mut |part| all += size(part));
     all
 }
 
-/// Conditions in terms of what their columns are made of; and those that cannot be said so.
+/// Inlines column definitions. Returns the pushable and the retained predicates.
 fn substituted(
     conditions: Vec<PlanExpr>,
     pairs: &[(ColumnId, &PlanExpr)],
@@ -222,7 +217,7 @@ fn substituted(
         let named = Ids::named(&condition);
         let mut made = pairs.iter().filter(|(id, _)| named.has(*id));
         let changes = made.clone().any(|(id, expr)| **expr != Expr::Column(*id));
-        // Work is not done twice for the sake of a condition.
+        // Never duplicate a subquery.
         let is_dear = made.any(|(_, expr)| has_query(expr));
         if !changes {
             down.push(condition);
@@ -230,7 +225,7 @@ fn substituted(
             above.push(condition);
         } else {
             match condition.turn(&mut Below(pairs)) {
-                // Each level may multiply it.
+                // Nested projections could grow the predicate exponentially.
                 Ok(turned) if size(&turned) <= size(&condition) + 256 => down.push(turned),
                 _ => above.push(condition),
             }

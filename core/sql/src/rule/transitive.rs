@@ -1,11 +1,11 @@
-//! A constant passes along equal columns: `a.k = b.k AND b.k = 5` implies `a.k = 5`, which prunes the shards of both.
+//! Constant propagation: `a.k = b.k AND b.k = 5` implies `a.k = 5`, which prunes the shards of both
+//! tables.
 
 use crate::operator::Comparison;
 use crate::plan::{ColumnId, Expr, Ids, PlanExpr};
 use crate::value::Value;
 use alloc::vec::Vec;
 
-/// Adds an equality for each column whose value follows from the conditions.
 pub(super) fn transitive(conditions: &mut Vec<PlanExpr>) {
     let (mut links, mut known) = (Vec::new(), Ids::default());
     let mut open: Vec<(ColumnId, Value)> = Vec::new();

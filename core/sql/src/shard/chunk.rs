@@ -1,7 +1,8 @@
-//! Rows in chunks, with the columns that queries go through as vectors beside them.
+//! A columnar cache over the row store, for vectorized scans.
 //!
-//! A chunk is made when a query wants it, and dropped when one of its rows changes; all others stay. Copies of a shard share
-//! their chunks. Rows are the truth: a column that was not made is read from them.
+//! Chunks and their columns are built on demand, and a write invalidates only the affected chunk.
+//! Clones of a shard share chunks. Rows are authoritative: a column that is not materialized is
+//! read from them.
 
 use crate::step::Lane;
 use crate::value::{Row, Value};
@@ -9,43 +10,39 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// A chunk has at most so many rows.
 const SIZE: usize = 4096;
 
-/// Smaller tables are read row by row: they would be through before a chunk is made.
+/// Smaller tables are scanned row by row, which is faster than building a chunk.
 const FROM: usize = 512;
 
-/// Some rows that lie side by side, with columns.
+/// A batch of consecutive rows with their column vectors.
 #[derive(Clone, Debug)]
 pub struct Chunk {
-    /// The rows; none in a chunk that a query has made of columns alone.
+    /// Empty in an intermediate chunk that has only columns.
     pub rows: Rc<[Row]>,
-    /// The columns that somebody has wanted.
+    /// `None` for columns that are not materialized.
     columns: Vec<Option<Rc<Lane<'static>>>>,
 }
 
-/// The chunks of a table, in the order of their rows.
+/// A table's chunks in row ID order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Chunks {
     chunks: Vec<Rc<Chunk>>,
-    /// Whether they have all rows.
+    /// Whether the chunks cover every row.
     whole: bool,
 }
 
 impl Chunk {
-    /// A chunk of some rows, without columns so far.
     #[must_use]
     pub fn of(rows: Vec<Row>) -> Self {
         Self { rows: rows.into(), columns: Vec::new() }
     }
 
-    /// A column, if it was made.
     #[must_use]
     pub fn column(&self, at: usize) -> Option<&Lane<'static>> {
         self.columns.get(at)?.as_deref()
     }
 
-    /// Gives it a column.
     pub fn put(&mut self, at: usize, lane: Lane<'static>) {
         self.columns.resize(self.columns.len().max(at + 1), None);
         self.columns[at] = Some(Rc::new(lane));
@@ -72,24 +69,24 @@ impl Chunk {
 }
 
 impl Chunks {
-    /// All of them, if they have all rows.
+    /// Returns the chunks if they cover every row.
     pub(super) fn all(&self) -> Option<&[Rc<Chunk>]> {
         self.whole.then_some(&self.chunks)
     }
 
-    /// The row of this number comes, goes or is another now.
+    /// Drops the chunk affected by a write to this row.
     pub(super) fn touch(&mut self, number: i64) {
         self.whole = false;
         let behind = self.chunks.partition_point(|chunk| chunk.numbers().0 <= number);
         let Some(at) = behind.checked_sub(1) else { return };
         let chunk = &self.chunks[at];
-        // What comes behind the last row fills that chunk up.
+        // Rebuild a partly filled chunk so that it absorbs appended rows.
         if number <= chunk.numbers().1 || chunk.rows.len() < SIZE {
             self.chunks.remove(at);
         }
     }
 
-    /// Makes what is missing for a query that goes through these columns.
+    /// Builds the missing chunks and column vectors for a scan of `columns`.
     pub(super) fn want(&mut self, rows: &BTreeMap<i64, Row>, wanted: &[usize]) {
         if !self.whole {
             self.fill(rows);

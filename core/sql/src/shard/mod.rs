@@ -1,7 +1,7 @@
-//! A shard: its part of each table, and what a gateway may ask of it.
+//! Shard storage and row placement.
 //!
-//! A gateway and a shard know each other by [`Request`] and [`Answer`] alone, which are plain values: who carries them
-//! is nobody's business here.
+//! The gateway and a shard communicate only through `ShardRequest` and `ShardResponse` values,
+//! independent of any transport.
 
 mod chunk;
 mod open;
@@ -22,31 +22,27 @@ pub use wire::{Answer, Newest, Request, Scene, Snapshot, Tide};
 use super::step::Code;
 use alloc::vec::Vec;
 
-/// How a table is read.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Access {
-    /// Row by row.
     All,
-    /// By an index: which one, and which parts of it.
+    /// Scans ranges of the index at this position.
     Index(usize, Vec<Reach>),
-    /// By an index, for a batch of keys that an earlier stage gave.
+    /// Probes an index with the keys produced by an earlier stage.
     Batch {
-        /// Which index.
         index: usize,
-        /// Which stage.
         stage: usize,
-        /// Where the first columns of the index stand in its rows.
+        /// Positions of the leading index columns in the stage's rows.
         places: Vec<usize>,
     },
 }
 
-/// A part of an index: some columns are equal to values, and the next one lies between two.
+/// An equality prefix of an index, with optional bounds on the next column.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reach {
-    /// What the first columns are equal to.
+    /// Values of the leading columns.
     pub equal: Vec<Code>,
-    /// The least value of the next column, if there is one.
+    /// Inclusive lower bound; empty if unbounded.
     pub low: Vec<Code>,
-    /// The greatest value of the next column, if there is one.
+    /// Inclusive upper bound; empty if unbounded.
     pub high: Vec<Code>,
 }

@@ -1,9 +1,9 @@
-//! What transactions have changed on a shard, and what rows were before.
+//! Shard-side MVCC and the two-phase commit participant.
 //!
-//! The tables hold what was committed last. What a transaction changes lies beside them until it commits; then the rows
-//! that it replaces are kept for those who began before (as in InnoDB and Oracle, and unlike PostgreSQL). Nobody waits
-//! here: who may change a row is decided at the gateway. So a transaction that is given up need not be taken back: a shard
-//! forgets what the gateway names no more.
+//! Tables hold the latest committed rows, and uncommitted writes are kept apart as intents. A
+//! commit moves the replaced versions to an undo log for older snapshots (as in InnoDB and Oracle,
+//! unlike PostgreSQL). Nothing blocks here, because the gateway owns all locks. Rollback needs no
+//! message: a shard discards the intents that the gateway no longer lists.
 
 use super::sight::{Covers, Others};
 use super::store::Part;
@@ -14,29 +14,28 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// What a shard says that was restarted under a transaction.
 pub const LOST: &str = "a shard was restarted and has lost what the transaction had changed there";
 
-/// A row as a transaction leaves it; none if it is gone.
+/// An uncommitted row version; `row` is `None` for a deletion.
 #[derive(Clone, Debug)]
 struct Wrote {
-    /// The number of the change within the transaction.
+    /// Sequence number of the write within its transaction.
     change: u32,
     table: Rc<str>,
     number: i64,
     row: Option<Row>,
 }
 
-/// What a transaction has changed here.
+/// A transaction's intents on one shard, ordered by write ID.
 #[derive(Clone, Debug)]
 pub struct Open {
     number: u64,
     wrote: Vec<Wrote>,
-    /// It will be kept until the gateway has decided.
+    /// Prepared intents are retained until the gateway decides.
     prepared: bool,
 }
 
-/// A row as it was before a commit.
+/// A row's version before `commit`; `row` is `None` if that commit inserted it.
 #[derive(Clone, Debug)]
 struct Old {
     commit: u64,
@@ -45,19 +44,18 @@ struct Old {
     row: Option<Row>,
 }
 
-/// What a shard knows of transactions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transactions {
     open: Vec<Open>,
     old: Vec<Old>,
-    /// All before this one are over.
+    /// All transactions with lower IDs have finished.
     floor: u64,
-    /// Of the others, those that are over.
+    /// Committed transactions at or above `min_active_txn`.
     over: Vec<u64>,
 }
 
 impl Snapshot {
-    /// Whether a commit of this number is seen.
+    /// Whether this commit sequence number is visible.
     #[must_use]
     pub fn sees(&self, commit: u64) -> bool {
         commit <= self.upto && !self.without.contains(&commit)
@@ -65,7 +63,6 @@ impl Snapshot {
 }
 
 impl Transactions {
-    /// Forgets what nobody can ask for any more.
     fn pass(&mut self, tide: Tide) {
         self.floor = self.floor.max(tide.transaction);
         let floor = self.floor;
@@ -78,7 +75,7 @@ impl Transactions {
         number < self.floor || self.over.contains(&number)
     }
 
-    /// What a transaction wrote by these changes, and nothing of what was taken back.
+    /// Returns the intents of the sorted `write_ids`. Fails if a restart lost any.
     fn wrote<'t>(
         &'t self,
         number: u64,
@@ -96,25 +93,23 @@ impl Transactions {
 }
 
 impl Store {
-    /// How many transactions have changed something here and are not over.
     #[must_use]
     pub fn open(&self) -> usize {
         self.transactions.open.len()
     }
 
-    /// How many of them are bound to end as the gateway decides.
     #[must_use]
     pub fn prepared(&self) -> usize {
         self.transactions.open.iter().filter(|open| open.prepared).count()
     }
 
-    /// What a transaction that is prepared has changed here, to be written to a disk.
+    /// Returns a prepared transaction for writing to the log.
     #[must_use]
     pub fn promised(&self, number: u64) -> Option<Open> {
         self.transactions.open.iter().find(|open| open.number == number && open.prepared).cloned()
     }
 
-    /// Takes over what was written to a disk.
+    /// Restores a prepared transaction during recovery.
     pub fn keep(&mut self, open: Open) {
         if !self.transactions.is_over(open.number) {
             self.transactions.open.retain(|it| it.number != open.number);
@@ -122,7 +117,6 @@ impl Store {
         }
     }
 
-    /// Does for a transaction what its gateway asks.
     pub(super) fn within(&mut self, scene: &Scene, request: &Request) -> (Answer, u64) {
         self.transactions.pass(scene.tide);
         if let Request::Run(step, _) = request {
@@ -155,7 +149,8 @@ impl Store {
         (done.unwrap_or_else(Answer::Failed), work)
     }
 
-    /// What lies over the tables for a transaction: rows as they were, if not the newest are wanted, and its own.
+    /// Builds a transaction's view: undo records for its snapshot (skipped if `newest`), then its
+    /// own intents.
     fn covers(&self, scene: &Scene, newest: bool) -> Outcome<Covers> {
         let mut others: BTreeMap<Rc<str>, Others> = BTreeMap::new();
         if !newest {
@@ -187,12 +182,12 @@ impl Store {
         Ok(covers)
     }
 
-    /// Writes down what a transaction changes, unless a row would not be unique.
+    /// Records write intents after checking uniqueness. Idempotent per write ID.
     fn write(&mut self, scene: &Scene, table: &str, gone: &[i64], come: &[Row]) -> Outcome<()> {
         let change = scene.next;
         let open = self.transactions.open.iter().find(|it| it.number == scene.transaction);
         if open.and_then(|it| it.wrote.last()).is_some_and(|last| last.change >= change) {
-            // It was asked again, as the answer had not come; or it was taken back meanwhile, and comes late.
+            // A retransmission, or a delayed write that has since been rolled back.
             return Ok(());
         }
         let name: Rc<str> = table.into();
@@ -214,13 +209,12 @@ impl Store {
             transactions.open.len() - 1
         });
         let open = &mut transactions.open[at];
-        // What was taken back is needed no more.
+        // Drop rolled-back intents.
         open.wrote.retain(|wrote| scene.changes.binary_search(&wrote.change).is_ok());
         open.wrote.append(&mut new);
         Ok(())
     }
 
-    /// Refuses new rows that are equal to others in what must be unique.
     fn refuse_twins(&self, scene: &Scene, name: &str, new: &[Wrote], come: &[Row]) -> Outcome<()> {
         let table = Rc::clone(self.known(name)?.table());
         if come.is_empty() || !table.indexes.iter().any(|index| index.unique) {
@@ -239,7 +233,7 @@ impl Store {
             for (place, row) in come.iter().enumerate() {
                 super::store::writes(self.watch, place)?;
                 let key: Row = index.key(row).into();
-                // NULL is equal to nothing.
+                // NULL keys never conflict.
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
@@ -252,7 +246,7 @@ impl Store {
         Ok(())
     }
 
-    /// Whether all that a transaction changed here is here. Then it stays until the gateway has decided.
+    /// Votes to commit if all listed writes are present, and discards any others.
     pub(super) fn prepare(&mut self, number: u64, changes: &[u32]) -> Outcome<()> {
         if self.transactions.is_over(number) {
             return Err(Problem::new("this transaction is over"));
@@ -265,7 +259,7 @@ impl Store {
         Ok(())
     }
 
-    /// Puts what a transaction changed into the tables, once.
+    /// Applies a prepared transaction's intents. Idempotent.
     pub(super) fn commit(&mut self, number: u64, commit: u64, tide: Tide) -> Outcome<()> {
         let at = self.transactions.open.iter().position(|it| it.number == number);
         if let Some(at) = at.filter(|at| self.transactions.open[*at].prepared) {
@@ -291,7 +285,7 @@ impl Store {
 }
 
 impl Open {
-    /// How many bytes it takes.
+    /// Simulated size in the log.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let rows = self.wrote.iter().map(|wrote| {
@@ -302,7 +296,7 @@ impl Open {
 }
 
 impl Part {
-    /// Puts rows in the place of those with the same numbers, and gives these back.
+    /// Installs row versions and returns their before images.
     fn replace(&mut self, rows: &Others) -> Vec<(i64, Option<Row>)> {
         let olds = rows.keys().map(|number| (*number, self.take(*number)));
         let olds = olds.collect();

@@ -6,7 +6,7 @@ use des::Des;
 use des::cipher::{BlockCipherEncrypt, KeyInit};
 use shardlab_base::hash::xxh64;
 
-/// A product's way from a key to a shard.
+/// A database product's hash sharding function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Product {
     /// Equal slices of PostgreSQL's 32-bit hash.
@@ -25,11 +25,11 @@ pub enum Product {
 
 /// The seed with which PostgreSQL hashes partition keys.
 const PARTITION_SEED: u64 = 0x7a5b_2236_7996_dcfd;
-/// What PostgreSQL adds when it combines the hashes of key columns, even of one.
+/// Added by PostgreSQL's `hash_combine64`, even for a single key column.
 const COMBINE: u64 = 0x49a0_f4dd_15e5_a8e3;
 
 impl Product {
-    /// All, each with its word behind USING.
+    /// Every variant with its USING keyword.
     pub const ALL: [(&'static str, Self); 6] = [
         ("citus", Self::Citus),
         ("postgres", Self::Postgres),
@@ -39,13 +39,13 @@ impl Product {
         ("vitess_reverse_bits", Self::VitessReverseBits),
     ];
 
-    /// Its word behind USING.
     #[must_use]
     pub fn word(self) -> &'static str {
         Self::ALL.iter().find(|it| it.1 == self).map_or("", |it| it.0)
     }
 
-    /// The type as which it hashes a column; none if we do not have that hash. Integers of all widths hash alike.
+    /// The type as which a column is hashed; `None` if unsupported. Integers of all widths hash
+    /// alike.
     #[must_use]
     pub fn key_type(self, column: Type) -> Option<Type> {
         let is_postgres = matches!(self, Self::Citus | Self::Postgres);
@@ -57,9 +57,9 @@ impl Product {
         }
     }
 
-    /// The shard of a key. Citus and most vindexes refuse NULL; here it lies on the first shard.
+    /// Returns the key's shard. Citus and most vindexes reject NULL, but it is accepted here.
     pub(super) fn shard(self, kind: Type, key: &Value, shards: u64) -> u64 {
-        // 5.0 must find the row with 5. What cannot be cast is equal to no key.
+        // Cast so that 5.0 routes like 5. A value that cannot be cast matches no key.
         let key = cast(key, kind, Dialect::Postgres).unwrap_or(Value::Null);
         let id = match (self, &key) {
             (Self::VitessXxhash, Value::Bytes(bytes)) => xxh64(bytes, 0).swap_bytes(),

@@ -1,4 +1,4 @@
-//! Which shard a row lies on.
+//! Row placement by hash, consistent hashing (Karger et al., 1997), range or list.
 
 use super::Product;
 use crate::value::{Type, Value};
@@ -8,27 +8,26 @@ use core::hash::{Hash, Hasher};
 use core::ops::Range;
 use shardlab_base::hash::{Fold, mix};
 
-/// Which shard the rows of a table lie on.
+/// A table's shard key and placement rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sharding {
     /// The columns of the shard key; of no meaning for a reference table.
     pub columns: Vec<usize>,
-    /// How they decide.
     pub rule: Rule,
 }
 
-/// How a key decides on a shard. Tables with the same rule have equal keys on one shard.
+/// Maps a key to a shard. Tables with equal rules are co-located.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Rule {
-    /// By its digest.
     Hash,
-    /// As a product hashes keys of this type.
+    /// A database product's hash function for keys of this type.
     Product(Product, Type),
-    /// By consistent hashing: the points of a ring in order, each with its shard.
+    /// Consistent hashing: sorted tokens, each with its shard.
     Ring(Rc<[(u64, u64)]>),
-    /// By how many of these bounds are not above it. NULL lies below all. A bound may leave out the last columns.
+    /// Sorted split points, each the inclusive start of a range. NULL sorts first. A split point
+    /// may be a key prefix.
     Range(Vec<Vec<Value>>),
-    /// By the list that it is in; what is in none goes to the shard behind the lists.
+    /// One value list per shard; unlisted values go to the next shard after those.
     List(Vec<Vec<Value>>),
     /// In two steps: a partition, then a shard of that partition.
     Sub(Rc<Sub>),
@@ -36,27 +35,27 @@ pub enum Rule {
     Reference,
 }
 
-/// Sub-partitions: the first columns of the key choose a run of shards, the others choose one shard of it.
+/// Two-level placement: the leading key columns select a contiguous group of shards, and the rest
+/// select one within it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sub {
     /// Chooses the partition.
     pub outer: Rule,
-    /// How many columns that takes.
+    /// Number of key columns used by `outer`.
     pub width: usize,
     /// Chooses the shard within the partition.
     pub inner: Rule,
-    /// How many shards a partition should have.
+    /// Target number of shards per partition.
     pub count: usize,
 }
 
 impl Sub {
-    /// How many runs so many shards make.
     #[must_use]
     pub fn runs(&self, shards: usize) -> usize {
         (shards / self.count.max(1)).max(1)
     }
 
-    /// The shards of one run. Shards that are left over make some runs longer.
+    /// The shards of a partition. Leftover shards make some partitions larger.
     #[must_use]
     pub fn run(&self, at: usize, shards: usize) -> Range<usize> {
         at * shards / self.runs(shards)..(at + 1) * shards / self.runs(shards)
@@ -64,7 +63,6 @@ impl Sub {
 }
 
 impl Sharding {
-    /// By one column.
     #[must_use]
     pub fn by(column: usize, rule: Rule) -> Self {
         Self { columns: alloc::vec![column], rule }
@@ -80,7 +78,7 @@ impl Sharding {
         }
     }
 
-    /// The key among the numbers that a statement gives to the table's columns.
+    /// Selects the shard key from a plan's column IDs for the table.
     #[must_use]
     pub fn key(&self, ids: &[u32]) -> Vec<u32> {
         self.columns.iter().map(|at| ids[*at]).collect()
@@ -93,11 +91,10 @@ fn digest(key: &[Value]) -> u64 {
     fold.finish()
 }
 
-/// How many points each shard has on a ring.
 const POINTS: u64 = 128;
 
 impl Rule {
-    /// A ring for so many shards. One shard more takes keys from the others and moves none between them.
+    /// Builds a ring. Adding a shard moves keys only to the new shard.
     #[must_use]
     pub fn ring(shards: usize) -> Self {
         let points = (0..shards as u64 * POINTS).map(|at| (mix(!at), at / POINTS));
@@ -135,8 +132,8 @@ impl Rule {
         }
     }
 
-    /// The shards of all keys from one prefix to another; all if the rule does not know an order. An open end leaves out the
-    /// keys that begin with `high`.
+    /// Returns the shards that may hold keys between two prefixes: all of them unless the rule is
+    /// `Range`. `high_exclusive` omits keys that start with `high`.
     #[must_use]
     pub fn between(
         &self,
@@ -157,7 +154,7 @@ impl Rule {
         (0..shards).filter(|shard| found[*shard]).collect()
     }
 
-    /// As it is written behind SHARD BY.
+    /// The SHARD BY keyword.
     #[must_use]
     pub fn word(&self) -> &'static str {
         match self {

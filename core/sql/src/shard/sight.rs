@@ -1,4 +1,5 @@
-//! What a statement sees of a shard's tables: the newest rows, with those of a transaction laid over them.
+//! Read views: the latest committed rows, overlaid with older versions and the transaction's own
+//! writes.
 
 use super::store::{Part, number};
 use super::{Chunk, Store};
@@ -10,24 +11,22 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 
-/// Rows of one table that somebody sees otherwise than they are, by their numbers; none if there is no such row for him.
+/// Versions that replace the latest committed ones, by row ID. `None` hides the row.
 pub(super) type Others = BTreeMap<i64, Option<Row>>;
 
-/// Rows that lie over those of a table.
 #[derive(Clone, Debug)]
 struct Cover {
-    /// The numbers of rows that are not seen as they are.
+    /// IDs of the overridden base rows.
     hidden: BTreeSet<i64>,
-    /// What is seen in their place.
+    /// The replacement rows, with their own indexes.
     part: Part,
 }
 
-/// Rows that lie over those of a shard, by their tables.
+/// Overlays by table name.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Covers(BTreeMap<String, Cover>);
 
 impl Covers {
-    /// Lays rows over a table.
     pub(super) fn lay(&mut self, table: &Rc<Table>, others: &Others) {
         let mut cover = Cover { hidden: BTreeSet::new(), part: Part::of(Rc::clone(table)) };
         for (number, row) in others.iter() {
@@ -40,14 +39,14 @@ impl Covers {
     }
 }
 
-/// What a statement sees of a shard.
+/// A shard as visible to one statement.
 #[derive(Clone, Copy, Debug)]
 pub struct Sight<'s> {
     pub(super) store: &'s Store,
     pub(super) covers: Option<&'s Covers>,
 }
 
-/// What a statement sees of one table.
+/// A table as visible to one statement.
 #[derive(Clone, Copy, Debug)]
 pub struct Rows<'s> {
     part: &'s Part,
@@ -55,7 +54,6 @@ pub struct Rows<'s> {
 }
 
 impl<'s> Sight<'s> {
-    /// What is seen of a table.
     #[must_use]
     pub fn part(self, table: &str) -> Option<Rows<'s>> {
         let part = self.store.part(table)?;
@@ -67,7 +65,7 @@ impl<'s> Sight<'s> {
 
 type Show<'f> = &'f mut dyn FnMut(&Row) -> Outcome<Go>;
 
-/// Shows rows of both sides in the order of their keys; of the first side not those that are hidden.
+/// Visits both inputs in key order, skipping hidden base rows.
 fn merged<'r, K: Ord + 'r>(
     under: impl Iterator<Item = (&'r K, &'r Row)>,
     over: impl Iterator<Item = (&'r K, &'r Row)>,
@@ -94,19 +92,19 @@ fn merged<'r, K: Ord + 'r>(
 }
 
 impl<'s> Rows<'s> {
-    /// The chunks that have all rows, if there are such chunks.
+    /// Returns the columnar chunks if they are complete and no overlay applies.
     #[must_use]
     pub fn chunks(&self) -> Option<&'s [Rc<Chunk>]> {
         self.part.chunks().filter(|_| self.cover.is_none())
     }
 
-    /// So many rows are seen at least.
+    /// A lower bound on the number of visible rows.
     #[must_use]
     pub fn least(&self) -> usize {
         self.part.len().saturating_sub(self.cover.map_or(0, |it| it.hidden.len()))
     }
 
-    /// Shows all rows, in the order of their numbers.
+    /// Visits all rows in row ID order.
     pub fn all(&self, show: Show<'_>) -> Outcome<Go> {
         if let Some(cover) = self.cover {
             return merged(self.part.numbered(), cover.part.numbered(), &cover.hidden, show);
@@ -119,7 +117,8 @@ impl<'s> Rows<'s> {
         Ok(Go::On)
     }
 
-    /// Shows the rows of a part of an index: its first columns are equal to values, the next lies between two.
+    /// Visits the index entries with prefix `equal` whose next column is within the inclusive
+    /// bounds.
     pub fn reach(
         &self,
         index: usize,

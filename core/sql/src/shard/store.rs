@@ -1,4 +1,4 @@
-//! The rows of a shard, with their indexes.
+//! A shard's in-memory row store and B-tree indexes.
 
 use super::chunk::{Chunk, Chunks};
 use super::open::Transactions;
@@ -18,57 +18,53 @@ use alloc::vec::Vec;
 use shardlab_base::Watch;
 use smallvec::SmallVec;
 
-/// The values of a row in the columns of an index, and the row's number. With one column there is no need for a place apart,
-/// so that a search looks into few.
+/// Indexed values followed by the row ID. Single-column keys are stored inline, which saves cache
+/// misses.
 pub(super) type Key = SmallVec<[Value; 2]>;
 
-/// What a shard has.
+/// The tables and transaction state of one shard.
 #[derive(Clone, Debug, Default)]
 pub struct Store {
     dialect: Dialect,
-    /// How many rows it goes through for one statement at most.
+    /// Maximum number of rows processed per request.
     work: u64,
     parts: BTreeMap<String, Part>,
     pub(super) transactions: Transactions,
-    /// Whether tables are read row by row alone, to hold one way beside the other.
+    /// Disables vectorized execution, for differential tests.
     pub by_rows: bool,
-    /// Who is told how far a step has come.
+    /// Progress callback, which may cancel the request.
     pub watch: Watch,
 }
 
-/// A shard's part of a table.
+/// The rows of one table on one shard.
 #[derive(Clone, Debug)]
 pub struct Part {
     table: Rc<Table>,
-    /// Rows by their numbers; the number is the last value too.
+    /// Rows by ID. The ID is also each row's last value.
     rows: BTreeMap<i64, Row>,
-    /// For each index, rows by the values of its columns and their number.
+    /// Parallel to `table.indexes`.
     indexes: Vec<BTreeMap<Key, Row>>,
-    /// The same rows for those who go through many.
     chunks: Chunks,
-    /// How many bytes the values of its rows have.
+    /// Total size of the rows' values.
     pub bytes: u64,
 }
 
 impl Store {
-    /// A shard without tables, that goes through so many rows for one statement at most.
     #[must_use]
     pub fn new(dialect: Dialect, work: u64) -> Self {
         Self { dialect, work, ..Self::default() }
     }
 
-    /// Its part of a table.
     #[must_use]
     pub fn part(&self, table: &str) -> Option<&Part> {
         self.parts.iter().find(|(name, _)| name.as_str() == table).map(|(_, part)| part)
     }
 
-    /// Does what a gateway asks.
     pub fn answer(&mut self, request: &Request) -> Answer {
         self.measured(request).0
     }
 
-    /// Does what a gateway asks, and says how many rows it went through for it.
+    /// Handles a request and also returns the number of rows processed.
     pub fn measured(&mut self, request: &Request) -> (Answer, u64) {
         let (mut work, watch) = (request.rows(), self.watch);
         let done = match request {
@@ -108,12 +104,11 @@ impl Store {
         (done.unwrap_or_else(Answer::Failed), work)
     }
 
-    /// Its parts of tables, each with the table's name.
     pub fn parts(&self) -> impl Iterator<Item = (&str, &Part)> {
         self.parts.iter().map(|(name, part)| (name.as_str(), part))
     }
 
-    /// Makes the chunks through which a step goes.
+    /// Builds the column vectors that a plan fragment scans.
     pub(super) fn want(&mut self, step: &Step) {
         if self.by_rows {
             return;
@@ -125,7 +120,7 @@ impl Store {
         });
     }
 
-    /// Does a step over what somebody sees, and says how many rows it went through.
+    /// Executes a plan fragment and also returns the number of rows processed.
     pub(super) fn run(
         &self,
         step: &Step,
@@ -154,7 +149,7 @@ impl Store {
         (answer, meter.done())
     }
 
-    /// The rows that have these values in the columns of an index.
+    /// Looks up each key in an index.
     pub(super) fn find(
         &self,
         table: &str,
@@ -174,7 +169,7 @@ impl Store {
         Ok(found)
     }
 
-    /// Shows the rows that have a value in the first column of an index, as they are now.
+    /// Visits the latest committed rows whose first index column equals `value`.
     pub fn look_up(
         &self,
         table: &str,
@@ -197,7 +192,7 @@ impl Store {
     }
 }
 
-/// Tells who waits of every so many rows that are written: each takes as long as sixteen that are read.
+/// Reports progress every 256 rows. One written row costs as much as 16 read rows.
 pub(super) fn writes(watch: Watch, at: usize) -> Outcome<()> {
     if at % 256 == 255 { tell(watch, 256 * 16) } else { Ok(()) }
 }
@@ -206,7 +201,6 @@ fn unknown(table: &str) -> Problem {
     Problem::new(format!("this shard has no table {table}"))
 }
 
-/// The values of a row in the columns of an index, and the row's number.
 fn key(index: &Index, row: &Row) -> Key {
     let mut key = Key::with_capacity(index.columns.len() + 1);
     key.extend(index.columns.iter().map(|at| row[*at].clone()));
@@ -214,12 +208,11 @@ fn key(index: &Index, row: &Row) -> Key {
     key
 }
 
-/// The bytes of a row, without its number.
+/// The size of a row without its ID.
 fn bytes(row: &Row) -> u64 {
     row.iter().rev().skip(1).map(Value::bytes).sum()
 }
 
-/// The number of a row.
 pub(super) fn number(row: &Row) -> i64 {
     if let Some(Value::Integer(number)) = row.last() { *number } else { 0 }
 }
@@ -235,45 +228,40 @@ impl Part {
         }
     }
 
-    /// A part without rows that has the indexes of its table.
     pub(super) fn of(table: Rc<Table>) -> Self {
         let indexes = table.indexes.iter().map(|_| BTreeMap::new()).collect();
         Self { table, rows: BTreeMap::new(), indexes, chunks: Chunks::default(), bytes: 0 }
     }
 
-    /// The chunks that have all rows, if there are such chunks.
+    /// Returns the columnar chunks if they cover every row.
     pub(super) fn chunks(&self) -> Option<&[Rc<Chunk>]> {
         self.chunks.all()
     }
 
-    /// The table.
     pub(super) fn table(&self) -> &Rc<Table> {
         &self.table
     }
 
-    /// Its rows with their numbers, in order.
     pub(super) fn numbered(&self) -> impl Iterator<Item = (&i64, &Row)> {
         self.rows.iter()
     }
 
-    /// Its rows, in the order of their numbers.
+    /// Iterates in row ID order.
     pub fn rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.values()
     }
 
-    /// How many rows it has.
     #[must_use]
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// Whether it has none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// Makes the indexes that the table has now.
+    /// Installs a table definition, building new indexes and reusing unchanged ones.
     fn define(&mut self, table: Rc<Table>) {
         let indexes = table.indexes.iter().map(|index| {
             let old = self.table.indexes.iter().position(|it| it == index);
@@ -290,7 +278,8 @@ impl Part {
         self.table = table;
     }
 
-    /// The rows of a part of an index: its first columns are equal to values, the next lies between two.
+    /// Returns the index entries with prefix `equal` whose next column is within the inclusive
+    /// bounds.
     pub(super) fn within<'p>(
         &'p self,
         index: usize,
@@ -308,7 +297,7 @@ impl Part {
         }))
     }
 
-    /// Lets rows go and others come; all or nothing.
+    /// Deletes and inserts rows atomically.
     fn change(&mut self, gone: &[i64], come: &[Row], watch: Watch) -> Outcome<()> {
         let old: Vec<Row> = gone.iter().filter_map(|it| self.rows.get(it).cloned()).collect();
         old.iter().for_each(|row| self.remove(row));
@@ -332,14 +321,13 @@ impl Part {
         }
     }
 
-    /// Takes the row of a number out.
     pub(super) fn take(&mut self, number: i64) -> Option<Row> {
         let row = self.rows.get(&number).cloned();
         row.iter().for_each(|row| self.remove(row));
         row
     }
 
-    /// Puts a row in that is known to be unique.
+    /// Inserts without checking uniqueness.
     pub(super) fn put(&mut self, row: &Row) {
         self.chunks.touch(number(row));
         self.bytes += bytes(row);
@@ -361,7 +349,7 @@ impl Part {
         {
             let mut key = key(index, row);
             key.pop();
-            // NULL is equal to nothing, so there may be many.
+            // NULL keys never conflict.
             let is_whole = index.has(row) && !key.iter().any(Value::is_null);
             if is_whole && self.within(at, &key, None, None)?.next().is_some() {
                 return Err(self.table.taken(index, &key));

@@ -1,4 +1,4 @@
-//! What a gateway asks of a shard, and what that answers.
+//! Messages between the gateway and the shards, and their simulated sizes.
 
 use crate::catalog::Table;
 use crate::problem::Problem;
@@ -9,82 +9,71 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// What a gateway asks of a shard.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// There is a table, or it has other indexes now.
+    /// Creates a table or updates its definition and indexes.
     Define(Rc<Table>),
-    /// There is a table no more.
     Forget(String),
-    /// Do this, and send the rows. What earlier stages gave comes with it, by their numbers.
+    /// Executes a plan fragment, given the outputs of earlier stages by stage index.
     Run(Rc<Step>, Vec<(usize, Rc<Given>)>),
-    /// Which rows have these values in the columns of an index?
+    /// Looks up keys in the table's index at this position.
     Find(String, usize, Vec<Row>),
-    /// Rows go, by their numbers, and rows come; all or nothing. They are refused if one would not be unique here.
+    /// Atomically deletes row IDs and inserts rows. Fails on a local unique violation.
     Change(String, Vec<i64>, Vec<Row>),
-    /// The same within a transaction, as it sees things.
+    /// Runs the inner request in a transaction.
     Within(Rc<Scene>, Box<Self>),
-    /// Is all here that these changes of a transaction did? Then it is kept, whatever happens, until it is decided.
+    /// Phase one of two-phase commit: the transaction ID and the write IDs that must be present.
     Prepare(u64, Vec<u32>),
-    /// A transaction that was prepared is committed, under this number.
+    /// Phase two: the transaction ID and its commit sequence number.
     Commit(u64, u64, Tide),
 }
 
-/// Which commits somebody sees.
+/// The set of commits visible to a reader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Those up to this number.
+    /// Inclusive upper bound on visible commit sequence numbers.
     pub upto: u64,
-    /// But for these, which some shard had not confirmed yet.
+    /// Commits that are invisible because a participant had not yet acknowledged them.
     pub without: Rc<[u64]>,
 }
 
-/// What is over, so that nobody will ask for it.
+/// Garbage-collection watermarks for transactions and row versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tide {
-    /// All transactions before this one.
+    /// All transactions with lower IDs have finished.
     pub transaction: u64,
-    /// Rows as they were before this commit or an earlier one.
+    /// Undo records up to and including this commit can be dropped.
     pub commit: u64,
 }
 
-/// Rows of tables, by their numbers.
+/// Row IDs by table, for a READ COMMITTED recheck.
 pub type Newest = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
 
-/// How a transaction sees a shard.
+/// Transaction state sent with each read or write.
 #[derive(Clone, Debug, Default)]
 pub struct Scene {
-    /// Its number.
     pub transaction: u64,
-    /// Which commits it sees.
     pub snapshot: Snapshot,
-    /// The numbers of its changes on this shard that hold; others were taken back.
+    /// The transaction's live writes on this shard; any others were rolled back.
     pub changes: Vec<u32>,
-    /// The number of the change that is asked for, if it is one.
+    /// The ID of this request if it is a write.
     pub next: u32,
-    /// Rows of tables that are seen as they are now, whatever the snapshot says.
+    /// Rows read at their latest committed version, regardless of the snapshot.
     pub newest: Newest,
-    /// What is over.
     pub tide: Tide,
 }
 
-/// What a shard answers.
 #[derive(Clone, Debug)]
 pub enum Answer {
-    /// It is done.
     Done,
-    /// These are the rows.
     Rows(Vec<Row>),
-    /// These are its parts of groups, a row for each.
+    /// Partial aggregates, one row per group.
     Groups(Block),
-    /// It could not be done.
     Failed(Problem),
 }
 
-/// What any message has besides rows: who, whom, what.
 const HEAD: u64 = 32;
 
-/// What a message of a transaction has besides: whose, and what it sees.
 const SCENE: u64 = 36;
 
 fn row_bytes(row: &[Value]) -> u64 {
@@ -96,7 +85,7 @@ fn bytes(rows: &[Row]) -> u64 {
 }
 
 impl Request {
-    /// How many rows it carries.
+    /// The number of rows in the payload.
     #[must_use]
     pub fn rows(&self) -> u64 {
         match self {
@@ -107,7 +96,7 @@ impl Request {
         }
     }
 
-    /// How many bytes it takes, the description of what is to be done not counted.
+    /// Simulated wire size, excluding the plan.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         HEAD + match self {
@@ -128,7 +117,7 @@ impl Request {
 }
 
 impl Answer {
-    /// How many rows it carries.
+    /// The number of rows in the payload.
     #[must_use]
     pub fn rows(&self) -> u64 {
         match self {
@@ -138,7 +127,7 @@ impl Answer {
         }
     }
 
-    /// How many bytes it takes.
+    /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         HEAD + match self {

@@ -1,7 +1,8 @@
-//! An aggregate below a join (Yan and Larson, 1995): `SET eager_aggregate = on`.
+//! Eager aggregation (Yan and Larson, 1995): `SET eager_aggregate = on`.
 //!
-//! If all aggregates are about one source, its shards send a partial result for each value of the columns that the join and the
-//! groups need. A partial result with two partners is merged twice, as each of its rows would have been counted twice.
+//! If all aggregates read one join input, it is partially aggregated by its join and grouping
+//! columns. A partial state with two matches is merged twice, just as its rows would have counted
+//! twice.
 
 use super::{Place, Placed, Planner};
 use crate::plan::{Aggregate, ColumnId, Expr, Group, Ids, Operation, Plan, PlanExpr};
@@ -13,7 +14,7 @@ fn column(expr: &PlanExpr) -> Option<ColumnId> {
     if let Expr::Column(id) = expr { Some(*id) } else { None }
 }
 
-/// Whether a source can be aggregated by itself. Only columns count: an expression might fail for a row without a partner.
+/// Arguments must be plain columns: an expression could fail on a row that the join discards.
 fn is_about(group: &Group, source: &Plan) -> bool {
     let is_own = |it: &PlanExpr| column(it).is_some_and(|id| source.columns.contains(&id));
     group.calls.iter().all(|it| {
@@ -23,7 +24,7 @@ fn is_about(group: &Group, source: &Plan) -> bool {
 }
 
 impl Planner<'_> {
-    /// The keys and partial results of a group over a join, at the gateway; none if no source can be aggregated first.
+    /// Returns keys and partial states at the gateway, or `None` if no input qualifies.
     pub(super) fn eager(&mut self, group: &Group, wanted: &Ids) -> Outcome<Option<Placed>> {
         let Operation::Inner(inputs, on) = &group.input.operation else { return Ok(None) };
         let mut columns: Vec<ColumnId> = group.keys.iter().filter_map(column).collect();
@@ -45,7 +46,7 @@ impl Planner<'_> {
         if let Place::Shards(_, Some(by)) = &mut part.place {
             by.keep(&|id| own.contains(&id));
         }
-        // Partial results get numbers behind all columns of the statement.
+        // Allocate fresh column IDs for the partial states.
         let first = self.known.len() as ColumnId;
         for id in first..first + group.width() as ColumnId {
             own.push(id);

@@ -1,4 +1,5 @@
-//! GROUP BY: shards do it alone if each group lies on one of them, or each does its part and the gateway the rest.
+//! Distributed aggregation: shard-local if the keys cover the shard key, otherwise partial on
+//! shards and final at the gateway.
 
 use super::{Place, Placed, Planner};
 use crate::plan::{
@@ -15,7 +16,6 @@ fn given(call: &AggregateCall) -> impl Iterator<Item = &PlanExpr> {
     call.argument.iter().chain(&call.separator).chain(&call.filter)
 }
 
-/// The column with the numbers of rows, if they come straight from a table.
 fn row_number(plan: &Plan) -> Option<u32> {
     match &plan.operation {
         Operation::Scan(_) => plan.columns.last().copied(),
@@ -28,7 +28,7 @@ impl Planner<'_> {
     pub(super) fn group(&mut self, plan: &Plan, group: &Group) -> Outcome<Placed> {
         let exprs = || group.keys.iter().chain(group.calls.iter().flat_map(given));
         let mut wanted = Self::wanted(&Ids::default(), exprs());
-        // Texts are joined in the order in which rows came into their table.
+        // `string_agg` concatenates in insertion order.
         let is_joined = group.calls.iter().any(|it| it.function == Aggregate::Join);
         let number = if is_joined { row_number(&group.input) } else { None };
         number.into_iter().for_each(|id| wanted.add(id));
@@ -42,7 +42,7 @@ impl Planner<'_> {
             return Ok(self.merged(plan, group, Placed { rows, ..part }, &by));
         }
         let is_split = group.calls.iter().all(|it| it.function.is_split() && !it.distinct);
-        // What shards join does not travel, if they can sum it up: each sends a row for each group.
+        // With partial aggregation, a join on shards sends at most one row per group and shard.
         let mut most = if is_split { self.shards as u64 } else { u64::MAX };
         for key in &group.keys {
             let values =
@@ -61,7 +61,7 @@ impl Planner<'_> {
         let is_key = |id| group.keys.contains(&Expr::Column(id));
         let is_apart = input.is_apart(&is_key);
         if !input.is_whole() && !is_apart && !is_split {
-            // What must be seen together is brought together; of equal rows one, if no more count.
+            // Not decomposable: gather the input, deduplicated first if the aggregates allow it.
             let is_once = |it: &AggregateCall| {
                 it.distinct && !is_joined || matches!(it.function, Aggregate::Min | Aggregate::Max)
             };
@@ -88,7 +88,7 @@ impl Planner<'_> {
             }
             return Ok(Placed { columns: plan.columns.clone(), rows, ..placed });
         }
-        // Each shard does its part. The columns of what it sends need no names: they are taken in at once.
+        // Placeholder column IDs suffice: the final aggregate reads by position.
         let mut part = self.grouped(
             input,
             &group.keys,
@@ -104,7 +104,6 @@ impl Planner<'_> {
         Ok(self.merged(plan, group, Placed { rows, ..part }, &by))
     }
 
-    /// Merges partial results at the gateway.
     fn merged(&self, plan: &Plan, group: &Group, part: Placed, by: &str) -> Placed {
         let keys: Vec<Code> =
             (0..group.keys.len()).map(|at| Expr::Column(Slot::Here(at))).collect();

@@ -1,4 +1,5 @@
-//! Where two sources are joined: where they lie if that is right, or one or both of them move.
+//! Distributed joins: co-located where possible, otherwise the cheapest of gather, broadcast and
+//! repartition. All exchanges pass through the gateway.
 
 use super::by::Pairs;
 use super::order::pair;
@@ -13,20 +14,14 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A way to bring two sources together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
-    /// Both go to the gateway.
     Gather,
-    /// The right one goes to all shards of the left one.
     SendRight,
-    /// The left one goes to all shards of the right one.
     SendLeft,
-    /// Each row of the right one goes to the shard of its partners.
     SplitRight,
-    /// The same for the left one.
     SplitLeft,
-    /// Each row of both goes to the shard that its key says: one of these columns.
+    /// Hash-partitions the left and right input on these columns.
     SplitBoth(ColumnId, ColumnId),
 }
 
@@ -46,7 +41,6 @@ pub enum JoinStrategy {
 }
 
 impl JoinStrategy {
-    /// All choices, each with its word.
     pub const ALL: [(&'static str, Option<Self>); 6] = [
         ("auto", None),
         ("gateway", Some(Self::Gateway)),
@@ -57,7 +51,7 @@ impl JoinStrategy {
     ];
 }
 
-/// Looking a key up costs about as much as reading so many rows in order.
+/// Cost of one index lookup, in sequentially scanned rows.
 const LOOKUP_COST: u64 = 16;
 
 impl Way {
@@ -83,7 +77,6 @@ impl Way {
 }
 
 impl Planner<'_> {
-    /// A join that keeps rows without a partner.
     pub(super) fn outer(&mut self, outer: &Outer, needed: &Ids, most: u64) -> Outcome<Placed> {
         let wanted = Self::wanted(needed, &outer.on);
         let left = self.place(&outer.left, &wanted)?;
@@ -92,7 +85,7 @@ impl Planner<'_> {
         self.join(left, right, &outer.on.iter().collect::<Vec<_>>(), keeps, needed, most)
     }
 
-    /// Joins two sources. `needed` are the columns that others ask for, and `most` rows travel if it is done on shards.
+    /// `max_output_rows` caps the rows that would reach the gateway if the join ran on shards.
     pub(super) fn join(
         &mut self,
         mut left: Placed,
@@ -135,7 +128,7 @@ impl Planner<'_> {
         let mut below = vec![core::mem::take(&mut left.note), core::mem::take(&mut right.note)];
         below.append(&mut choices);
         let note = self.note(text, below);
-        // The right side is held and the left one goes by: the smaller one is held.
+        // The right input is the build side, so make it the smaller one.
         if keeps == Keeps::None && !pairs.is_empty() && left.rows < right.rows {
             core::mem::swap(&mut left, &mut right);
             pairs.iter_mut().for_each(|(one, other)| core::mem::swap(one, other));
@@ -165,7 +158,7 @@ impl Planner<'_> {
         Ok(Placed { step: Step::Join(join.into()), columns, place, rows, ships, note })
     }
 
-    /// The index and the key by which the side that stays looks up partners, if it can and that pays.
+    /// Index and key column for a lookup join, if one is possible and either cheaper or forced.
     fn lookup(
         &self,
         left: &Placed,
@@ -174,7 +167,7 @@ impl Planner<'_> {
         keeps: Keeps,
         way: Way,
     ) -> Option<(usize, ColumnId)> {
-        // A side that keeps rows without a partner has to read them all.
+        // The preserved side of an outer join needs a full scan.
         let (sent, stays, found) = match (way, keeps) {
             (Way::SendLeft | Way::SplitLeft, Keeps::None | Keeps::Left) => {
                 (left, right, pairs.iter().find_map(|it| self.lookup_index(right, it.1, it.0)))
@@ -211,12 +204,12 @@ impl Planner<'_> {
 
     fn joined_rows(&self, left: &Placed, right: &Placed, on: &[&PlanExpr], keeps: Keeps) -> u64 {
         let mut rows = left.rows.saturating_mul(right.rows);
-        // The condition that says most counts in full. Others often say much the same.
+        // Only the most selective predicate counts in full; the others are often correlated.
         for condition in on {
             rows = rows.min(self.matches(left.rows, right.rows, condition));
         }
         rows = on.iter().skip(1).fold(rows, |rows, _| rows / 3);
-        // Costs are sums of such estimates, times the number of shards.
+        // Leave headroom for cost arithmetic.
         let rows = rows.min(1 << 40);
         match keeps {
             Keeps::None => rows.max(1),
@@ -225,7 +218,7 @@ impl Planner<'_> {
         }
     }
 
-    /// The place where both can be joined as they lie, if there is one.
+    /// Where the inputs can be joined without moving either.
     fn together(
         &self,
         left: &Placed,
@@ -239,7 +232,7 @@ impl Planner<'_> {
             (Place::Gateway, _) | (_, Place::Gateway) => None,
             (Place::Copied | Place::Free, Place::Copied | Place::Free) => Some(Place::Copied),
             (Place::Shards(shards, by), Place::Copied | Place::Free) => {
-                // The right rows are on every shard, so only one shard may say which have no partner.
+                // Only a single shard can tell which replicated rows are unmatched.
                 let by = if keeps == Keeps::Both { None } else { by.clone() };
                 (keeps != Keeps::Both || shards.len() < 2)
                     .then(|| Place::Shards(shards.clone(), by))
@@ -263,7 +256,7 @@ impl Planner<'_> {
                     Keeps::None => {
                         by.columns.extend(&other_by.columns);
                         shards.retain(|it| other.contains(it));
-                        // Where no shard has both there is nothing, and any may say so.
+                        // The result is empty, and any shard can produce it.
                         if shards.is_empty() {
                             shards.extend(one.first());
                         }
@@ -283,7 +276,6 @@ impl Planner<'_> {
         }
     }
 
-    /// Whether all conditions can be worked out at a place.
     fn is_joined_there(
         &self,
         left: &Placed,
@@ -304,12 +296,12 @@ impl Planner<'_> {
             ships: Vec::new(),
             note: super::Note::default(),
         };
-        // What comes from no table may yet move to shards, but a query may not, nor what is
-        // for a row at the gateway.
+        // A fragment located `Anywhere` may still move to shards; subqueries and outer references
+        // may not.
         !(is_bound && *place == Place::Free) && on.iter().all(|it| self.is_known(it, &both))
     }
 
-    /// The way on which the fewest bytes travel, and of those the one with the fewest rounds. The others are told with what they would cost.
+    /// Minimizes bytes sent, then round trips. Records rejected candidates for EXPLAIN.
     #[expect(clippy::too_many_arguments, reason = "all of it decides")]
     fn choose(
         &self,
@@ -321,7 +313,6 @@ impl Planner<'_> {
         on: &[&PlanExpr],
         told: &mut Vec<super::Note>,
     ) -> Way {
-        // Rows that are at the gateway already need not come.
         let comes = |side: &Placed, load: Price| match &side.place {
             Place::Gateway | Place::Free => Price::default(),
             Place::Copied => load.asked(1),
@@ -329,11 +320,11 @@ impl Planner<'_> {
         };
         let (from_left, from_right) = (comes(left, of_left), comes(right, of_right));
         let mut ways = vec![(Way::Gather, from_left.beside(from_right))];
-        // What is sent goes with the question for the joined rows.
+        // Exchanged rows travel with the join request.
         let then = |first: Price, sent: Price, copies: usize, shards: usize| {
             first.then(sent.times(copies).beside(joined.asked(shards)))
         };
-        // What the gateway has may be for one row only, if this is a query for each row.
+        // In a correlated subquery, gateway rows may depend on the outer row.
         let moves = |side: &Placed| {
             self.frames.is_empty() || matches!(side.place, Place::Copied | Place::Shards(..))
         };
@@ -343,7 +334,7 @@ impl Planner<'_> {
             if keeps != Keeps::Both {
                 ways.push((Way::SendRight, then(from_right, of_right, shards.len(), shards.len())));
             }
-            // A shard that was left out has no such rows, so nobody may be sent there.
+            // Preserved rows would be lost if routed to a pruned shard.
             let is_all = shards.len() == self.shards || keeps != Keeps::Both;
             if is_all && leads(by) {
                 ways.push((Way::SplitRight, then(from_right, of_right, 1, shards.len())));
@@ -400,7 +391,6 @@ impl Planner<'_> {
         best.0
     }
 
-    /// Moves one or both sides.
     fn bring(
         &mut self,
         left: Placed,
@@ -442,11 +432,11 @@ impl Planner<'_> {
         }
     }
 
-    /// Rows that are at the gateway, sent to shards: all to each, or each to the shard that a key says.
+    /// Broadcasts gateway rows, or repartitions them if `split` is set.
     fn send(&mut self, rows: Placed, split: Option<(By, Vec<usize>)>) -> Placed {
         let stage = match rows.step {
             Step::Given(stage) => stage,
-            // What the gateway has made of rows is kept first.
+            // Materialize the rows as a stage first.
             step => {
                 self.stages.push(Stage { work: Work::Compute(step), is_set: false });
                 self.stages.len() - 1

@@ -1,4 +1,4 @@
-//! LATERAL, DISTINCT ON and numbers in a row: what is done for each row, or for the first of many.
+//! Planning of LATERAL, DISTINCT ON and `generate_series`.
 
 use super::{Place, Placed, Planner};
 use crate::plan::{ColumnId, Expr, Ids, Lateral, Operation, Plan, PlanExpr, shown};
@@ -11,7 +11,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 impl Planner<'_> {
-    /// Each row with those that a query gives for it: where the row is if all that it reads is there too.
+    /// Runs on shards if all tables of the subquery are co-located with the outer row.
     pub(super) fn lateral(&mut self, lateral: &Lateral, needed: &Ids) -> Outcome<Placed> {
         let query: PlanExpr = Expr::Exists(Box::new(lateral.right.clone()));
         let wanted = Self::wanted(needed, [&query]);
@@ -31,7 +31,6 @@ impl Planner<'_> {
         Ok(placed)
     }
 
-    /// Of rows that are equal in some columns, the first one.
     pub(super) fn first(
         &mut self,
         input: &Plan,
@@ -48,7 +47,7 @@ impl Planner<'_> {
         let mut placed = self.place(input, &wanted)?;
         let is_whole = placed.is_whole();
         for is_last in [false, true] {
-            // Nobody needs more than the first ones of each shard.
+            // The first pass deduplicates on each shard, to reduce traffic.
             if is_whole && !is_last {
                 continue;
             }

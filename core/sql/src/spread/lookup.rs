@@ -1,5 +1,5 @@
-//! Rows are looked up by a batch of keys, and only shards that get a key are asked. The keys come from a global index, or
-//! from the small side of a join.
+//! Batched index lookups, sent only to shards that own a key. Keys come from a global index or the
+//! small side of a join.
 
 use super::scan::covers;
 use super::{Place, Placed, Planner, Schedule, Ship, Work};
@@ -12,7 +12,7 @@ use crate::step::{Keeps, Step};
 use alloc::format;
 use alloc::vec;
 
-/// Whether a step has nothing to say on a shard that gets no key from a stage.
+/// Whether `step` yields nothing on a shard that receives no rows of stage `keys`.
 fn needs(step: &Step, keys: usize) -> bool {
     match step {
         Step::Scan(_, Access::Batch { stage, .. }) => *stage == keys,
@@ -21,7 +21,7 @@ fn needs(step: &Step, keys: usize) -> bool {
         | Step::Sort(input, ..)
         | Step::Limit(input, ..)
         | Step::Distinct(input) => needs(input, keys),
-        // A count of no rows is a row.
+        // A scalar aggregate yields a row even for empty input.
         Step::Group(group) => {
             (group.phase.is_part() || !group.keys.is_empty()) && needs(&group.input, keys)
         }
@@ -33,8 +33,8 @@ fn needs(step: &Step, keys: usize) -> bool {
     }
 }
 
-/// Whether the entries of a covering index can stand for their rows. Who changes or locks rows needs their numbers, and so
-/// goes to the table; an index that lags is never enough.
+/// Whether an index-only scan suffices. Writes and locking reads need row IDs, and a lagging index
+/// never qualifies.
 fn is_enough(table: &Table, index: &Index, columns: &[ColumnId], needed: &Ids) -> bool {
     let has = |at: usize| index.names(at) || table.sharding.columns.contains(&at);
     index.scope == IndexScope::Global
@@ -43,7 +43,7 @@ fn is_enough(table: &Table, index: &Index, columns: &[ColumnId], needed: &Ids) -
 }
 
 impl Ship {
-    /// Whether only those shards have to do a step that get some of these rows.
+    /// Whether shards that receive no rows can skip `step`.
     #[must_use]
     pub fn routes(&self, step: &Step) -> bool {
         self.split.is_some() && needs(step, self.stage)
@@ -51,7 +51,7 @@ impl Ship {
 }
 
 impl Schedule {
-    /// Whether some stage asks all of several shards, whatever they hold.
+    /// Whether any stage is an unconditional scatter to all of several shards.
     #[must_use]
     pub fn scatters(&self, all: usize) -> bool {
         self.stages.iter().any(|stage| match &stage.work {
@@ -64,7 +64,7 @@ impl Schedule {
 }
 
 impl Planner<'_> {
-    /// Lets a scan go through a global index, if conditions name values of its first column.
+    /// Applies if predicates enumerate values for the first column of a global index.
     pub(super) fn by_global_index(
         &mut self,
         table: &Table,
@@ -106,7 +106,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// The index by which a table that would be read row by row can look up the keys of a join, with the keys' column.
+    /// Finds an index that can replace a full scan; returns it with the column that supplies the
+    /// keys.
     pub(super) fn lookup_index(
         &self,
         side: &Placed,
@@ -124,7 +125,6 @@ impl Planner<'_> {
         (is_scan && side.columns.get(*column) == Some(own)).then_some((index, *key))
     }
 
-    /// Lets one side of a join look up the keys of the rows that were sent to it.
     pub(super) fn look_up(
         &self,
         side: &mut Placed,

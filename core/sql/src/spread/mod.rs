@@ -1,7 +1,7 @@
-//! From a plan to stages: what each shard does, what goes over the wire, and what the gateway does with it.
+//! Turns a logical plan into stages that run on shards and the gateway.
 //!
-//! A part of a plan is done where its rows are for as long as that is right, and its rows are gathered when it is not.
-//! A stage asks shards for rows, or works out a query that others need; the last step is the gateway's.
+//! Operators run where their input is for as long as that is correct; then rows are gathered. The
+//! root operator runs at the gateway.
 
 mod by;
 mod eager;
@@ -38,138 +38,107 @@ use alloc::vec;
 use alloc::vec::Vec;
 use by::By;
 
-/// How a query is done.
 #[derive(Clone, Debug)]
 pub struct Schedule {
-    /// What comes first, one after the other.
+    /// Stages in dependency order.
     pub stages: Vec<Stage>,
-    /// What the gateway does in the end.
+    /// Runs at the gateway after all stages.
     pub last: Step,
-    /// The plan for those who ask.
     pub note: Note,
 }
 
-/// What is done before the last step.
 #[derive(Clone, Debug)]
 pub struct Stage {
-    /// What is done.
     pub work: Work,
-    /// Whether IN will ask for its first values.
+    /// Whether to hash the first output column for IN.
     pub is_set: bool,
 }
 
-/// What a stage does.
 #[derive(Clone, Debug)]
 pub enum Work {
-    /// Shards do a step and send the rows.
-    Ask {
-        /// What each does.
-        step: Rc<Step>,
-        /// Who is asked.
-        shards: Vec<usize>,
-        /// What earlier stages gave and goes with it.
-        ships: Vec<Ship>,
-    },
-    /// The gateway does a step.
+    /// Runs on shards and gathers the results.
+    Ask { step: Rc<Step>, shards: Vec<usize>, ships: Vec<Ship> },
+    /// Runs at the gateway.
     Compute(Step),
-    /// The gateway does a step, and all since a stage is done again with what came of it, until nothing does. All
-    /// that came is what this stage gives.
+    /// Repeats the stages after `work_table` until `step` yields no rows. Outputs the rows of all
+    /// iterations.
     Repeat {
-        /// What follows from the rows of the last round.
         step: Step,
-        /// The stage with the rows of the last round; at first it has those with which all begins.
+        /// Stage holding the previous iteration's rows; initially the non-recursive term.
         from: usize,
-        /// Stages that need not be done again.
+        /// Stages that run only once.
         fixed: Vec<usize>,
-        /// Whether equal rows stay.
         all: bool,
-        /// How many rows are wanted at most.
         most: Option<u64>,
     },
 }
 
-/// Rows of an earlier stage that go to shards.
+/// Sends the output of an earlier stage to shards.
 #[derive(Clone, Debug)]
 pub struct Ship {
-    /// The stage that gave them.
     pub stage: usize,
-    /// Each shard gets those whose key belongs to it, of so many shards; without this each gets all.
+    /// Sharding and shard count; `None` broadcasts.
     pub split: Option<(Sharding, usize)>,
 }
 
-/// Where rows are.
 #[derive(Clone, Debug, PartialEq)]
 enum Place {
-    /// Wherever one wants: they come from no table, or from one that is at hand.
+    /// Reads no table, or only tables local to the enclosing operator.
     Free,
-    /// At the gateway.
     Gateway,
-    /// On every shard, all of them.
+    /// Every shard has all rows.
     Copied,
-    /// On some shards, a part on each.
     Shards(Vec<usize>, Option<By>),
 }
 
-/// A part of a plan with the place where it is done.
+/// A physical subplan and the location of its output.
 #[derive(Clone, Debug)]
 struct Placed {
     step: Step,
-    /// The columns that it gives.
     columns: Vec<ColumnId>,
     place: Place,
-    /// About how many rows it gives.
+    /// Estimated cardinality.
     rows: u64,
-    /// What must go with it to shards.
     ships: Vec<Ship>,
     note: Note,
 }
 
-/// The row for which a query is run.
+/// Layout of a correlated subquery's outer row.
 #[derive(Clone, Debug)]
 struct Frame {
     columns: Vec<ColumnId>,
 }
 
-/// Rewrites that a session can switch on. They apply wherever they are right, whatever they cost.
+/// Optional rewrites, applied wherever valid regardless of cost.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rewrites {
-    /// EXISTS that shards cannot answer alone becomes a join.
+    /// Turns EXISTS into a join if shards cannot evaluate it locally.
     pub semi: bool,
-    /// Aggregates go below joins.
     pub eager: bool,
 }
 
-/// Makes schedules.
 #[derive(Debug)]
 pub struct Planner<'p> {
-    /// How many shards there are.
     pub shards: usize,
-    /// How many rows of each table lie on each shard.
+    /// Row counts by table and shard.
     pub sizes: &'p BTreeMap<String, Vec<u64>>,
-    /// How many different values their columns have.
     pub statistics: &'p BTreeMap<String, Statistics>,
-    /// What is known of the columns.
     pub known: &'p [Known],
-    /// Whose rules hold.
     pub dialect: Dialect,
-    /// Whether anybody wants to read the plan.
+    /// Whether to build EXPLAIN output.
     pub explains: bool,
-    /// The way that joins take where they can, whatever it costs.
+    /// Overrides the cost model where applicable.
     pub forced: Option<JoinStrategy>,
-    /// The rewrites that are switched on.
     pub rewrites: Rewrites,
     stages: Vec<Stage>,
-    /// The plans of queries in expressions.
     queries: Vec<Note>,
     frames: Vec<Frame>,
-    /// Whether this is within a step of a shard, which has all that is needed.
+    /// Set while planning a correlated subquery that runs entirely on a shard.
     inside: bool,
-    /// The recursive queries round this place.
     open: Vec<recursive::Open>,
 }
 
 impl<'p> Planner<'p> {
-    /// A planner for one statement.
     #[must_use]
     pub fn new(
         shards: usize,
@@ -195,7 +164,6 @@ impl<'p> Planner<'p> {
         }
     }
 
-    /// How a plan is done.
     pub fn schedule(mut self, plan: &Plan) -> Outcome<Schedule> {
         let placed = self.place(plan, &Ids::of(&plan.columns))?;
         let placed = Self::aligned(placed, &plan.columns);
@@ -205,7 +173,7 @@ impl<'p> Planner<'p> {
         Ok(Schedule { stages: self.stages, last: placed.step, note })
     }
 
-    /// Decides where a plan is done. Of its columns only those are given that are needed.
+    /// Plans an operator. Columns outside `needed` may be dropped.
     fn place(&mut self, plan: &Plan, needed: &Ids) -> Outcome<Placed> {
         match &plan.operation {
             Operation::Values(rows) => self.values(plan, rows),
@@ -229,7 +197,7 @@ impl<'p> Planner<'p> {
     }
 
     fn values(&mut self, plan: &Plan, rows: &[Vec<PlanExpr>]) -> Outcome<Placed> {
-        // What depends on other rows or queries is worked out where those are.
+        // Outer references and subqueries pin the location.
         let mut is_plain = true;
         for expr in rows.iter().flatten() {
             is_plain &= expr.literal().is_some()
@@ -246,7 +214,6 @@ impl<'p> Planner<'p> {
         Ok(Placed { step, columns: plan.columns.clone(), place, rows, ships, note })
     }
 
-    /// Leaves out rows for which conditions do not hold: where they are if that can be known there.
     fn filter(&mut self, input: &Plan, conditions: &[PlanExpr], needed: &Ids) -> Outcome<Placed> {
         let mut wanted = needed.clone();
         conditions.iter().for_each(|it| wanted.add_named(it));
@@ -257,7 +224,8 @@ impl<'p> Planner<'p> {
         self.filtered(placed, conditions.iter().collect(), &wanted)
     }
 
-    /// The same for rows that have a place already. `wanted` has the columns of the conditions too.
+    /// Evaluates predicates in place where possible, the rest after gathering. `required` must
+    /// include their columns.
     fn filtered(
         &mut self,
         mut placed: Placed,
@@ -319,7 +287,7 @@ impl<'p> Planner<'p> {
             }
         }
         let mut placed = self.place(input, &wanted)?;
-        // Where nothing is worked out, nothing needs to be done.
+        // Elide an identity projection.
         if columns.iter().zip(&kept).all(|(id, expr)| **expr == Expr::Column(*id)) {
             return Ok(placed);
         }
@@ -331,7 +299,7 @@ impl<'p> Planner<'p> {
             codes.push(self.code_at(expr, &mut placed)?);
         }
         placed.step = Step::Project(placed.step.into(), codes);
-        // Columns that stay as they are still decide on the shard.
+        // Pass-through columns preserve the partitioning.
         if let Place::Shards(_, Some(by)) = &mut placed.place {
             by.keep(&|id| kept.contains(&&Expr::Column(id)));
         }
@@ -339,7 +307,6 @@ impl<'p> Planner<'p> {
         Ok(placed)
     }
 
-    /// The rows with exactly these columns in this order.
     fn aligned(mut placed: Placed, columns: &[ColumnId]) -> Placed {
         if placed.columns == columns {
             return placed;
@@ -352,7 +319,7 @@ impl<'p> Planner<'p> {
         placed
     }
 
-    /// Rows at the gateway. Of those on shards only the columns that are needed travel.
+    /// Moves the `needed` columns to the gateway.
     fn gather(&mut self, mut placed: Placed, needed: &Ids) -> Placed {
         let shards = match &placed.place {
             _ if self.inside => return placed,
@@ -361,7 +328,6 @@ impl<'p> Planner<'p> {
                 placed.place = Place::Gateway;
                 return placed;
             }
-            // Any of them has all rows.
             Place::Copied => vec![0],
             Place::Shards(shards, _) => shards.clone(),
         };
@@ -409,12 +375,12 @@ impl<'p> Planner<'p> {
 }
 
 impl Placed {
-    /// Whether rows that are equal in some columns lie on one shard, as the shard key is among these.
+    /// Whether rows equal on `columns` share a shard.
     fn is_apart(&self, columns: &dyn Fn(ColumnId) -> bool) -> bool {
         matches!(&self.place, Place::Shards(_, Some(by)) if by.is_among(columns))
     }
 
-    /// Whether all of its rows are in one place, so that anything can be done with them there.
+    /// Whether one node has all rows.
     fn is_whole(&self) -> bool {
         match &self.place {
             Place::Shards(shards, _) => shards.len() <= 1,

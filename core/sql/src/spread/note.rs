@@ -1,27 +1,23 @@
-//! A plan as a text: one line for each thing that is done, with what it stands on below it.
+//! The EXPLAIN tree.
 
 use super::JoinStrategy;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A line of a plan, with those below it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Note {
-    /// What is done.
     pub text: String,
-    /// What it stands on.
     pub below: Vec<Self>,
-    /// The stage in which shards are asked for these rows, if they are.
+    /// The remote stage that produces these rows.
     pub stage: Option<usize>,
-    /// How many rows the planner expects of that stage.
     pub estimate: u64,
-    /// It is a way that was not taken, and this would force it.
+    /// For a rejected alternative, the strategy that would force it.
     pub rejected: Option<JoinStrategy>,
 }
 
 impl Note {
-    /// The lines, those below others set in.
+    /// Renders the tree as indented lines.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();

@@ -1,4 +1,4 @@
-//! In which order sources are joined: from the smallest one along the conditions between them.
+//! Greedy left-deep join ordering, starting from the smallest input.
 
 use super::{Placed, Planner};
 use crate::operator::Comparison;
@@ -7,16 +7,13 @@ use crate::problem::Outcome;
 use crate::step::Keeps;
 use alloc::vec::Vec;
 
-/// A condition with the sources that it is about, as bits.
 struct Link<'e> {
     condition: &'e PlanExpr,
     about: u128,
-    /// Whether it says that columns of two sources are equal.
     is_equality: bool,
 }
 
 impl Planner<'_> {
-    /// Joins sources whose rows stand together in any order.
     pub(super) fn inner(
         &mut self,
         inputs: &[Plan],
@@ -28,7 +25,7 @@ impl Planner<'_> {
         self.in_turn(sources, inputs, on, needed, most)
     }
 
-    /// Places the sources of a join. Each has a bit of its own.
+    /// Pairs each planned input with its bit in `input_mask`.
     pub(super) fn sources(
         &mut self,
         inputs: &[Plan],
@@ -41,7 +38,6 @@ impl Planner<'_> {
         Ok(sources)
     }
 
-    /// Joins them one after the other.
     pub(super) fn in_turn(
         &mut self,
         mut sources: Vec<(u128, Placed)>,
@@ -62,7 +58,7 @@ impl Planner<'_> {
                 links.into_iter().partition(|it| it.about & !joined == 0 && it.about != 0);
             links = later;
             let conditions: Vec<&PlanExpr> = ready.iter().map(|it| it.condition).collect();
-            // What is left to be asked must still be there.
+            // Keep the columns of pending predicates.
             let mut kept = needed.clone();
             links.iter().for_each(|it| kept.add_named(it.condition));
             let most = if sources.is_empty() { most } else { u64::MAX };
@@ -74,7 +70,7 @@ impl Planner<'_> {
         self.filtered(all, links.iter().map(|it| it.condition).collect(), &wanted)
     }
 
-    /// The source to join next: one that is linked to what is there, with the fewest rows in the end.
+    /// Prefers inputs connected by an equality, then the smallest estimated result.
     fn next(
         &self,
         sources: &[(u128, Placed)],
@@ -98,7 +94,6 @@ impl Planner<'_> {
         (0..sources.len()).min_by_key(rank).unwrap_or(0)
     }
 
-    /// About how many rows two sources have together if a condition links them.
     pub(super) fn matches(&self, left: u64, right: u64, condition: &PlanExpr) -> u64 {
         let pairs = left.saturating_mul(right);
         let Expr::Compare(Comparison::Equal, both) = condition else { return pairs / 3 };
@@ -123,7 +118,7 @@ fn link<'e>(condition: &'e PlanExpr, inputs: &[Plan]) -> Link<'e> {
     Link { condition, about, is_equality }
 }
 
-/// Rows with a condition that can be looked up: its side for the left rows, and that for the right ones.
+/// Splits an equi-join predicate into its left and right key.
 pub(super) fn pair<'e>(
     condition: &'e PlanExpr,
     left: &Placed,

@@ -1,4 +1,4 @@
-//! What a way to do something costs on the wire.
+//! Network cost model.
 
 use super::Planner;
 use crate::plan::{ColumnId, Ids};
@@ -6,7 +6,7 @@ use crate::value::Type;
 use alloc::format;
 use alloc::string::String;
 
-/// About what travels between a gateway and its shards. The bytes are those of rows.
+/// Estimated traffic between gateway and shards. `bytes` counts row data only.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Price {
     rows: u64,
@@ -16,23 +16,20 @@ pub(super) struct Price {
 }
 
 impl Price {
-    /// These rows as the answer of so many shards.
     pub(super) fn asked(self, shards: usize) -> Self {
         Self { messages: 2 * shards as u64, rounds: 1, ..self }
     }
 
-    /// These rows so many times.
     pub(super) fn times(self, copies: usize) -> Self {
         let times = |it: u64| it.saturating_mul(copies as u64);
         Self { rows: times(self.rows), bytes: times(self.bytes), ..self }
     }
 
-    /// Both at the same time.
     pub(super) fn beside(self, other: Self) -> Self {
         Self { rounds: self.rounds.max(other.rounds), ..self.then(other) }
     }
 
-    /// One after the other.
+    /// Sequential composition.
     pub(super) fn then(self, other: Self) -> Self {
         Self {
             rows: self.rows.saturating_add(other.rows),
@@ -49,7 +46,6 @@ impl Price {
 }
 
 impl Planner<'_> {
-    /// So many rows with those of their columns that are wanted.
     pub(super) fn load(&self, rows: u64, columns: &[ColumnId], wanted: &Ids) -> Price {
         let bytes = |id: &ColumnId| match self.known.get(*id as usize).and_then(|it| it.kind) {
             _ if !wanted.has(*id) => 0,

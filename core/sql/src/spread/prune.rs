@@ -1,7 +1,7 @@
-//! Which shards can have rows for which conditions hold.
+//! Shard pruning.
 //!
-//! A key of several columns is followed from its first column on: each value that the conditions allow there is a prefix, under
-//! which they are asked about the next column.
+//! Composite keys are matched left to right: each value that the predicates allow extends a prefix,
+//! under which the next column is examined.
 
 use crate::operator::Comparison;
 use crate::plan::{ColumnId, Expr, PlanExpr};
@@ -10,13 +10,12 @@ use crate::value::Value;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-/// Shards in their order; none means that nothing is known, so all of them.
+/// Sorted shard indexes; `None` means all shards.
 type Found = Option<Vec<usize>>;
 
-/// So many prefixes are followed. The rest lead to all shards that they can.
+/// Prefixes beyond this budget map to every shard that they could reach.
 const PREFIXES: u32 = 256;
 
-/// The shards on which all conditions can hold; none if that may be all of them.
 pub(super) fn pruned(
     rule: &Rule,
     key: &[ColumnId],
@@ -42,7 +41,6 @@ struct Pruner<'p> {
     rule: &'p Rule,
     key: &'p [ColumnId],
     shards: usize,
-    /// How many prefixes may still be followed.
     left: Cell<u32>,
 }
 
@@ -55,7 +53,6 @@ impl Pruner<'_> {
         found
     }
 
-    /// The shards of the keys that begin with some values.
     fn under(&self, prefix: &[Value], conditions: &[PlanExpr]) -> Found {
         if prefix.len() == self.key.len() {
             return Some(alloc::vec![self.rule.shard(prefix, self.shards)]);
@@ -65,7 +62,7 @@ impl Pruner<'_> {
         both(further, Some(self.rule.between(prefix, prefix, false, self.shards)))
     }
 
-    /// What one condition says about the column behind a prefix. `beside` are conditions that hold too.
+    /// Prunes on the key column after `prefix`. `conjuncts` are known to hold as well.
     fn one(&self, prefix: &[Value], condition: &PlanExpr, beside: &[PlanExpr]) -> Found {
         let is_key = |expr: &PlanExpr| *expr == Expr::Column(self.key[prefix.len()]);
         let with = |value: &Value| {
@@ -76,7 +73,6 @@ impl Pruner<'_> {
         let between = |low: &[Value], high: &[Value], is_open| {
             Some(self.rule.between(low, high, is_open, self.shards))
         };
-        // NULL is equal to nothing.
         let of = |value: &Value| {
             if value.is_null() { Some(Vec::new()) } else { self.under(&with(value), beside) }
         };

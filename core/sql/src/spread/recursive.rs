@@ -1,4 +1,4 @@
-//! Recursive queries: stages between the first rows and the last step are done again and again.
+//! Recursive CTEs, planned as a loop over stages.
 
 use super::{Place, Placed, Planner, Ship, Stage, Work};
 use crate::plan::{ColumnId, Ids, Operation, Plan, Recursive};
@@ -7,18 +7,17 @@ use crate::step::Step;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A recursive query that is being planned.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Open {
     number: u32,
-    /// The stage that has the rows of the last round.
+    /// Stage that holds the work table.
     stage: usize,
     rows: u64,
 }
 
 impl Planner<'_> {
     pub(super) fn recursive(&mut self, plan: &Plan, recursive: &Recursive) -> Outcome<Placed> {
-        // It is the same for all rows round it, so it is worked out before.
+        // The CTE is uncorrelated, so it is computed up front.
         let frames = core::mem::take(&mut self.frames);
         let was_inside = core::mem::replace(&mut self.inside, false);
         let mut base = self.whole(&recursive.base)?;
@@ -43,7 +42,6 @@ impl Planner<'_> {
         Ok(self.of_stage(self.stages.len() - 1, &plan.columns, rows.saturating_mul(10), note))
     }
 
-    /// The rows of the last round.
     pub(super) fn round(&mut self, plan: &Plan, number: u32) -> Outcome<Placed> {
         let Some(open) = self.open.iter().rev().find(|it| it.number == number).copied() else {
             return Err(Problem::new("the planner has lost a recursive query"));
@@ -53,7 +51,7 @@ impl Planner<'_> {
     }
 
     fn of_stage(&self, stage: usize, columns: &[ColumnId], rows: u64, note: super::Note) -> Placed {
-        // Within a step of a shard, the rows come with it.
+        // A subquery on a shard needs the rows broadcast.
         let (place, ships) = if self.inside {
             (Place::Free, vec![Ship { stage, split: None }])
         } else {
@@ -62,14 +60,13 @@ impl Planner<'_> {
         Placed { step: Step::Given(stage), columns: columns.to_vec(), place, rows, ships, note }
     }
 
-    /// All rows of a plan at the gateway, with its columns in their order.
     fn whole(&mut self, plan: &Plan) -> Outcome<Placed> {
         let needed = Ids::of(&plan.columns);
         let placed = self.place(plan, &needed)?;
         Ok(self.gather(Self::aligned(placed, &plan.columns), &needed))
     }
 
-    /// The questions to shards behind a stage that do not depend on it: they are asked once.
+    /// Remote stages after `from` that do not depend on it.
     fn fixed(&self, from: usize) -> Vec<usize> {
         let mut fixed = Vec::new();
         for (at, stage) in self.stages.iter().enumerate().skip(from + 1) {
@@ -83,7 +80,7 @@ impl Planner<'_> {
     }
 }
 
-/// A plan that gives so many rows at most, where that spares rounds of a recursive query.
+/// Returns `None` unless `plan` is a recursive CTE, possibly under projections.
 pub(super) fn capped(plan: &Plan, most: u64) -> Option<Plan> {
     let operation = match &plan.operation {
         Operation::Project(input, exprs) => {

@@ -1,4 +1,4 @@
-//! Expressions of a plan become code: columns get places in a row, queries are run before or for each row.
+//! Compiles logical expressions: resolves column IDs to row offsets and plans subqueries.
 
 use super::prune::pruned;
 use super::{By, Frame, Place, Placed, Planner, Ship, Stage, Work};
@@ -13,10 +13,9 @@ use alloc::vec::Vec;
 struct Resolve<'a, 'p> {
     planner: &'a mut Planner<'p>,
     columns: &'a [ColumnId],
-    /// Whether the code will run on shards.
     on_shards: bool,
     ships: &'a mut Vec<Ship>,
-    /// Whether IN asks the next query.
+    /// Whether the next subquery is the operand of IN.
     is_set: bool,
 }
 
@@ -40,7 +39,7 @@ impl Turn<ColumnId, Box<Plan>, Slot, Inner> for Resolve<'_, '_> {
         let named = Ids::of_plan(query);
         let is_own = named.has_any(self.columns);
         if !is_own && !planner.frames.iter().any(|it| named.has_any(&it.columns)) {
-            // It is the same for all rows, so it is worked out before.
+            // Uncorrelated: run once, as an earlier stage.
             let stage = planner.compute(query, is_set)?;
             if self.on_shards {
                 self.ships.push(Ship { stage, split: None });
@@ -68,7 +67,6 @@ impl Turn<ColumnId, Box<Plan>, Slot, Inner> for Resolve<'_, '_> {
 }
 
 impl Planner<'_> {
-    /// Expressions as code for rows with these columns.
     pub(super) fn codes(
         &mut self,
         exprs: &[PlanExpr],
@@ -83,7 +81,6 @@ impl Planner<'_> {
         Ok(codes)
     }
 
-    /// An expression as code for rows with these columns.
     pub(super) fn code(
         &mut self,
         expr: &PlanExpr,
@@ -94,10 +91,9 @@ impl Planner<'_> {
         expr.turn(&mut Resolve { planner: self, columns, on_shards, ships, is_set: false })
     }
 
-    /// An expression as code for the rows of a part of the plan, where these are.
     pub(super) fn code_at(&mut self, expr: &PlanExpr, placed: &mut Placed) -> Outcome<Code> {
         let on_shards = self.inside || matches!(placed.place, Place::Copied | Place::Shards(..));
-        // What depends on rows or queries at the gateway must stay there.
+        // Subqueries and outer references pin the fragment to the gateway.
         if placed.place == Place::Free && !on_shards && self.is_bound(expr) {
             placed.place = Place::Gateway;
         }
@@ -107,7 +103,6 @@ impl Planner<'_> {
         code
     }
 
-    /// Whether an expression has a query, or names a row for which this whole query is run.
     pub(super) fn is_bound(&self, expr: &PlanExpr) -> bool {
         let is_named = || {
             let named = Ids::named(expr);
@@ -116,7 +111,7 @@ impl Planner<'_> {
         crate::rule::has_query(expr) || !self.frames.is_empty() && is_named()
     }
 
-    /// Works a query out at the gateway before others need it.
+    /// Adds a gateway stage for `query` and returns its index.
     fn compute(&mut self, query: &Plan, is_set: bool) -> Outcome<usize> {
         let frames = core::mem::take(&mut self.frames);
         let was_inside = core::mem::replace(&mut self.inside, false);
@@ -131,12 +126,11 @@ impl Planner<'_> {
         Ok(self.stages.len() - 1)
     }
 
-    /// Whether an expression can be worked out where the rows are.
     pub(super) fn is_known(&self, expr: &PlanExpr, placed: &Placed) -> bool {
         if self.inside || matches!(placed.place, Place::Gateway | Place::Free) {
             return true;
         }
-        // Rows for which this whole query is run are at the gateway.
+        // The outer rows are at the gateway.
         let named = Ids::named(expr);
         if self.frames.iter().any(|it| named.has_any(&it.columns)) {
             return false;
@@ -155,7 +149,7 @@ impl Planner<'_> {
         is_known
     }
 
-    /// Whether the node that has a row has all that a query for this row reads.
+    /// Whether the outer row's shard has all rows that `query` reads.
     fn is_at_hand(&self, query: &Plan, conditions: &[PlanExpr], placed: &Placed) -> bool {
         let mut at_hand = true;
         match &query.operation {
@@ -171,7 +165,6 @@ impl Planner<'_> {
                 {
                     return found == *shards;
                 }
-                // Rows that are equal in the shard key lie together.
                 let mut pairs = Vec::new();
                 for condition in conditions {
                     if let Expr::Compare(Comparison::Equal, both) = condition {
@@ -188,7 +181,7 @@ impl Planner<'_> {
                 query.inputs(&mut |input| at_hand = at_hand && self.is_at_hand(input, &[], placed));
             }
         }
-        // Queries within it are for rows of its own, which are at hand if all tables are.
+        // Nested subqueries must be local too.
         query.expressions(&mut |it| at_hand = at_hand && self.is_all_at_hand(it, placed));
         at_hand
     }

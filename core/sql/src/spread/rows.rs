@@ -1,4 +1,4 @@
-//! ORDER BY, LIMIT, DISTINCT and UNION: shards do what they can, so that fewer rows travel.
+//! ORDER BY, LIMIT, DISTINCT and set operations, pushed down to shards where possible.
 
 use super::recursive::capped;
 use super::{Place, Placed, Planner};
@@ -64,7 +64,7 @@ impl Planner<'_> {
         count: Option<u64>,
         needed: &Ids,
     ) -> Outcome<Placed> {
-        // Nobody needs more than these of any shard.
+        // No shard contributes more than offset plus count rows.
         let most = count.map(|it| it.saturating_add(skip));
         let capped = most.and_then(|most| capped(input, most));
         let input = capped.as_ref().unwrap_or(input);
@@ -136,7 +136,7 @@ impl Planner<'_> {
         }
         let place = match together(&parts) {
             Some(place) => place,
-            // Each shard can put its own rows together.
+            // UNION distributes over shards.
             None if operator.kind == SetKind::Union => match all_on_shards(&parts) {
                 Some(shards) => Place::Shards(shards, None),
                 None => Place::Gateway,
@@ -176,7 +176,6 @@ impl Planner<'_> {
     }
 }
 
-/// The one place where all parts are whole, if there is one.
 fn together(parts: &[Placed]) -> Option<Place> {
     let mut place = Place::Free;
     for part in parts {
@@ -203,7 +202,6 @@ fn together(parts: &[Placed]) -> Option<Place> {
     Some(place)
 }
 
-/// The shards of all parts, if all are spread over the same ones.
 fn all_on_shards(parts: &[Placed]) -> Option<Vec<usize>> {
     let shards = |part: &Placed| match &part.place {
         Place::Shards(shards, _) => Some(shards.clone()),

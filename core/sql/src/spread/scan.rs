@@ -1,4 +1,4 @@
-//! Reading a table: on which shards, by which index, and about how many rows.
+//! Scan planning: shard pruning, index selection and selectivity estimates.
 
 use super::prune::pruned;
 use super::{By, Place, Placed, Planner};
@@ -14,22 +14,20 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Tables of fewer rows are read row by row.
+/// Tables up to this size are scanned sequentially.
 pub const SMALL: u64 = 12;
 
-/// What is known of a column of an index.
 enum Bounds {
     Equal(Vec<PlanExpr>),
     Between(Vec<PlanExpr>, Vec<PlanExpr>),
 }
 
-/// Whether an index has all rows for which conditions hold.
 pub(super) fn covers(index: &Index, columns: &[ColumnId], conditions: &[PlanExpr]) -> bool {
     let known = || conditions.iter().filter_map(|it| plain(it, columns).ok()).collect();
     index.partial.as_ref().is_none_or(|it| it.follows_from(&Expr::All(known())))
 }
 
-/// Whether conditions want one column to be two values.
+/// Whether one column is equated with two different constants.
 fn contradict(conditions: &[PlanExpr]) -> bool {
     let mut wanted = Vec::new();
     for condition in conditions.iter().take(64) {
@@ -46,7 +44,7 @@ fn contradict(conditions: &[PlanExpr]) -> bool {
 }
 
 impl Planner<'_> {
-    /// Reads a table. The conditions are not applied, but say where to look.
+    /// `conditions` only select shards and indexes; the caller must still apply them.
     pub(super) fn scan(
         &mut self,
         table: &Rc<Table>,
@@ -87,7 +85,7 @@ impl Planner<'_> {
                 note,
             });
         }
-        // The entries of a global index are not counted.
+        // Global indexes have no row counts.
         let access = if all > SMALL || sizes.is_none() {
             self.access(table, columns, conditions)?
         } else {
@@ -111,12 +109,10 @@ impl Planner<'_> {
         Ok(scan)
     }
 
-    /// Whether some condition lists the values that a column may have.
     pub(super) fn is_listed(&self, column: ColumnId, conditions: &[PlanExpr]) -> bool {
         conditions.iter().any(|it| matches!(self.bounds(column, &[], it), Some(Bounds::Equal(_))))
     }
 
-    /// The index that says most about these conditions.
     fn access(
         &mut self,
         table: &Table,
@@ -126,7 +122,7 @@ impl Planner<'_> {
         let mut best = (0, 0, Vec::new());
         for (at, index) in table.indexes.iter().enumerate() {
             let (worth, reaches) = self.reaches(index, columns, conditions);
-            // A partial index leaves rows out even if nothing is known of its key.
+            // A partial index is selective even without key bounds.
             let worth = worth + u32::from(index.partial.is_some());
             if worth > best.0 && covers(index, columns, conditions) {
                 best = (worth, at, reaches);
@@ -146,7 +142,7 @@ impl Planner<'_> {
         Ok(Access::Index(at, coded))
     }
 
-    /// The parts of an index that can have such rows, and how much that says: 0 is nothing.
+    /// Returns a score (0 is useless) and ranges as (equality prefix, low, high).
     #[expect(clippy::type_complexity, reason = "the parts go into one place only")]
     fn reaches(
         &self,
@@ -172,7 +168,6 @@ impl Planner<'_> {
             let said = 4 * at as u32;
             match values {
                 Some(mut list) if list.len() == 1 => equal.append(&mut list),
-                // One part for each value of a list.
                 Some(list) => {
                     let reach = |value: PlanExpr| {
                         let equal = equal.iter().cloned().chain([value]).collect();
@@ -196,7 +191,7 @@ impl Planner<'_> {
         )
     }
 
-    /// What a condition says about a column, in terms that are known before the table is read.
+    /// Bounds on `column` that can be evaluated before the scan starts.
     fn bounds(
         &self,
         column: ColumnId,
@@ -204,7 +199,7 @@ impl Planner<'_> {
         condition: &PlanExpr,
     ) -> Option<Bounds> {
         let is_column = |expr: &PlanExpr| *expr == Expr::Column(column);
-        // A row for which this query is run is known only where the query is run.
+        // Outer references are available only if the subquery runs on the shard.
         let is_known = |expr: &PlanExpr| match expr {
             Expr::Literal(_) => true,
             Expr::Column(id) => self.inside && !columns.contains(id) && self.is_outer(*id),
@@ -256,7 +251,6 @@ impl Planner<'_> {
         self.frames.iter().any(|frame| frame.columns.contains(&id))
     }
 
-    /// About how many rows are left after a condition.
     pub(super) fn after(&self, rows: u64, condition: &PlanExpr) -> u64 {
         let left = match condition {
             Expr::Literal(_) => rows,
@@ -282,7 +276,6 @@ impl Planner<'_> {
         left.max(1).min(rows)
     }
 
-    /// About how many different values a column has.
     pub(super) fn different(&self, id: ColumnId, rows: u64) -> u64 {
         let source = self.known.get(id as usize).and_then(|it| it.source.as_ref());
         let Some((table, column, _)) = source else { return rows.max(1) };
@@ -292,7 +285,6 @@ impl Planner<'_> {
         if table.is_unique(*column) { all } else { seen.unwrap_or(all / 10).min(all) }.max(1)
     }
 
-    /// The columns that expressions name, added to those that are needed.
     pub(super) fn wanted<'e>(needed: &Ids, exprs: impl IntoIterator<Item = &'e PlanExpr>) -> Ids {
         let mut wanted = needed.clone();
         exprs.into_iter().for_each(|it| wanted.add_named(it));

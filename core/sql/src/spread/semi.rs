@@ -1,6 +1,7 @@
-//! EXISTS and NOT EXISTS as semi and anti joins, which can move as any join does: `SET semi_join = on`.
+//! Decorrelates EXISTS and NOT EXISTS into semi and anti joins: `SET semi_join = on`.
 //!
-//! The subquery gives each of its keys once, so a join repeats no row. An anti join keeps the rows that found no key.
+//! Subquery keys are deduplicated, so the join repeats no row. An anti join is a left join that
+//! keeps only unmatched rows.
 
 use super::{Place, Placed, Planner};
 use crate::operator::Comparison;
@@ -10,16 +11,15 @@ use crate::step::{Keeps, Step};
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A subquery that is tied to its outer row by equal columns alone.
+/// A subquery correlated only through column equalities.
 pub(super) struct Semi<'e> {
-    /// The subquery without these ties; it gives their columns.
+    /// The subquery without those equalities, projecting their columns.
     keys: Plan,
     on: Vec<&'e PlanExpr>,
     is_anti: bool,
 }
 
 impl<'e> Semi<'e> {
-    /// The join that a condition on some rows means, if it means one.
     pub(super) fn of(condition: &'e PlanExpr, outer: &Placed) -> Option<Self> {
         let (test, is_anti) =
             if let Expr::Not(it) = condition { (&**it, true) } else { (condition, false) };

@@ -1,4 +1,4 @@
-//! Window functions: shards work them out if each partition lies on one of them, else the gateway does.
+//! Window functions run on shards if no partition spans two, otherwise at the gateway.
 
 use super::{Placed, Planner};
 use crate::plan::{Expr, Ids, Plan, WindowCall};

@@ -1,7 +1,7 @@
-//! Many rows at a time: those of chunks for which conditions hold, each with a partner if chunks are joined.
+//! Vectorized execution over column chunks with selection vectors.
 //!
-//! What goes through batches gives what rows one by one give, or fails; then the rows are gone through one by one after
-//! all, and these say what is wrong. So nothing here has to find the right words, nor the first of two mistakes.
+//! Invariant: the vectorized path returns the same rows as the row-at-a-time path, or fails. After
+//! a failure the operator reruns row by row, so errors raised here never reach the user.
 
 use super::lane::{Lane, Words, picks};
 use super::work::TRUE;
@@ -15,20 +15,17 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// So many rows that come one by one make a batch.
 const GATHERED: usize = 1024;
 
-/// Some rows of a chunk.
 #[derive(Clone, Debug)]
 pub(super) struct Side<'b> {
     pub(super) chunk: &'b Chunk,
-    /// Which of its rows; all if nothing is said.
+    /// Selection vector; `None` selects all rows.
     pub(super) picked: Option<Vec<u32>>,
-    /// How many values a row has.
     pub(super) width: usize,
 }
 
-/// Rows side by side.
+/// Rows formed by concatenating one selection per joined input.
 #[derive(Clone, Debug)]
 pub(super) struct Batch<'b> {
     pub(super) sides: Vec<Side<'b>>,
@@ -36,7 +33,6 @@ pub(super) struct Batch<'b> {
 }
 
 impl Side<'_> {
-    /// The place of a row in the chunk.
     pub(super) fn place(&self, at: usize) -> usize {
         self.picked.as_ref().map_or(at, |picked| picked[at] as usize)
     }
@@ -51,7 +47,7 @@ impl Side<'_> {
     }
 }
 
-/// The places of those items that are not a certain one. No branch depends on an item: which they are is anybody's guess.
+/// Branch-free, because matches are unpredictable.
 pub(super) fn holding(items: &[u32], without: u32) -> Vec<u32> {
     let (mut picked, mut count) = (vec![0; items.len()], 0);
     let room = &mut picked[..];
@@ -64,18 +60,16 @@ pub(super) fn holding(items: &[u32], without: u32) -> Vec<u32> {
 }
 
 impl<'b> Batch<'b> {
-    /// All rows of a chunk.
     pub(super) fn all(chunk: &'b Chunk) -> Self {
         let width = chunk.rows.first().map_or(0, |row| row.len());
         Self { sides: vec![Side { chunk, picked: None, width }], len: chunk.rows.len() }
     }
 
-    /// How many values a row has.
     pub(super) fn width(&self) -> usize {
         self.sides.iter().map(|side| side.width).sum()
     }
 
-    /// One of the rows; `spare` is room for one that is in no chunk. It has at least those values that are looked at.
+    /// Borrows a row, or assembles it in `scratch`. Only required columns are guaranteed to be set.
     pub(super) fn seen<'r>(&'r self, at: usize, spare: &'r mut Vec<Value>) -> Seen<'r> {
         if let [side] = &self.sides[..]
             && let Some(row) = side.chunk.rows.get(side.place(at))
@@ -89,7 +83,6 @@ impl<'b> Batch<'b> {
         Seen::passing(spare)
     }
 
-    /// The side that has a column, and its place there.
     fn side(&self, mut at: usize) -> Option<(&Side<'b>, usize)> {
         for side in &self.sides {
             if at < side.width {
@@ -100,7 +93,6 @@ impl<'b> Batch<'b> {
         None
     }
 
-    /// The values of a column.
     pub(super) fn column(&self, at: usize) -> Lane<'_> {
         let Some((side, at)) = self.side(at) else { return Lane::of(vec![Value::Null; self.len]) };
         match side.chunk.column(at) {
@@ -109,7 +101,6 @@ impl<'b> Batch<'b> {
         }
     }
 
-    /// The same, if they are words.
     pub(super) fn words(&self, at: usize) -> Option<Words<'_>> {
         let (side, column) = self.side(at)?;
         if let Some(Lane::Coded(..)) = side.chunk.column(column) {
@@ -118,7 +109,7 @@ impl<'b> Batch<'b> {
         if let Lane::Words(words) = self.column(at) { Some(words) } else { None }
     }
 
-    /// Those of the rows that are picked, some perhaps more than once.
+    /// `selection` may repeat rows.
     pub(super) fn those(&self, picked: &[u32]) -> Self {
         let sides = self.sides.iter().map(|side| {
             let known = side.picked.as_deref();
@@ -129,14 +120,13 @@ impl<'b> Batch<'b> {
     }
 }
 
-/// Whether a query is run for each row.
 pub(super) fn runs(code: &Code) -> bool {
     let mut found = matches!(code.own_query(), Some(Inner::Run(..)));
     code.parts(&mut |part| found = found || runs(part));
     found
 }
 
-/// The columns that an expression names, also within its queries.
+/// Collects referenced columns, including those used by correlated subqueries.
 pub(super) fn named(code: &Code, columns: &mut Vec<usize>) {
     let own = match (code, code.own_query()) {
         (Expr::Column(Slot::Here(at)), _) => core::slice::from_ref(at),
@@ -151,14 +141,12 @@ pub(super) fn named(code: &Code, columns: &mut Vec<usize>) {
     code.parts(&mut |part| named(part, columns));
 }
 
-/// Some columns, and those that expressions name.
 fn besides(looks: &[usize], codes: &[Code]) -> Vec<usize> {
     let mut looks = looks.to_vec();
     codes.iter().for_each(|it| named(it, &mut looks));
     looks
 }
 
-/// The columns that a group looks at.
 pub(super) fn grouped(group: &Group) -> Vec<usize> {
     let mut looks = besides(&[], &group.keys);
     for call in &group.calls {
@@ -169,7 +157,7 @@ pub(super) fn grouped(group: &Group) -> Vec<usize> {
     looks
 }
 
-/// The columns of a step for somebody who wants whole rows. Those of a table are there anyway.
+/// Columns needed to build whole rows. Table chunks already store their rows.
 pub(super) fn whole(step: &Step) -> Vec<usize> {
     match step {
         Step::Filter(input, _) => whole(input),
@@ -178,7 +166,6 @@ pub(super) fn whole(step: &Step) -> Vec<usize> {
     }
 }
 
-/// Whether the rows of a step come of a join.
 pub(super) fn joins(step: &Step) -> bool {
     match step {
         Step::Filter(input, _) | Step::Project(input, _) => joins(input),
@@ -188,9 +175,8 @@ pub(super) fn joins(step: &Step) -> bool {
 
 type Tell<'t> = dyn FnMut(&String, &[usize]) + 't;
 
-/// Tells the tables that a step goes through from the first row to the last, each with the columns that it looks at.
-/// These are given for what the step itself gives, if anybody looks at all of its rows. A column that is not told is
-/// read from the rows.
+/// Reports each full scan with the columns to store as vectors; others are read from rows.
+/// `required` lists the consumer's columns if it reads all rows.
 pub fn scanned(step: &Step, looks: Option<&[usize]>, tell: &mut Tell<'_>) {
     match step {
         Step::Scan(table, Access::All) => looks.iter().for_each(|looks| tell(table, looks)),
@@ -233,7 +219,6 @@ pub fn scanned(step: &Step, looks: Option<&[usize]>, tell: &mut Tell<'_>) {
     }
 }
 
-/// The same for the queries within an expression.
 fn asked(code: &Code, tell: &mut Tell<'_>) {
     if let Some(Inner::Run(step, _)) = code.own_query() {
         scanned(step, None, tell);
@@ -242,8 +227,7 @@ fn asked(code: &Code, tell: &mut Tell<'_>) {
 }
 
 impl Run<'_> {
-    /// Does something with batches, and says whether that went well. If not, it is as if it had not been begun, and all
-    /// that follows goes row by row.
+    /// On failure, restores the meter, disables vectorization from then on and returns false.
     pub(super) fn tried(&self, work: &mut dyn FnMut() -> Outcome<()>) -> bool {
         let meter = self.meter;
         let (left, held, built) = (meter.left.get(), meter.held.get(), meter.built.borrow().len());
@@ -257,13 +241,12 @@ impl Run<'_> {
         is_done
     }
 
-    /// The chunks of a step that reads all of a table.
+    /// The chunks of a full table scan.
     pub(super) fn chunks(&self, step: &Step) -> Option<&[Rc<Chunk>]> {
         let Step::Scan(table, Access::All) = step else { return None };
         self.store.and_then(|store| store.part(table))?.chunks()
     }
 
-    /// Whether it pays to take the rows of a step in batches: some come from chunks.
     pub(super) fn has_batches(&self, step: &Step) -> bool {
         match step {
             Step::Filter(input, _) | Step::Project(input, _) => self.has_batches(input),
@@ -275,7 +258,7 @@ impl Run<'_> {
         }
     }
 
-    /// Shows the rows of a step in batches, none of them empty, for somebody who looks at these columns.
+    /// Emits non-empty batches that have at least the `required` columns.
     pub(super) fn batches(
         &self,
         step: &Step,
@@ -323,7 +306,7 @@ impl Run<'_> {
         }
     }
 
-    /// Those rows for which conditions hold.
+    /// Narrows a batch to the rows that satisfy all `conditions`.
     pub(super) fn kept<'b>(&self, conditions: &[Code], mut kept: Batch<'b>) -> Outcome<Batch<'b>> {
         for condition in conditions {
             if kept.len == 0 {

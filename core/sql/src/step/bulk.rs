@@ -1,4 +1,4 @@
-//! Grouping, sifting and finding the first rows, a batch at a time.
+//! Vectorized aggregation, filtering and top-k.
 
 use super::batch::{Batch, grouped, runs, whole};
 use super::group::{Groups, State};
@@ -15,7 +15,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// The first function that sums the same column as the one at a place, if it stands before that: a sum and a mean need one pass.
+/// An earlier call that sums the same column, so that SUM and AVG share one pass.
 fn twin(calls: &[Call], at: usize) -> Option<usize> {
     let summed = |call: &Call| match (call.function, &call.argument, &call.filter) {
         (Aggregate::Sum | Aggregate::LongSum | Aggregate::Avg, Some(Expr::Column(slot)), None)
@@ -29,12 +29,11 @@ fn twin(calls: &[Call], at: usize) -> Option<usize> {
     calls[..at].iter().position(|it| summed(it) == Some(own))
 }
 
-/// Up to this limit the first words of a batch are found by keeping them in order.
 const FEW: usize = 32;
 
-/// Between which words the first so many lie; none if there are fewer.
+/// Inclusive range of the top `count` values, by insertion sort; `None` if there are fewer.
 fn best(words: &[i64], count: usize, descending: bool) -> Option<(i64, i64)> {
-    // With all bits turned, the greatest word is the least.
+    // Bitwise complement reverses the order.
     let turn = -i64::from(descending);
     let mut least = [i64::MAX; FEW];
     let (least, last) = (&mut least[..count], count - 1);
@@ -53,7 +52,6 @@ fn best(words: &[i64], count: usize, descending: bool) -> Option<(i64, i64)> {
 }
 
 impl Run<'_> {
-    /// Whether rows can be grouped batch by batch.
     pub(super) fn is_bulk(&self, group: &Group) -> bool {
         let calls = group.calls.iter().flat_map(|it| it.argument.iter().chain(&it.filter));
         group.phase != Phase::Final
@@ -62,12 +60,11 @@ impl Run<'_> {
     }
 
     pub(super) fn bulk(&self, group: &Group, groups: &mut Groups) -> Outcome<()> {
-        // For each number of a key, where the states of its group begin.
         let (mut numbering, mut firsts) = (Numbering::default(), Vec::new());
         self.batches(&group.input, &grouped(group), &mut |batch| {
             let lanes = self.lanes(&mut group.keys.iter(), batch)?;
             if !numbering.fits(&lanes) {
-                // Keys of a second kind may be equal to those of the first: from then on values are compared, not words.
+                // Keys of different types may be equal, so switch to comparing values.
                 numbering = Numbering::new(&lanes, !firsts.is_empty());
                 numbering.enter(&groups.keys);
             }
@@ -101,7 +98,6 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Lets all rows of a batch count for one function.
     fn count_all(
         &self,
         (at, call): (usize, &Call),
@@ -118,7 +114,6 @@ impl Run<'_> {
             }
             return Ok(());
         }
-        // Rows that do not count.
         let mut left_out = match &call.filter {
             Some(filter) => self.truths(filter, batch)?.into_iter().map(|it| it != TRUE).collect(),
             None => Vec::new(),
@@ -167,12 +162,11 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The chunks of a table of which a query wants some rows. A query within another is often content with the first.
+    /// Correlated subqueries are excluded: they often stop at the first row.
     pub(super) fn sifted(&self, input: &Step, conditions: &[Code]) -> Option<&[Rc<Chunk>]> {
         self.chunks(input).filter(|_| self.outer.is_none() && !conditions.iter().any(runs))
     }
 
-    /// Shows the rows for which conditions hold.
     pub(super) fn sift(
         &self,
         chunks: &[Rc<Chunk>],
@@ -190,7 +184,7 @@ impl Run<'_> {
                 }
                 continue;
             };
-            // Who stops has not gone through the rows behind.
+            // Charge only for rows up to where the consumer stops.
             let mut gone = 0;
             for at in 0..batch.len {
                 let at = batch.sides[0].place(at);
@@ -205,7 +199,7 @@ impl Run<'_> {
         Ok(Go::On)
     }
 
-    /// Offers the rows of a step to an order. Those whose first value lies behind what it wants are not even looked at.
+    /// Skips rows whose first sort key is past the current bound, without materializing them.
     pub(super) fn first(
         &self,
         input: &Step,
@@ -226,7 +220,7 @@ impl Run<'_> {
                 }
             };
             let mut wanted = bound(found);
-            // Until the order has a bound, the batch gives one: every shard begins without.
+            // Until there is a bound, derive one from this batch.
             let is_plain = wanted.is_none() && nulls.is_empty() && words.unit != Unit::Real;
             if let (true, Some(key), Some(limit @ 1..=FEW)) = (is_plain, key, found.limit) {
                 wanted = best(values, limit, key.descending);

@@ -1,6 +1,6 @@
-//! Numbers from distributions, to generate tables: `uniform(i, 1, 100)`, `zipf(i, 1000, 1.1)`.
+//! Data generators: `uniform(i, 1, 100)`, `zipf(i, 1000, 1.1)`.
 //!
-//! The first argument is any value and seeds the draw. Equal arguments give equal numbers, on whatever node.
+//! The arguments seed the RNG, so equal arguments give equal results on every node.
 
 use crate::dialect::Dialect;
 use crate::problem::{Outcome, Problem};
@@ -13,7 +13,7 @@ fn rng(given: &[Value]) -> Rng {
     Rng::derive(given.iter().fold(0_u64, |seed, it| Fold::of(&(seed, it))), 0)
 }
 
-/// A whole number from one to another, both included.
+/// An integer in an inclusive range.
 pub(super) fn uniform(given: &[Value]) -> Outcome<Value> {
     match given {
         [_, Value::Integer(low), Value::Integer(high)] if low <= high => {
@@ -25,9 +25,9 @@ pub(super) fn uniform(given: &[Value]) -> Outcome<Value> {
     }
 }
 
-/// A rank from 1 to a count; rank k comes as often as 1 / k^skew.
+/// A rank in `1..=count` with probability proportional to 1 / k^skew.
 ///
-/// By rejection: ranks from one power of two to the next are first drawn as often as the lowest of them.
+/// Uses rejection sampling with an envelope that is constant between powers of two.
 pub(super) fn zipf(given: &[Value]) -> Outcome<Value> {
     let skew = given.get(2).map(|it| cast(it, Type::Real, Dialect::Postgres));
     let (Some(&Value::Integer(count @ 1..)), Some(Ok(Value::Real(skew @ 0.0..=4.0)))) =

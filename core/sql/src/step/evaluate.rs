@@ -1,4 +1,4 @@
-//! What an expression is for a row.
+//! Row-at-a-time expression evaluation.
 
 use super::{Code, Go, Inner, Meter, Outer, Run, Slot};
 use crate::dialect::Dialect;
@@ -8,7 +8,6 @@ use crate::problem::{Outcome, Problem};
 use crate::value::{Type, Value, cast, fitted, like, negate, number_of, operate, prefer_number};
 use alloc::format;
 
-/// The value of an expression that needs no row and no table.
 pub fn constant(code: &Code, dialect: Dialect) -> Outcome<Value> {
     let meter = Meter::new(crate::limit::WORK);
     let run = Run { dialect, store: None, given: &[], outer: None, meter: &meter };
@@ -24,7 +23,7 @@ fn turned(truth: Option<bool>, negated: bool) -> Option<bool> {
 }
 
 impl Run<'_> {
-    /// A value that is there already, or one that is worked out into a spare place.
+    /// Borrows columns and literals; evaluates anything else into `scratch`.
     fn look<'v>(
         &self,
         code: &'v Code,
@@ -40,7 +39,6 @@ impl Run<'_> {
         Ok(spare)
     }
 
-    /// Whether a value counts as true.
     fn is_true(&self, value: &Value) -> Outcome<Option<bool>> {
         match value {
             Value::Null => Ok(None),
@@ -56,7 +54,7 @@ impl Run<'_> {
         }
     }
 
-    /// Whether a condition holds for a row; none if that is unknown.
+    /// Three-valued logic: `None` is UNKNOWN.
     pub fn truth(&self, code: &Code, row: &[Value]) -> Outcome<Option<bool>> {
         let (mut a, mut b, mut c) = (Value::Null, Value::Null, Value::Null);
         Ok(match code {
@@ -124,7 +122,7 @@ impl Run<'_> {
                 let fits = match (text, pattern) {
                     (Value::Null, _) | (_, Value::Null) => None,
                     (Value::Text(text), Value::Text(pattern)) => {
-                        // A long text takes as long as many rows.
+                        // Long strings count toward cancellation checks.
                         if text.len() >= 1 << 10 {
                             super::tell(self.meter.watch, text.len() as u64 / 16)?;
                         }
@@ -157,7 +155,7 @@ impl Run<'_> {
         })
     }
 
-    /// AND ends at the first false, OR at the first true; what is unknown stays so if nothing decides.
+    /// AND if `decisive` is false, OR if it is true.
     fn until(&self, parts: &[Code], row: &[Value], end: bool) -> Outcome<Option<bool>> {
         let mut result = Some(!end);
         for part in parts {
@@ -190,7 +188,6 @@ impl Run<'_> {
         Ok(found)
     }
 
-    /// The value of an expression for a row.
     pub fn evaluate(&self, code: &Code, row: &[Value]) -> Outcome<Value> {
         match code {
             Expr::Literal(value) => Ok(value.clone()),
@@ -249,7 +246,7 @@ impl Run<'_> {
                     _ => prefer_number(&value),
                 })
             }
-            // Of these only those are worked out that are needed.
+            // COALESCE evaluates lazily.
             Expr::Call(Function::Coalesce, given) => {
                 for it in given {
                     let value = self.evaluate(it, row)?;
@@ -275,7 +272,7 @@ impl Run<'_> {
         }
     }
 
-    /// Counts the room that a long text takes.
+    /// Charges long strings against the memory limit.
     fn made(&self, value: Value) -> Outcome<Value> {
         match &value {
             Value::Text(text) if text.len() > 1024 => self.holds(text.len() / 8)?,
@@ -285,7 +282,7 @@ impl Run<'_> {
         Ok(value)
     }
 
-    /// A whole number that must fit into its type, after each step of a chain.
+    /// Checks each intermediate integer against the range of `kind`.
     fn fitting(&self, code: &Code, kind: Type, row: &[Value]) -> Outcome<Value> {
         let Expr::Chain(first, rest) = code else {
             return fitted(self.evaluate(code, row)?, kind);
@@ -295,7 +292,7 @@ impl Run<'_> {
         for (infix, next) in rest {
             let next = self.look(next, row, &mut spare)?;
             value = operate(*infix, &value, next, self.dialect)?;
-            // Bits that are pushed out are lost.
+            // A left shift truncates instead of overflowing.
             value = match value {
                 Value::Integer(bits) if *infix == Infix::ShiftLeft => {
                     let is_small = kind == Type::SmallInt;

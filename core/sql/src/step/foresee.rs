@@ -1,11 +1,11 @@
-//! A join of all with all is known to be hopeless before it begins: nobody has to wait for its limit.
+//! Rejects cross joins certain to exceed the row limit.
 
 use super::{Run, Step};
 use crate::problem::Outcome;
 use crate::shard::Access;
 
 impl Run<'_> {
-    /// Refuses a step of which all rows are wanted, if it is sure to go through more of them than it may.
+    /// Valid only if all rows of `step` will be consumed.
     pub(super) fn foresee(&self, step: &Step) -> Outcome<()> {
         match step {
             Step::Filter(input, _) | Step::Project(input, _) => self.foresee(input),
@@ -17,7 +17,6 @@ impl Run<'_> {
         }
     }
 
-    /// So many rows a step gives at least.
     fn least(&self, step: &Step) -> u64 {
         let rows = match step {
             Step::Project(input, _) => return self.least(input),

@@ -1,4 +1,4 @@
-//! Frames: which rows of a partition count for each of its rows, and aggregates over them.
+//! Window frames and sliding aggregates.
 
 use super::group::State;
 use super::window::Placed;
@@ -11,19 +11,18 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::ops::Range;
 
-/// The rows that count, in up to three pieces; a piece may be empty.
+/// EXCLUDE splits a frame into up to three ranges; any may be empty.
 pub(super) type Pieces = [Range<usize>; 3];
 
-/// The rows of a partition, in order.
 pub(super) struct Part<'p> {
     placed: &'p [Placed],
-    /// How many keys say which partition it is; those of the order follow.
+    /// Number of PARTITION BY keys, which precede the ORDER BY keys.
     width: usize,
-    /// The number of each row's group: rows that are equal in the order are peers.
+    /// Peer group of each row.
     groups: Vec<usize>,
-    /// Where each group begins, and behind them the end of all.
+    /// Start of each peer group, followed by the partition length.
     starts: Vec<usize>,
-    /// Whether the first key of the order has the greatest first.
+    /// Direction of the first ORDER BY key.
     descending: bool,
     /// The rows whose first key is not NULL.
     known: Range<usize>,
@@ -50,18 +49,15 @@ impl<'p> Part<'p> {
         Self { placed, width, groups, starts, descending, known: first..first + count }
     }
 
-    /// The number of a row's group.
     pub(super) fn group(&self, at: usize) -> usize {
         self.groups[at]
     }
 
-    /// The rows that are equal to a row in the order, itself among them.
     pub(super) fn peers(&self, at: usize) -> Range<usize> {
         let group = self.groups[at];
         self.starts[group]..self.starts[group + 1]
     }
 
-    /// The rows that count for a row.
     pub(super) fn frame(&self, at: usize, frame: &Frame) -> Pieces {
         let from = self.edge(at, frame, &frame.from, false);
         let to = self.edge(at, frame, &frame.to, true).max(from);
@@ -75,7 +71,7 @@ impl<'p> Part<'p> {
         [from..to.min(out.start).max(from), own, from.max(out.end).min(to)..to]
     }
 
-    /// Where a frame begins; or where it ends, behind its last row.
+    /// Inclusive start or exclusive end of a frame.
     fn edge(&self, at: usize, frame: &Frame, edge: &Edge<Value>, is_end: bool) -> usize {
         let all = self.placed.len();
         let (by, is_before) = match edge {
@@ -89,7 +85,6 @@ impl<'p> Part<'p> {
             Value::Integer(by) => usize::try_from(*by).unwrap_or(usize::MAX),
             _ => 0,
         };
-        // So far from one number to another, and one more for an end; nothing lies before 0.
         let far = |from: usize| {
             let from = from + usize::from(is_end);
             if is_before { from.saturating_sub(count) } else { from.saturating_add(count) }
@@ -99,7 +94,7 @@ impl<'p> Part<'p> {
             FrameUnit::Groups => self.starts[far(self.groups[at]).min(self.starts.len() - 1)],
             FrameUnit::Range => {
                 let peers = self.peers(at);
-                // NULL is no distance from anything but NULL.
+                // The RANGE frame of a NULL key is its peer group.
                 if *edge == Edge::Here || !self.known.contains(&at) {
                     return if is_end { peers.end } else { peers.start };
                 }
@@ -108,7 +103,7 @@ impl<'p> Part<'p> {
         }
     }
 
-    /// The first row whose key is so far from that of a row; for an end, the first that is further.
+    /// Binary search for the boundary of a RANGE frame with an offset.
     fn reach(&self, at: usize, by: &Value, is_before: bool, is_end: bool) -> usize {
         let key = |it: &Placed| it.1[self.width].clone();
         let is_less = is_before != self.descending;
@@ -122,7 +117,7 @@ impl<'p> Part<'p> {
     }
 }
 
-/// A key with a distance added; whole numbers do not overflow.
+/// A key plus an offset, widened against overflow.
 enum Bound {
     Whole(i128),
     Exact(Decimal),
@@ -142,7 +137,7 @@ impl Bound {
         };
         if let (Some(key), Some(by)) = (exact(key), exact(by)) {
             let bound = key.plus(&if is_less { by.negated() } else { by });
-            // What has too many digits is further than all there is.
+            // On overflow, the bound lies beyond every key.
             return bound
                 .map_or(Self::Real(if is_less { f64::MIN } else { f64::MAX }), Self::Exact);
         }
@@ -155,7 +150,6 @@ impl Bound {
         Self::Real(if is_less { real(key) - real(by) } else { real(key) + real(by) })
     }
 
-    /// How a key stands to it.
     fn order(&self, key: &Value) -> Ordering {
         match (self, key) {
             (Self::Whole(bound), Value::Integer(key)) => i128::from(*key).cmp(bound),
@@ -166,7 +160,7 @@ impl Bound {
     }
 }
 
-/// An aggregate over rows that move on: what stays is not counted again.
+/// Updates incrementally if departing rows can be retracted; otherwise recomputes.
 pub(super) struct Sliding<'c> {
     call: &'c Call,
     state: State,
@@ -181,7 +175,6 @@ impl<'c> Sliding<'c> {
         Self { call, state, seen: Keys::default(), pieces: [0..0, 0..0, 0..0], value: None }
     }
 
-    /// Its value over some rows.
     pub(super) fn value<'r>(
         &mut self,
         run: &Run<'_>,

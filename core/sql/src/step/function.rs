@@ -1,4 +1,4 @@
-//! What functions make of values.
+//! Scalar function implementations.
 
 use crate::dialect::Dialect;
 use crate::operator::Infix;
@@ -8,10 +8,8 @@ use crate::value::{Toward, Type, Value, cast, cut, negate, number_of, operate, p
 use alloc::format;
 use alloc::string::String;
 
-/// The longest text that a function may make, in bytes.
 const LONGEST: usize = 16 << 20;
 
-/// What a function makes of what it is given.
 pub(super) fn call(function: Function, given: &[Value], dialect: Dialect) -> Outcome<Value> {
     let text = |at: usize| -> String {
         given.get(at).map_or_else(String::new, |value| value.shown(dialect))
@@ -93,7 +91,6 @@ pub(super) fn call(function: Function, given: &[Value], dialect: Dialect) -> Out
         Function::Least | Function::Greatest => extreme(function, given, dialect),
         Function::Sign => {
             let number = number(function, first, dialect)?;
-            // What is no number is neither above zero nor below.
             let is_none = matches!(number, Value::Real(it) if it.is_nan());
             let sign = if is_none { 0 } else { number.cmp(&Value::Integer(0)) as i64 };
             match number {
@@ -138,7 +135,6 @@ pub(super) fn call(function: Function, given: &[Value], dialect: Dialect) -> Out
             Value::Real(_) | Value::Numeric(_) => "real",
             Value::Text(_) => "text",
             Value::Bytes(_) => "blob",
-            // SQLite has no times.
             Value::Date(_) | Value::Timestamp(_) | Value::Zoned(_) | Value::Interval(_) => "text",
         }),
     })

@@ -1,10 +1,10 @@
-//! What an earlier stage gave: rows, and the set of their first values where IN asks for it.
+//! Materialized stage results.
 
 use super::Keys;
 use crate::value::{Row, Value};
 use alloc::vec::Vec;
 
-/// Rows that are read once and kept by nobody, as a shard's part of each group is: they share one allocation.
+/// Rows in a single allocation, for partial aggregates that are read once.
 #[derive(Clone, Debug)]
 pub struct Block {
     pub(super) len: usize,
@@ -13,25 +13,23 @@ pub struct Block {
 }
 
 impl Block {
-    /// Its rows.
     #[must_use]
     pub fn rows(&self) -> impl ExactSizeIterator<Item = &[Value]> {
         (0..self.len).map(|at| &self.values[at * self.width..][..self.width])
     }
 }
 
-/// What an earlier stage gave.
 #[derive(Clone, Debug)]
 pub struct Given {
     rows: Vec<Row>,
-    /// In place of rows, where groups were sent: only their merge reads these.
+    /// Partial aggregates, read only by the final aggregate.
     pub(super) blocks: Vec<Block>,
-    /// Which first values there are, and whether NULL is among them.
+    /// Distinct values of the first column, and whether it contains NULL.
     set: Option<(Keys, bool)>,
 }
 
 impl Given {
-    /// Rows; with the set of their first values if IN will ask for it.
+    /// `is_set` hashes the first column for IN.
     #[must_use]
     pub fn new(rows: Vec<Row>, is_set: bool) -> Self {
         let set = is_set.then(|| {
@@ -48,26 +46,23 @@ impl Given {
         Self { rows, blocks: Vec::new(), set }
     }
 
-    /// The same with what came in blocks.
     #[must_use]
     pub fn with(mut self, blocks: Vec<Block>) -> Self {
         self.blocks = blocks;
         self
     }
 
-    /// Its rows.
     #[must_use]
     pub fn rows(&self) -> &[Row] {
         &self.rows
     }
 
-    /// Whether IN was announced.
     #[must_use]
     pub fn is_set(&self) -> bool {
         self.set.is_some()
     }
 
-    /// Whether a value is among the first values; unknown if NULL decides.
+    /// SQL IN on the first column; `None` is UNKNOWN.
     #[must_use]
     pub fn has(&self, value: &Value) -> Option<bool> {
         if self.rows.is_empty() {

@@ -1,4 +1,4 @@
-//! One row of all that are equal in some keys, with what was counted and summed over them.
+//! Hash aggregation, in one phase or as partial and final phases.
 
 use super::sketch::{self, Sketch};
 use super::variance::Moments;
@@ -13,85 +13,65 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// One row of all that are equal in some keys.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
-    /// Where rows come from.
     pub input: Step,
-    /// The keys.
     pub keys: Vec<Code>,
-    /// What is counted and summed.
     pub calls: Vec<Call>,
-    /// Which part of the work this is.
     pub phase: Phase,
 }
 
-/// Which part of the work is done here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// All of it.
     Whole,
-    /// What a shard can do alone: what comes out is to be merged.
+    /// Emits partial states.
     Partial,
-    /// The same as the last step of a shard, with nothing between it and the merge: it travels as a [`Block`].
+    /// `Partial` at the root of a shard's plan, feeding the merge directly; sent as a `RowBlock`.
     Sent,
-    /// What shards have done is merged: the keys come first, then what each call needs.
+    /// Merges rows of keys followed by partial states.
     Final,
 }
 
 impl Phase {
-    /// Whether what comes out is still to be merged.
     #[must_use]
     pub fn is_part(self) -> bool {
         matches!(self, Self::Partial | Self::Sent)
     }
 }
 
-/// An aggregate function with what it is given.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Call {
-    /// Which one.
     pub function: Aggregate,
-    /// Of what; none means of rows.
+    /// `None` for `count(*)`.
     pub argument: Option<Code>,
-    /// What stands between texts that are joined.
     pub separator: Option<Code>,
-    /// Whether equal values count once.
     pub distinct: bool,
-    /// Which rows count.
     pub filter: Option<Code>,
 }
 
-/// How far a function has come for a group.
 #[derive(Clone, Debug)]
 pub(super) enum State {
-    /// How many.
     Count(i64),
-    /// How many, all that is whole, and all that is not.
+    /// Count, sum of integers, sum of doubles.
     Sum(i64, i128, Option<f64>),
-    /// How many exact numbers, and all of them together.
+    /// Count and sum.
     Exact(i64, Decimal),
-    /// How many spans of time, and all of them together.
+    /// Count and sum.
     Span(i64, Interval),
-    /// The best so far, or the first; none if there was none.
+    /// The minimum, maximum or first value so far.
     One(Option<Value>),
-    /// Texts one after the other.
     Text(Option<String>),
-    /// About which values there were.
     Sketch(Box<Sketch>),
-    /// What a variance is made of.
     Moments(Box<Moments>),
 }
 
-/// Groups on their way.
 pub(super) struct Groups {
-    /// The values of their keys, one group after the other.
+    /// Concatenated keys of all groups.
     pub(super) keys: Vec<Value>,
-    /// How many there are.
     count: usize,
-    /// For each group a state for each call.
+    /// One accumulator per group and call, group-major.
     pub(super) states: Vec<State>,
-    /// What has counted already, for each call that takes equal values once.
+    /// Per call, the (group, value) pairs seen by DISTINCT.
     pub(super) seen: Vec<Keys>,
 }
 
@@ -115,7 +95,7 @@ impl Groups {
         }
     }
 
-    /// Makes room for so many more groups, if there is any.
+    /// Adds groups, charging them against the memory limit.
     pub(super) fn grow(&mut self, run: &Run<'_>, group: &Group, more: usize) -> Outcome<()> {
         let sketches = group.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
         run.holds(more * (group.keys.len() + group.calls.len() + sketches.count() * sketch::HELD))?;
@@ -137,7 +117,6 @@ impl Run<'_> {
         Ok(Go::On)
     }
 
-    /// All groups as they are sent.
     pub fn block(&self, group: &Group) -> Outcome<Block> {
         let groups = self.groups(group)?;
         let width = group.calls.iter().fold(group.keys.len(), |sum, it| sum + it.function.width());
@@ -158,7 +137,6 @@ impl Run<'_> {
         self.by_rows(group)
     }
 
-    /// Puts the row of a group behind other values.
     fn write(
         &self,
         group: &Group,
@@ -219,7 +197,6 @@ impl Run<'_> {
         Ok(groups)
     }
 
-    /// Lets one row count for one function.
     pub(super) fn count(
         &self,
         call: &Call,
@@ -262,7 +239,7 @@ impl Run<'_> {
         state.add(call.function, value, self.dialect)
     }
 
-    /// Takes back that a row has counted; false if that cannot be done exactly.
+    /// Undoes `accumulate`; returns false if there is no exact inverse.
     pub(super) fn uncount(&self, call: &Call, row: &[Value], state: &mut State) -> Outcome<bool> {
         if let Some(filter) = &call.filter
             && self.truth(filter, row)? != Some(true)
@@ -366,7 +343,6 @@ impl State {
         Ok(())
     }
 
-    /// What a shard sends of what it has done.
     fn part(&self, function: Aggregate, row: &mut Vec<Value>) {
         match self {
             Self::Count(count) => row.push(Value::Integer(*count)),
@@ -378,7 +354,7 @@ impl State {
                     _ if *count == 0 => Value::Null,
                     (Some(real), _) => Value::Real(real + *whole as f64),
                     (None, Ok(whole)) => Value::Integer(whole),
-                    // Beyond 64 bits it travels as a text.
+                    // Sums beyond 64 bits are sent as text.
                     (None, Err(_)) => Value::Text(whole.to_string().into()),
                 });
             }
@@ -406,7 +382,6 @@ impl State {
         }
     }
 
-    /// Takes in what a shard has done.
     fn merge(&mut self, function: Aggregate, part: &[Value]) -> Outcome<()> {
         let (Some(first), Some(last)) = (part.first(), part.last()) else {
             return Err(too_little());

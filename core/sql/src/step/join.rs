@@ -1,4 +1,4 @@
-//! Joins: the right side is kept, by its keys if there are any, and the left side goes past it.
+//! Hash join; a nested-loop join if there are no equi-join keys.
 
 use super::{Code, Go, Keys, Run, See, Seen, Step};
 use crate::problem::Outcome;
@@ -6,42 +6,33 @@ use crate::value::{Row, Value};
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Which rows stay without a partner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keeps {
-    /// None.
     None,
-    /// Those of the left side.
     Left,
-    /// Those of both sides.
     Both,
 }
 
-/// A join of two sources.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Join {
-    /// The source that goes past the other.
+    /// Probe side.
     pub left: Step,
-    /// The source that is kept.
+    /// Build side.
     pub right: Step,
-    /// How many columns the left one has.
     pub left_width: usize,
-    /// How many columns the right one has.
     pub right_width: usize,
-    /// What must be equal: of a left row, and of a right one.
+    /// Equi-join keys as (left, right).
     pub keys: Vec<(Code, Code)>,
-    /// What else must hold, of both rows together.
+    /// Residual predicates on the joined row.
     pub on: Vec<Code>,
-    /// Which rows stay without a partner.
     pub keeps: Keeps,
 }
 
-/// The right side, and for each row the next with the same key.
 #[derive(Debug)]
 pub(super) struct Kept {
     pub(super) rows: Vec<Row>,
     pub(super) keys: Keys,
-    /// The first row of each key, and behind each row the next one; `END` ends.
+    /// First row per key ID. `next` chains rows with equal keys, up to `END`.
     pub(super) first: Vec<u32>,
     pub(super) next: Vec<u32>,
 }
@@ -110,7 +101,7 @@ impl Run<'_> {
         Ok(Go::On)
     }
 
-    /// The rows of a source by the second code of each key.
+    /// Hashes `source` on the right expression of each key.
     pub(super) fn hashed(&self, source: &Step, keys: &[(Code, Code)]) -> Outcome<Kept> {
         let rows = self.all(source)?;
         let mut kept =
@@ -128,7 +119,7 @@ impl Run<'_> {
             for (_, code) in keys {
                 key.push(self.evaluate(code, row)?);
             }
-            // NULL is equal to nothing.
+            // NULL keys never match.
             if key.iter().any(Value::is_null) {
                 continue;
             }

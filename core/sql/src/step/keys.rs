@@ -1,4 +1,4 @@
-//! A table of keys: each gets a number, in the order in which they come.
+//! A linear-probing hash table that assigns dense IDs in insertion order.
 
 use crate::value::Value;
 use alloc::vec;
@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::Fold;
 
-/// Keys of one width, numbered from 0. NULL is equal to itself here.
+/// All keys must have the same width. NULL equals NULL.
 #[derive(Clone, Debug, Default)]
 pub struct Keys {
     width: usize,
     values: Vec<Value>,
     digests: Vec<u64>,
-    /// A place for each key by its digest: its number and one; 0 is free.
+    /// Key ID plus one; 0 marks an empty slot.
     places: Vec<u32>,
 }
 
@@ -23,31 +23,27 @@ fn digest(key: &[Value]) -> u64 {
 }
 
 impl Keys {
-    /// How many keys there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.digests.len()
     }
 
-    /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.digests.is_empty()
     }
 
-    /// The values of a key.
     #[must_use]
     pub fn key(&self, number: usize) -> &[Value] {
         &self.values[number * self.width..(number + 1) * self.width]
     }
 
-    /// The number of a key, if it is there.
     #[must_use]
     pub fn find(&self, key: &[Value]) -> Option<usize> {
         if self.places.is_empty() { None } else { self.seek(key, digest(key)).ok() }
     }
 
-    /// The number of a key, or the place where it would be.
+    /// The key's ID, or the empty slot where it belongs.
     fn seek(&self, key: &[Value], digest: u64) -> Result<usize, usize> {
         let mask = self.places.len() - 1;
         let mut at = digest as usize & mask;
@@ -60,7 +56,7 @@ impl Keys {
         }
     }
 
-    /// The number of a key, and whether it is new.
+    /// Returns the key's ID and whether it is new.
     pub fn enter(&mut self, key: &[Value]) -> (usize, bool) {
         if self.digests.len() * 2 >= self.places.len() {
             self.grow();
@@ -78,7 +74,7 @@ impl Keys {
         }
     }
 
-    /// The values of all keys, one key after the other.
+    /// All keys, concatenated in ID order.
     #[must_use]
     pub fn into_values(self) -> Vec<Value> {
         self.values

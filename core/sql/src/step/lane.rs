@@ -1,50 +1,42 @@
-//! The values of many rows in one column, as vectors.
+//! Column vectors.
 
 use super::Keys;
 use crate::value::{Decimal, Value};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
-/// What the 64 bits of a word stand for.
+/// Interpretation of a 64-bit word.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Unit {
-    /// A whole number.
     #[default]
     Integer,
-    /// An exact number with so many digits behind its point.
+    /// A mantissa with this scale.
     Exact(u16),
-    /// Days.
     Date,
-    /// Microseconds.
     Timestamp,
-    /// The same in UTC.
     Zoned,
-    /// The bits of a number with a fraction. Only here the order of words is not that of values.
+    /// IEEE 754 bits. The only type whose words do not sort like its values.
     Real,
 }
 
-/// Values of one kind that fit into a word each.
 #[derive(Clone, Debug, Default)]
 pub struct Words<'b> {
     pub(super) unit: Unit,
-    /// No word is further from 0. So it is known beforehand whether sums and products fit.
+    /// Upper bound on magnitudes; rules out overflow once per vector.
     pub(super) most: u64,
     pub(super) values: Cow<'b, [i64]>,
-    /// Which of them are NULL; nothing there if none is.
+    /// Empty if no value is NULL.
     pub(super) nulls: Cow<'b, [bool]>,
 }
 
-/// A value for each row.
 #[derive(Clone, Debug)]
 pub enum Lane<'b> {
-    /// Numbers or times of one kind.
     Words(Words<'b>),
-    /// Which of these values it is. They need not be different.
+    /// Codes and a dictionary, which may contain duplicates.
     Coded(Cow<'b, [u32]>, Cow<'b, [Value]>),
 }
 
 impl Unit {
-    /// A value as a word.
     pub(super) fn of(value: &Value) -> Option<(Self, i64)> {
         Some(match value {
             Value::Integer(number) => (Self::Integer, *number),
@@ -57,7 +49,6 @@ impl Unit {
         })
     }
 
-    /// A word as a value.
     pub(super) fn value(self, word: i64) -> Value {
         match self {
             Self::Integer => Value::Integer(word),
@@ -70,13 +61,12 @@ impl Unit {
     }
 }
 
-/// Whether a value is NULL.
 #[inline(always)]
 pub(super) fn is_null(nulls: &[bool], at: usize) -> bool {
     at < nulls.len() && nulls[at]
 }
 
-/// Those of some items that are picked; all if nothing is said, and none of none.
+/// Applies a selection vector. `None` selects everything; an empty input stays empty.
 pub(super) fn picks<'b, T: Copy + Default>(all: &'b [T], picked: Option<&[u32]>) -> Cow<'b, [T]> {
     let Some(picked) = picked.filter(|_| !all.is_empty()) else { return Cow::Borrowed(all) };
     let mut found = alloc::vec![T::default(); picked.len()];
@@ -88,7 +78,7 @@ pub(super) fn picks<'b, T: Copy + Default>(all: &'b [T], picked: Option<&[u32]>)
 }
 
 impl Words<'static> {
-    /// Values as words, if all are of one kind.
+    /// `None` unless all non-null values share a primitive type.
     pub(super) fn of(values: &[Value]) -> Option<Self> {
         let (mut unit, mut most) = (None, 0);
         let (mut words, mut nulls) = (Vec::with_capacity(values.len()), Vec::new());
@@ -119,7 +109,6 @@ impl Default for Lane<'_> {
 }
 
 impl Lane<'static> {
-    /// Any values.
     pub(super) fn of(values: Vec<Value>) -> Self {
         Words::of(&values).map_or_else(|| Self::each(values), Self::Words)
     }
@@ -128,7 +117,7 @@ impl Lane<'static> {
         Self::Coded((0..values.len() as u32).collect(), values.into())
     }
 
-    /// Values that are to be gone through often: texts that come again and again are there once.
+    /// Deduplicates low-cardinality text and booleans, for repeated scans.
     #[must_use]
     pub fn packed(values: Vec<Value>) -> Self {
         let (mut keys, mut codes) = (Keys::default(), Vec::new());
@@ -143,7 +132,6 @@ impl Lane<'static> {
         Self::Coded(codes.into(), known.collect())
     }
 
-    /// Puts further values behind these.
     pub(super) fn append(&mut self, more: &Lane<'_>) {
         if let (Self::Words(own), Lane::Words(more)) = (&mut *self, more) {
             let had = own.values.len();
@@ -188,7 +176,6 @@ impl Lane<'_> {
         }
     }
 
-    /// One of the values.
     pub(super) fn value(&self, at: usize) -> Value {
         match self {
             Self::Words(words) if is_null(&words.nulls, at) => Value::Null,
@@ -197,7 +184,6 @@ impl Lane<'_> {
         }
     }
 
-    /// Whether one of them is NULL.
     pub(super) fn is_null(&self, at: usize) -> bool {
         match self {
             Self::Words(words) => is_null(&words.nulls, at),
@@ -205,7 +191,7 @@ impl Lane<'_> {
         }
     }
 
-    /// Codes and their values, if there are fewer values than rows: then it pays to work something out for each value.
+    /// Codes and dictionary, if evaluating per entry is cheaper than per row.
     pub(super) fn few(&self) -> Option<(&[u32], &[Value])> {
         match self {
             Self::Coded(codes, known) if known.len() < codes.len() => Some((codes, known)),
@@ -213,7 +199,6 @@ impl Lane<'_> {
         }
     }
 
-    /// Those of the values that are picked.
     pub(super) fn those(&self, picked: Option<&[u32]>) -> Lane<'_> {
         match self {
             Self::Words(words) => Lane::Words(Words {

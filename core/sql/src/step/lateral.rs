@@ -1,4 +1,4 @@
-//! Each row with those that a query gives for it.
+//! Lateral joins and `generate_series` arguments.
 
 use super::{Code, Go, Inner, Outer, Run, See, Seen, Step};
 use crate::problem::{Outcome, Problem};
@@ -50,7 +50,7 @@ impl Run<'_> {
         })
     }
 
-    /// Where numbers in a row begin and end, and the step between them; none if one of these is NULL.
+    /// Start, stop and step; `None` if any is NULL.
     pub(super) fn numbers(&self, parts: &[Code]) -> Outcome<Option<[i64; 3]>> {
         let mut numbers = [1; 3];
         for (number, part) in numbers.iter_mut().zip(parts) {

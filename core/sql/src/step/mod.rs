@@ -1,7 +1,7 @@
-//! Steps: what one node does with rows. The gateway and the shards do the same steps; only the sources differ.
+//! Push-based executor, shared by the gateway and the shards.
 //!
-//! A step gives its rows one after the other to whoever wants them, and stops when told so. A row that is only looked
-//! at is never copied.
+//! Operators push borrowed rows into a sink, which may stop them early. A row is copied only when
+//! it is retained.
 
 mod batch;
 mod bulk;
@@ -52,123 +52,95 @@ use alloc::vec::Vec;
 use core::cell::{Cell, RefCell};
 use shardlab_base::Watch;
 
-/// Where a value stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Slot {
-    /// In the row at hand.
+    /// Offset in the current row.
     Here(usize),
-    /// In the row for which this query is run: how many queries up (from 0), and where.
+    /// Nesting depth (0 is the nearest outer row) and offset.
     Up(usize, usize),
 }
 
-/// A query within an expression.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Inner {
-    /// It is run for each row, of which it names these columns.
+    /// Runs per outer row, of which it references these columns.
     Run(Box<Step>, Box<[usize]>),
-    /// It was run before, at this stage.
+    /// Index of the stage that computed the result.
     Done(usize),
 }
 
-/// An expression that can be worked out.
 pub type Code = Expr<Slot, Inner>;
 
-/// What a node does with rows.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
-    /// Gives rows that were written out.
     Values(Vec<Vec<Code>>),
-    /// Reads a table of this node.
     Scan(String, Access),
-    /// Gives the rows of an earlier stage.
     Given(usize),
     /// Gives the rows that match the outer row of a correlated subquery.
     Probe(Rc<Probe>),
-    /// Leaves rows out.
     Filter(Box<Self>, Vec<Code>),
-    /// Makes a value for each column.
     Project(Box<Self>, Vec<Code>),
-    /// Joins two sources.
     Join(Box<Join>),
-    /// Makes one row of all that are equal in some keys.
     Group(Box<Group>),
-    /// Adds the values of window functions.
     Window(Box<Self>, Vec<Window>),
-    /// Gives numbers from one to another, with a step between them: these three.
+    /// `generate_series`: start, stop, step.
     Series(Vec<Code>),
-    /// Puts rows in order, and gives so many at most.
+    /// Input, keys, top-k limit.
     Sort(Box<Self>, Vec<Key>, Option<usize>),
-    /// Skips rows, and gives so many at most.
+    /// Input, offset, count.
     Limit(Box<Self>, u64, Option<u64>),
-    /// Gives each row once.
     Distinct(Box<Self>),
-    /// Gives the first of those rows that are equal in the values at some places.
     First(Box<Self>, Vec<usize>),
-    /// Gives each row with those of a query for it, so many values wide. If true, a row without any stays.
+    /// Input, subquery, subquery width, whether unmatched rows are preserved.
     Lateral(Box<Self>, Inner, usize, bool),
-    /// UNION and its like.
     Set(SetOperator, Vec<Self>),
 }
 
 /// Whether more rows are wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Go {
-    /// Yes.
     On,
-    /// No.
     Stop,
 }
 
-/// A row that is being looked at.
 #[derive(Clone, Copy, Debug)]
 pub struct Seen<'r> {
-    /// Its values.
     pub values: &'r [Value],
     whole: Option<&'r Row>,
 }
 
 impl<'r> Seen<'r> {
-    /// A row that somebody keeps.
     #[must_use]
     pub fn kept(row: &'r Row) -> Self {
         Self { values: row, whole: Some(row) }
     }
 
-    /// A row that nobody keeps.
     #[must_use]
     pub fn passing(values: &'r [Value]) -> Self {
         Self { values, whole: None }
     }
 
-    /// The row, to be kept.
+    /// Copies the values only if the row is transient.
     #[must_use]
     pub fn keep(&self) -> Row {
         self.whole.map_or_else(|| self.values.into(), Rc::clone)
     }
 }
 
-/// Who wants rows.
 pub type See<'s> = dyn FnMut(Seen<'_>) -> Outcome<Go> + 's;
 
-/// What a node has to hand while it does a step.
 #[derive(Clone, Copy, Debug)]
 pub struct Run<'r> {
-    /// Whose rules hold.
     pub dialect: Dialect,
-    /// The tables of this node; a gateway has none.
+    /// Local tables; `None` at the gateway.
     pub store: Option<Sight<'r>>,
-    /// What earlier stages gave, by their numbers.
     pub given: &'r [Option<Rc<Given>>],
-    /// The row for which a query is run.
     pub outer: Option<&'r Outer<'r>>,
-    /// What it has cost so far.
     pub meter: &'r Meter,
 }
 
-/// A watch is told after about two to the power of so many rows.
 const STRIDE: u32 = 12;
 
-/// Tells who waits for a statement of more rows; an error if it is to stop.
+/// Fails if the statement has been cancelled.
 pub fn tell(watch: Watch, rows: u64) -> Outcome<()> {
     match watch.is_none_or(|watch| watch.bears(u32::try_from(rows).unwrap_or(u32::MAX))) {
         true => Ok(()),
@@ -176,28 +148,25 @@ pub fn tell(watch: Watch, rows: u64) -> Outcome<()> {
     }
 }
 
-/// What a node has done for a statement, and how much it may do.
+/// Work and memory accounting for one statement on one node.
 #[derive(Clone, Debug)]
 pub struct Meter {
-    /// How many more rows it may go through.
     left: Cell<u64>,
     most: u64,
-    /// How many values it holds.
     held: Cell<u64>,
     built: RefCell<probe::Built>,
-    /// Batches have failed.
+    /// Set once vectorized execution has failed.
     by_rows: Cell<bool>,
     watch: Watch,
 }
 
 impl Meter {
-    /// A node that may go through so many rows.
     #[must_use]
     pub fn new(most: u64) -> Self {
         Self::after(most, 0, 0)
     }
 
-    /// A node that goes on with what others have done: so many rows they went through, and so many values are held.
+    /// Continues from earlier usage.
     #[must_use]
     pub fn after(most: u64, done: u64, held: u64) -> Self {
         Self {
@@ -210,26 +179,22 @@ impl Meter {
         }
     }
 
-    /// The same under somebody's eyes.
     #[must_use]
     pub fn watched(self, watch: Watch) -> Self {
         Self { watch, ..self }
     }
 
-    /// How many values are held.
     #[must_use]
     pub fn held(&self) -> u64 {
         self.held.get()
     }
 
-    /// How many rows were gone through.
     #[must_use]
     pub fn done(&self) -> u64 {
         self.most - self.left.get()
     }
 }
 
-/// A row for which a query is run, and the one above.
 #[derive(Clone, Copy, Debug)]
 pub struct Outer<'r> {
     row: &'r [Value],
@@ -237,7 +202,6 @@ pub struct Outer<'r> {
 }
 
 impl Run<'_> {
-    /// Counts rows that are gone through.
     fn works(&self, rows: usize) -> Outcome<()> {
         match self.meter.left.get().checked_sub(rows as u64) {
             Some(left) => {
@@ -245,14 +209,12 @@ impl Run<'_> {
                 if (before ^ left) >> STRIDE == 0 { Ok(()) } else { self.strides(before, left) }
             }
             None => {
-                // It has gone through as many as it may.
                 self.meter.left.set(0);
                 Err(self.too_many())
             }
         }
     }
 
-    /// Tells the watch of the strides between two counts of the rows that are left.
     #[cold]
     fn strides(&self, before: u64, left: u64) -> Outcome<()> {
         tell(self.meter.watch, ((before >> STRIDE) - (left >> STRIDE)) << STRIDE)
@@ -264,7 +226,6 @@ impl Run<'_> {
         Problem::new(message).hint("a join may lack a condition")
     }
 
-    /// Counts values that are held.
     fn holds(&self, values: usize) -> Outcome<()> {
         let held = self.meter.held.get() + values as u64;
         self.meter.held.set(held);
@@ -275,7 +236,6 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The rows of a step.
     pub fn all(&self, step: &Step) -> Outcome<Vec<Row>> {
         self.foresee(step)?;
         let mut rows = Vec::new();
@@ -299,7 +259,6 @@ impl Run<'_> {
         Ok(rows)
     }
 
-    /// Shows each row of a step.
     pub fn each(&self, step: &Step, see: &mut See<'_>) -> Outcome<Go> {
         match step {
             Step::Values(rows) => {
@@ -419,7 +378,6 @@ impl Run<'_> {
         }
     }
 
-    /// Whether all conditions hold for a row.
     fn hold(&self, conditions: &[Code], row: &[Value]) -> Outcome<bool> {
         for condition in conditions {
             if self.truth(condition, row)? != Some(true) {
@@ -464,7 +422,7 @@ impl Run<'_> {
             };
             let (equal, low, high) =
                 (known(&reach.equal)?, known(&reach.low)?, known(&reach.high)?);
-            // Nothing is equal to NULL, less or greater.
+            // A NULL bound matches nothing.
             if equal.iter().chain(&low).chain(&high).any(Value::is_null) {
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Keys of many rows get numbers, in the order in which they come: one column after the other, each as words.
+//! Assigns dense IDs to composite keys in first-seen order, one column at a time.
 
 use super::Keys;
 use super::join::END;
@@ -7,19 +7,19 @@ use crate::value::Value;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// The numbers of keys. NULL is equal to itself here.
+/// One level per key column. NULL equals NULL.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Numbering(Vec<Level>);
 
-/// The numbers of keys up to one of their columns.
+/// Maps (prefix ID, column value) to the ID of the longer prefix.
 #[derive(Clone, Debug, Default)]
 struct Level {
-    /// The kind of its words. Without one, the word of a value is its number among `values`.
+    /// If `None`, values are encoded as their ID in `values`.
     unit: Option<Unit>,
     values: Keys,
-    /// The numbers of small words of the first column, by these words: most keys are such, and there is no need to search.
+    /// Direct-address table for small words with prefix 0, the common case.
     near: Vec<u32>,
-    /// Those of all others, by their digests; and how many these are.
+    /// Linear-probing table for all other keys.
     places: Vec<Place>,
     far: usize,
     count: u32,
@@ -28,13 +28,12 @@ struct Level {
 #[derive(Clone, Copy, Debug)]
 struct Place {
     word: i64,
-    /// Twice the number of the columns before, and one more for NULL.
+    /// Twice the prefix ID, plus one if the value is NULL.
     before: u32,
     number: u32,
 }
 
 impl Level {
-    /// Where a word is, or would be.
     #[inline(always)]
     fn place(places: &[Place], word: i64, before: u32) -> usize {
         let mixed = (word as u64 ^ u64::from(before) << 36).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -50,7 +49,7 @@ impl Level {
         }
     }
 
-    /// Gives a word the next number. `rows` says how many may come.
+    /// Assigns the next ID. `rows` bounds the size of the direct table.
     fn enter(&mut self, word: i64, before: u32, rows: usize) -> u32 {
         let number = self.count;
         self.count += 1;
@@ -77,7 +76,7 @@ impl Level {
         number
     }
 
-    /// Numbers the first rows by their first column, for as long as its words are small and known; how many these are.
+    /// Resolves first-column words until one misses the direct table; returns how many.
     fn recall(&self, numbers: &mut [u32], words: &[i64]) -> usize {
         let known =
             |word: &i64| self.near.get(usize::try_from(*word).ok()?).filter(|it| **it != END);
@@ -89,7 +88,7 @@ impl Level {
         done
     }
 
-    /// The same, but a word that is new does not end it while all words are small.
+    /// Like `lookup_direct`, but inserts new words until one needs hashing.
     fn small(&mut self, numbers: &mut [u32], words: &[i64], enters: bool) -> usize {
         let mut done = 0;
         loop {
@@ -102,7 +101,7 @@ impl Level {
         }
     }
 
-    /// Tells rows apart by one more column.
+    /// Extends each row's prefix ID by one column.
     fn tell(&mut self, numbers: &mut [u32], words: &[i64], nulls: &[bool], enters: bool) {
         let rows = numbers.len();
         for at in 0..rows {
@@ -125,7 +124,6 @@ impl Level {
         }
     }
 
-    /// The word of a value in a column that has none of its own.
     fn word(&mut self, value: Value, enters: bool) -> i64 {
         let number =
             if enters { Some(self.values.enter(&[value]).0) } else { self.values.find(&[value]) };
@@ -141,24 +139,21 @@ fn unit(lane: &Lane<'_>) -> Option<Unit> {
 }
 
 impl Numbering {
-    /// For keys like these, or for any.
     pub(super) fn new(lanes: &[Lane<'_>], takes_any: bool) -> Self {
         let level = |lane| Level { unit: unit(lane).filter(|_| !takes_any), ..Level::default() };
         Self(lanes.iter().map(level).collect())
     }
 
-    /// Whether it is for keys like these.
     pub(super) fn fits(&self, lanes: &[Lane<'_>]) -> bool {
         let fits = |(level, lane): (&Level, _)| level.unit.is_none() || level.unit == unit(lane);
         self.0.len() == lanes.len() && self.0.iter().zip(lanes).all(fits)
     }
 
-    /// How many keys there are.
     pub(super) fn len(&self) -> usize {
         self.0.last().map_or(0, |level| level.count as usize)
     }
 
-    /// Numbers keys whose values stand one behind the other. It must be one that takes any.
+    /// Inserts concatenated keys. Requires an untyped interner.
     pub(super) fn enter(&mut self, values: &[Value]) {
         for key in values.chunks(self.0.len().max(1)) {
             let mut number = [0];
@@ -169,7 +164,7 @@ impl Numbering {
         }
     }
 
-    /// The number of each row's key. One that is not there gets the next number, or `END`.
+    /// Unknown keys map to `END` unless `insert_missing` is set.
     pub(super) fn numbers(&mut self, lanes: &[Lane<'_>], len: usize, enters: bool) -> Vec<u32> {
         let mut numbers = vec![0; len];
         for (column, (level, lane)) in self.0.iter_mut().zip(lanes).enumerate() {

@@ -1,5 +1,4 @@
-//! Joins of batches: the rows of one find their partners together. Of the side that is kept, only those columns are that
-//! somebody looks at.
+//! Vectorized hash join. Only required columns of the build side are materialized.
 
 use super::batch::{Batch, Side, holding, named, runs};
 use super::join::END;
@@ -12,18 +11,16 @@ use crate::value::Value;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// So many pairs are shown together at most.
 const PAIRS: usize = 4096;
 
-/// Rows by their keys.
 #[derive(Clone, Debug)]
 pub(super) struct Index {
     keys: Vec<Lane<'static>>,
     numbering: Numbering,
-    /// The first row of each key, and behind each row the next one; `END` ends.
+    /// First row per key ID. `next` chains rows with equal keys, up to `END`.
     first: Vec<u32>,
     pub(super) next: Vec<u32>,
-    /// Whether each row has a key of its own, whose number is the row's.
+    /// Whether key IDs equal row indexes.
     is_unique: bool,
 }
 
@@ -34,7 +31,7 @@ impl Index {
         let (mut first, mut next) = (vec![END; numbering.len()], vec![END; len]);
         let mut is_unique = first.len() == len;
         for at in (0..len).rev() {
-            // NULL is equal to nothing.
+            // NULL keys never match.
             if keys.iter().any(|lane| lane.is_null(at)) {
                 is_unique = false;
             } else {
@@ -44,7 +41,6 @@ impl Index {
         Self { keys, numbering, first, next, is_unique }
     }
 
-    /// The first row that has each of these keys.
     pub(super) fn partners(&mut self, lanes: &[Lane<'_>], len: usize) -> Vec<u32> {
         if !self.numbering.fits(lanes) {
             *self = Self::new(core::mem::take(&mut self.keys), self.next.len(), true);
@@ -60,7 +56,7 @@ impl Index {
 }
 
 impl Join {
-    /// The columns of each side at which a join looks besides its keys, for somebody who looks at these.
+    /// Splits the consumer's and the residual predicates' columns by side.
     pub(super) fn looks(&self, looks: &[usize]) -> [Vec<usize>; 2] {
         let mut looks = looks.to_vec();
         self.on.iter().for_each(|it| named(it, &mut looks));
@@ -69,7 +65,6 @@ impl Join {
         [looks, right]
     }
 
-    /// Whether batches can be joined.
     pub(super) fn has_batches(&self) -> bool {
         let is_plain = self.keeps == Keeps::None || self.keeps == Keeps::Left && self.on.is_empty();
         is_plain && !self.keys.is_empty() && !self.keys.iter().any(|it| runs(&it.0) || runs(&it.1))
@@ -77,7 +72,7 @@ impl Join {
 }
 
 impl Run<'_> {
-    /// Some columns of a source, and its rows by the second code of each key.
+    /// Materializes `columns` and indexes the rows on the right expression of each key.
     pub(super) fn indexed(
         &self,
         source: &Step,
@@ -99,7 +94,6 @@ impl Run<'_> {
         Ok((held, index))
     }
 
-    /// Shows the batches of a join, for somebody who looks at these columns.
     pub(super) fn pairs(
         &self,
         join: &Join,
@@ -108,7 +102,7 @@ impl Run<'_> {
     ) -> Outcome<()> {
         let [mut left, right] = join.looks(looks);
         let (mut held, mut index) = self.indexed(&join.right, &right, &join.keys)?;
-        // The partner of those who have none.
+        // Unmatched rows of an outer join pair with an appended all-NULL row.
         let (nobody, is_outer) = (index.next.len() as u32, join.keeps == Keeps::Left);
         if is_outer {
             held.iter_mut().for_each(|lane| lane.append(&Lane::of(vec![Value::Null])));

@@ -11,29 +11,25 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// The rows of a source that are equal to the outer row in some columns.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Probe {
     /// The source, which is the same for all outer rows.
     pub(super) input: Step,
-    /// What must be equal: of the outer row, and of a row of the source.
+    /// Equality keys as (outer, inner).
     pub(super) keys: Vec<(Code, Code)>,
 }
 
-/// The hash tables that a node has built for a statement.
 pub(super) type Built = Vec<(Rc<Probe>, Found)>;
 
-/// The rows of a probe's source by their keys.
 #[derive(Clone, Debug)]
 pub(super) enum Found {
-    /// Each row is held.
     Rows(Rc<Kept>),
-    /// They stay in their chunks; and how many lie before each of these.
+    /// Rows stay in their chunks; the vector holds each chunk's starting offset.
     Chunks(Index, Vec<usize>),
 }
 
 impl Probe {
-    /// A probe that gives at least those rows of a source for which conditions hold, if they allow one.
+    /// The probe yields a superset of the matches; the caller must still filter.
     #[must_use]
     pub fn of(input: &Step, conditions: &[Code]) -> Option<Self> {
         let key = |condition: &Code| {
@@ -67,7 +63,7 @@ impl Run<'_> {
         let chunks = self.chunks(&probe.input).unwrap_or_default();
         while at != END {
             self.works(1)?;
-            // Who sees the row may build a table of its own.
+            // Release the borrow before emitting: the sink may build another table.
             let (number, held) = (at as usize, built.borrow());
             let is_stopped = match &held[own].1 {
                 Found::Rows(kept) => {
@@ -91,7 +87,7 @@ impl Run<'_> {
         Ok(Go::On)
     }
 
-    /// The place of a probe's table among those that are built.
+    /// Builds the table on first use and returns its index.
     fn built(&self, probe: &Rc<Probe>) -> Outcome<usize> {
         let built = &self.meter.built;
         if let Some(at) = built.borrow().iter().position(|it| Rc::ptr_eq(&it.0, probe)) {

@@ -33,7 +33,6 @@ impl Run<'_> {
                 Ok(Go::On)
             }
             SetKind::Except | SetKind::Intersect => {
-                // How often each row of the first may still come.
                 let mut left: Vec<u64> = Vec::new();
                 let mut keys = Keys::default();
                 self.each(first, &mut |row| {

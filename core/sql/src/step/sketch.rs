@@ -5,13 +5,12 @@ use crate::value::Value;
 use shardlab_base::hash::{Fold, mix};
 use shardlab_base::sketch::HyperLogLog;
 
-/// So many registers give a standard error of 1.6 %.
+/// Gives a standard error of 1.6%.
 const REGISTERS: usize = 4_096;
 
-/// As how many values a sketch counts against the bound on memory.
+/// Size of a sketch for the memory limit, in values.
 pub(super) const HELD: usize = REGISTERS / 16;
 
-/// The values that a group has seen.
 #[derive(Clone, Debug)]
 pub(super) struct Sketch(HyperLogLog);
 
@@ -24,7 +23,7 @@ impl Sketch {
         self.0.add(mix(Fold::of(value)));
     }
 
-    /// What a shard sends: all registers, or those that are set with their places, whichever is shorter.
+    /// The shorter of a dense and a sparse (16-bit index, rank) encoding.
     pub(super) fn part(&self) -> Value {
         let set = self.0.registers().iter().enumerate().filter(|(_, run)| **run > 0);
         if set.clone().count() * 3 >= REGISTERS {

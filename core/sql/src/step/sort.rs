@@ -1,4 +1,4 @@
-//! Rows in an order, or only the first of them.
+//! Stable sort, top-k and k-way merge.
 
 use super::batch::joins;
 use super::{Go, Run, See, Seen, Step};
@@ -8,14 +8,10 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// A column by which rows are put in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Key {
-    /// Its place in the row.
     pub at: usize,
-    /// Whether the greatest comes first.
     pub descending: bool,
-    /// Whether NULL comes before all others.
     pub nulls_first: bool,
 }
 
@@ -30,7 +26,6 @@ fn compare(one: &[Value], other: &[Value], keys: &[Key]) -> Ordering {
     Ordering::Equal
 }
 
-/// The order of two values under one key.
 pub(super) fn by_key(one: &Value, other: &Value, descending: bool, nulls_first: bool) -> Ordering {
     match (one.is_null(), other.is_null()) {
         (true, true) => Ordering::Equal,
@@ -43,15 +38,14 @@ pub(super) fn by_key(one: &Value, other: &Value, descending: bool, nulls_first: 
     }
 }
 
-/// Rows with their numbers, in order; those that are equal stay as they came.
 fn put_in_order(rows: &mut [(u32, Row)], keys: &[Key]) {
     rows.sort_by(|one, other| compare(&one.1, &other.1, keys).then(one.0.cmp(&other.0)));
 }
 
-/// So many runs are merged at most; more than these are not what shards have sorted.
+/// Input with more runs was not presorted by shards.
 const RUNS: usize = 64;
 
-/// Rows cut wherever one comes before the one in front of it. Of shards that have sorted their rows, each gives one run at most.
+/// Splits rows into sorted runs: at most one per presorted shard.
 fn runs<'r>(rows: &'r [Row], keys: &[Key]) -> Option<Vec<&'r [Row]>> {
     let (mut runs, mut from) = (Vec::new(), 0);
     for at in 1..=rows.len() {
@@ -66,7 +60,7 @@ fn runs<'r>(rows: &'r [Row], keys: &[Key]) -> Option<Vec<&'r [Row]>> {
     Some(runs)
 }
 
-/// A k-way merge: shows the first so many rows of all runs. Of equal ones, that of the earlier run comes first.
+/// K-way merge; ties go to the earlier run.
 fn merge(mut runs: Vec<&[Row]>, keys: &[Key], limit: usize, see: &mut See<'_>) -> Outcome<Go> {
     for _ in 0..limit {
         let mut first: Option<(usize, &Row)> = None;
@@ -86,14 +80,13 @@ fn merge(mut runs: Vec<&[Row]>, keys: &[Key], limit: usize, see: &mut See<'_>) -
     Ok(Go::On)
 }
 
-/// The first rows in an order, or all.
+/// Buffers the first `limit` rows in sort order, or all rows without a limit.
 pub(super) struct First<'k> {
     keys: &'k [Key],
     pub(super) limit: Option<usize>,
     rows: Vec<(u32, Row)>,
-    /// The number of the next row.
     number: u32,
-    /// The last one of those that are within the limit: what is not before it is not even kept.
+    /// Rows that do not sort before this one are discarded.
     last: Option<Row>,
 }
 
@@ -102,7 +95,7 @@ impl<'k> First<'k> {
         Self { keys, limit, rows: Vec::new(), number: 0, last: None }
     }
 
-    /// The first value of the last row: rows behind it are not wanted.
+    /// First sort key of the cutoff row.
     pub(super) fn bound(&self) -> Option<&Value> {
         self.last.as_ref()?.get(self.keys.first()?.at)
     }
@@ -111,7 +104,7 @@ impl<'k> First<'k> {
         if self.last.as_ref().is_some_and(|last| compare(row.values, last, self.keys).is_ge()) {
             return Ok(());
         }
-        // Of more rows than these, those behind the limit are forgotten now and then.
+        // Amortize sorting by letting the buffer reach twice the limit.
         let room = self.limit.map_or(usize::MAX, |limit| limit.saturating_mul(2).max(32));
         if self.rows.len() >= room {
             put_in_order(&mut self.rows, self.keys);

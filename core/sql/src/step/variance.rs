@@ -1,13 +1,12 @@
-//! Variance and standard deviation, from three numbers a shard.
+//! Mergeable variance and standard deviation.
 //!
-//! Exact numbers keep their sum and the sum of their squares. For doubles that difference would cancel, so they keep their mean
-//! and the squared distances from it, and merge as Chan, Golub and LeVeque (1979) describe.
+//! Decimals track the sum and sum of squares. That would cancel catastrophically for doubles, which
+//! track the mean and squared deviations instead (Chan, Golub and LeVeque, 1979).
 
 use crate::operator::Infix;
 use crate::problem::{Outcome, Problem};
 use crate::value::{Decimal, Toward, Value};
 
-/// What is known of the numbers of a group.
 #[derive(Clone, Debug)]
 pub(super) struct Moments {
     count: i64,
@@ -35,7 +34,6 @@ impl Moments {
         self.merge(&[Value::Integer(1), value, square])
     }
 
-    /// What a shard sends.
     pub(super) fn part(&self) -> [Value; 3] {
         let (count, (sum, squares)) = (Value::Integer(self.count), self.exact.clone());
         match self.real {
@@ -81,7 +79,7 @@ impl Moments {
     }
 }
 
-/// The square root by Newton's method, which falls from above until it can no more.
+/// Newton's method, converging from above.
 fn real_root(square: f64) -> f64 {
     if square == 0.0 || !square.is_finite() {
         return square;
@@ -96,7 +94,7 @@ fn real_root(square: f64) -> f64 {
     }
 }
 
-/// The same for an exact number, with as many digits behind the point as that has.
+/// Newton's method, rounded to the scale of the input.
 fn exact_root(square: &Decimal) -> Outcome<Decimal> {
     let (scale, half) = (square.scale() as i64, Decimal::new(5, 1)?);
     let mut root = square.plus(&Decimal::from(1))?.rounded(scale + 12, Toward::Nearest)?;

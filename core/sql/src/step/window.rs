@@ -1,4 +1,4 @@
-//! Window functions: each row gets a value from the rows round it, and all rows stay.
+//! Sort-based evaluation of window functions.
 
 use super::frame::{Part, Sliding};
 use super::{Call, Code, Go, Run, See, Seen, Step};
@@ -10,24 +10,18 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::ops::Range;
 
-/// A window function with what it looks at.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Window {
-    /// Which one.
     pub function: WindowFunction,
-    /// What it is given.
     pub given: Vec<Code>,
-    /// The aggregate, if it is one.
     pub call: Option<Call>,
-    /// PARTITION BY.
     pub partition: Vec<Code>,
-    /// ORDER BY: by what, whether the greatest comes first, whether NULL does.
+    /// ORDER BY: expression, descending, nulls first.
     pub order: Vec<(Code, bool, bool)>,
-    /// Which rows round each row count.
     pub frame: Frame,
 }
 
-/// A row's number with its keys: those of its partition, then those of its order.
+/// A row index with its PARTITION BY keys, then its ORDER BY keys.
 pub(super) type Placed = (usize, Vec<Value>);
 
 impl Run<'_> {
@@ -55,7 +49,6 @@ impl Run<'_> {
         Ok(Go::On)
     }
 
-    /// The value of a window function for each row.
     fn window(&self, rows: &[Row], window: &Window) -> Outcome<Vec<Value>> {
         let width = window.partition.len();
         let mut placed: Vec<Placed> = Vec::with_capacity(rows.len());
@@ -80,7 +73,6 @@ impl Run<'_> {
         Ok(values)
     }
 
-    /// Works out the rows of one partition, which are in order.
     fn partition(
         &self,
         rows: &[Row],
@@ -125,7 +117,7 @@ impl Run<'_> {
                         return Err(Problem::new("nth_value takes the number of a row, 1 or more"));
                     }
                 },
-                // All rows of a partition are cut as the first one says.
+                // The first row of the partition determines the bucket count.
                 WindowFunction::Ntile => ntile(&given(0, 0)?, at, placed.len())?,
                 WindowFunction::Lag | WindowFunction::Lead => {
                     let by = match given(1, at)? {
@@ -148,7 +140,6 @@ impl Run<'_> {
     }
 }
 
-/// The row behind so many others.
 fn nth_of(pieces: &[Range<usize>], mut skip: usize) -> Option<usize> {
     for piece in pieces {
         if skip < piece.len() {
@@ -169,7 +160,7 @@ fn in_order(one: &[Value], other: &[Value], order: &[(Code, bool, bool)]) -> Ord
     Ordering::Equal
 }
 
-/// The part in which a row lies if all are cut into so many; the first parts have one row more.
+/// One-based bucket of a row; leading buckets take the remainder.
 fn ntile(parts: &Value, at: usize, count: usize) -> Outcome<Value> {
     let parts = match parts {
         Value::Null => return Ok(Value::Null),

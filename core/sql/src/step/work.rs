@@ -1,4 +1,4 @@
-//! What an expression is for many rows: by vectors for what is frequent, and for all else row by row.
+//! Vectorized expression evaluation, with a row-at-a-time fallback.
 
 use super::batch::{Batch, named, runs};
 use super::lane::{Lane, Unit, Words, is_null, picks};
@@ -11,7 +11,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// How it stands with a condition. AND is the least of two, OR the greatest.
+/// Three-valued logic, ordered so that AND is the minimum and OR the maximum.
 const FALSE: u8 = 0;
 const UNKNOWN: u8 = 1;
 pub(super) const TRUE: u8 = 2;
@@ -20,14 +20,12 @@ fn truth(truth: Option<bool>) -> u8 {
     truth.map_or(UNKNOWN, |it| if it { TRUE } else { FALSE })
 }
 
-/// The words of an expression. A single one counts for all rows.
 impl Words<'_> {
-    /// Its words, and what to do to the place of a row to find that row's.
+    /// The values and an index mask, which broadcasts a single value to all rows.
     fn masked(&self) -> (&[i64], usize) {
         (&self.values, if self.values.len() == 1 { 0 } else { usize::MAX })
     }
 
-    /// How many digits stand behind the point, if these are exact numbers.
     fn scale(&self) -> Option<u16> {
         match self.unit {
             Unit::Integer => Some(0),
@@ -36,7 +34,7 @@ impl Words<'_> {
         }
     }
 
-    /// Gives exact numbers as many digits behind the point as others have, if they have fewer.
+    /// Raises the scale to that of `other`. `None` on overflow or unsupported types.
     fn level(&mut self, other: &Words<'_>) -> Option<()> {
         if self.unit == other.unit {
             return (self.unit != Unit::Real).then_some(());
@@ -51,7 +49,7 @@ impl Words<'_> {
         Some(())
     }
 
-    /// A sum, a difference or a product; none unless it is sure to fit.
+    /// Adds, subtracts or multiplies; `None` if overflow is possible.
     fn operate(mut self, infix: Infix, mut other: Words<'_>) -> Option<Words<'static>> {
         let scale = self.scale()? + other.scale()?;
         let (unit, most) = match infix {
@@ -89,7 +87,6 @@ impl Words<'_> {
         Some(Words { unit, most, values: values.into(), nulls: nulls.collect() })
     }
 
-    /// How it stands with a comparison for so many rows; none if words cannot say.
     fn compare(mut self, how: Comparison, mut other: Words<'_>, len: usize) -> Option<Vec<u8>> {
         other.level(&self)?;
         self.level(&other)?;
@@ -118,7 +115,6 @@ impl Words<'_> {
     }
 }
 
-/// AND, or OR.
 fn combine(truths: &mut [u8], more: &[u8], is_all: bool) {
     for (truth, more) in truths.iter_mut().zip(more) {
         *truth = if is_all == (*more < *truth) { *more } else { *truth };
@@ -126,7 +122,6 @@ fn combine(truths: &mut [u8], more: &[u8], is_all: bool) {
 }
 
 impl Run<'_> {
-    /// What an expression is for each row.
     pub(super) fn lane<'b>(&self, code: &Code, batch: &'b Batch<'_>) -> Outcome<Lane<'b>> {
         if let Expr::Column(Slot::Here(at)) = code {
             return Ok(batch.column(*at));
@@ -145,7 +140,6 @@ impl Run<'_> {
         Ok(own)
     }
 
-    /// What each of some expressions is for each row.
     pub(super) fn lanes<'b>(
         &self,
         codes: &mut dyn Iterator<Item = &Code>,
@@ -158,8 +152,8 @@ impl Run<'_> {
         Ok(lanes)
     }
 
-    /// Shows rows that have the values which an expression names. That is each row; or one for each value, if there is one
-    /// column with few of them, or none. Then it is told which of these each row is like.
+    /// Visits each row. If `expr` is constant or reads one dictionary column, visits each entry
+    /// instead and returns the rows' codes.
     fn by_values(
         &self,
         code: &Code,
@@ -193,7 +187,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// An expression as words, if vectors of these are enough for it. Nothing here can fail, nor counts as work.
+    /// The fast path: never raises an error or charges the meter.
     fn words<'b>(&self, code: &Code, batch: &'b Batch<'_>) -> Option<Words<'b>> {
         let (first, rest, most) = match code {
             Expr::Column(Slot::Here(at)) => return batch.words(*at),
@@ -228,11 +222,10 @@ impl Run<'_> {
         self.words(one, batch)?.compare(how, other, batch.len)
     }
 
-    /// How it stands with a condition for each row.
     pub(super) fn truths(&self, code: &Code, batch: &Batch<'_>) -> Outcome<Vec<u8>> {
         let not = |truths: Vec<u8>| truths.into_iter().map(|it| TRUE - it).collect();
         let found = match code {
-            // A query is run for no row for which it need not be.
+            // Correlated subqueries require short-circuit evaluation.
             Expr::All(parts) | Expr::Any(parts) if !runs(code) => {
                 let is_all = matches!(code, Expr::All(_));
                 let mut truths = vec![truth(Some(is_all)); batch.len];

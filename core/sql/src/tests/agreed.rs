@@ -1,8 +1,8 @@
-//! Statements with the answers that a PostgreSQL server gave: ours are the same, wherever rows lie.
+//! Compares results under every sharding with those recorded from PostgreSQL.
 //!
-//! In `agreed/*.sql` the rows of an answer stand behind their statement, as comments; `!` says that it is refused. Rows
-//! come in order if the statement asks for one, else they are put in the order of their texts. The suite
-//! `sql_server` in `tests` puts the same files to a server.
+//! In `agreed/*.sql`, expected rows follow each statement as comments, and `!` expects an error.
+//! Without ORDER BY, rows are sorted as text. The `sql_server` suite runs the same files against a
+//! real server.
 
 use super::said;
 use crate::{Cluster, Settings, Spread};
@@ -10,7 +10,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// The statements of a file, each with its answer.
+/// Splits a file into statements and their expected rows.
 fn statements(text: &str) -> Vec<(String, Vec<&str>)> {
     let mut statements: Vec<(String, Vec<&str>)> = Vec::new();
     let mut open = String::new();

@@ -1,4 +1,4 @@
-//! What queries answer under PostgreSQL's rules, wherever rows lie.
+//! Query results in the PostgreSQL dialect under every sharding.
 
 use super::everywhere;
 
@@ -80,7 +80,7 @@ fn groups_and_their_sums() {
         "SELECT count(*) FILTER (WHERE status = 'paid'), string_agg(status, '+') FROM orders WHERE amount > 7 AND id < 14",
         &["2 paid+open+paid"],
     );
-    // The primary key decides on all columns of its table.
+    // All columns are functionally dependent on the primary key.
     shop(
         "SELECT u.name, sum(o.amount) FROM users u JOIN orders o ON u.id = o.user_id GROUP BY u.id ORDER BY 1",
         &["Ann 120", "Bob 20", "Cid -"],

@@ -1,4 +1,4 @@
-//! What a stranger found who held the engine against PostgreSQL.
+//! Regression tests from an audit against PostgreSQL.
 
 use super::{cluster, said};
 use crate::Dialect;

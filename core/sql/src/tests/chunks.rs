@@ -1,4 +1,4 @@
-//! Queries over chunks answer what they answer over rows, to the last digit and word, whatever is asked.
+//! Differential tests: vectorized and row-at-a-time execution give identical results and errors.
 
 use crate::{Cluster, Settings};
 use alloc::format;
@@ -16,7 +16,7 @@ fn pick<'s>(rng: &mut Rng, all: &[&'s str]) -> &'s str {
     all[rng.below(all.len() as u64) as usize]
 }
 
-/// A row of `t`: small and great numbers, few and many texts, and NULL everywhere.
+/// Generates a row of `t` with small and huge numbers, low- and high-cardinality text, and NULLs.
 fn row(rng: &mut Rng, id: u64) -> String {
     let mut value = |value: String| if rng.below(9) == 0 { "NULL".to_string() } else { value };
     let mut other = Rng::derive(id, 3);
@@ -169,7 +169,7 @@ fn chunks_answer_what_rows_answer() {
         both[1].by_rows();
         let mut run = |text: &str| {
             let [one, other] = both.each_mut().map(|it| it.run(text));
-            // 1.0 and 1.00 are equal, but not the same answer.
+            // Compare debug output, which distinguishes 1.0 from 1.00.
             assert_eq!(format!("{one:?}"), format!("{other:?}"), "{text}");
             assert_eq!(both[0].work, both[1].work, "{text}");
             one.is_err()

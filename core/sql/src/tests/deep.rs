@@ -1,11 +1,11 @@
-//! Deep and long texts: they are done, or refused with a limit, and never bring anything down.
+//! Deeply nested or huge statements succeed or hit a limit, and never crash.
 
 use super::{cluster, said};
 use crate::{Cluster, Dialect, Settings};
 use alloc::format;
 use alloc::string::String;
 
-/// Asks on a stack of its own: not optimized, the engine needs several times the megabyte that a page has.
+/// Unoptimized builds need several times the 1 MB stack available in the browser.
 fn answer(text: &str) -> String {
     let text: String = text.into();
     let ask = move || said(&mut cluster(2, Dialect::Postgres), &text).concat();
@@ -67,7 +67,7 @@ fn what_is_nested_too_deep_is_refused() {
             );
         }
     }
-    // Operators of different rank in turn are deep too.
+    // Alternating operator precedence also nests.
     let turns = format!("SELECT 1 {}", "IS NULL = 1 < 2 ".repeat(2_000));
     assert!(answer(&turns).contains("levels"));
 }
@@ -112,7 +112,7 @@ fn a_recursion_without_an_end_is_stopped() {
     };
     assert!(said_with(1 << 30).contains("more than 100000 rounds"));
     assert!(said_with(1_000).contains("goes through more than 1000 rows"));
-    // Twice as many in each round.
+    // The row count doubles in each iteration.
     let wide = "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i FROM n, generate_series(1, 2)) SELECT * FROM n";
     let mut cluster = Cluster::new(Settings { work: 100_000, ..Settings::default() });
     assert!(said(&mut cluster, wide).concat().contains("goes through more than 100000 rows"));

@@ -1,4 +1,4 @@
-//! Rows that name others.
+//! Foreign key checks and referential actions.
 
 use super::{everywhere, said};
 use crate::{Cluster, Settings, Spread};

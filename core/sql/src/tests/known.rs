@@ -1,4 +1,4 @@
-//! A lookup whose plan is known answers what it would answer if it was planned anew.
+//! Cached and prepared plans return the same results as fresh ones.
 
 use crate::{Cluster, Settings};
 use alloc::format;
@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 fn a_known_plan_gives_the_same_answer() {
     for shards in [1, 3] {
         let settings = Settings { shards, ..Settings::default() };
-        // Who keeps plans to show them makes each anew.
+        // `keep_plans` bypasses the plan cache.
         let anew = Settings { explains: true, ..settings };
         let mut both = [Cluster::new(settings), Cluster::new(anew)];
         let mut run = |text: &str| {

@@ -1,4 +1,4 @@
-//! What is said of mistakes: the place, and what was perhaps meant.
+//! Error messages, positions and hints.
 
 use super::{cluster, said};
 use crate::Dialect;

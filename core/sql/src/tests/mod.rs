@@ -1,4 +1,4 @@
-//! The engine as a whole: what it answers, wherever rows lie; what it says of plans and of mistakes.
+//! Tests of the whole engine on an in-process cluster.
 
 mod agreed;
 mod answers;
@@ -20,7 +20,7 @@ fn cluster(shards: usize, dialect: Dialect) -> Cluster {
     Cluster::new(Settings { shards, dialect, ..Settings::default() })
 }
 
-/// The rows of the last statement, a text each, values apart by a blank; NULL is `-`.
+/// Returns the last statement's rows as space-separated text with `-` for NULL, or the error.
 fn said(cluster: &mut Cluster, text: &str) -> Vec<String> {
     let replies = match cluster.run(text) {
         Ok(replies) => replies,
@@ -34,7 +34,7 @@ fn said(cluster: &mut Cluster, text: &str) -> Vec<String> {
     rows.iter().map(|row| row.iter().map(value).collect::<Vec<_>>().join(" ")).collect()
 }
 
-/// Asks for the same rows, in the same order, with every number of shards and every way to spread tables.
+/// Asserts the same ordered rows for several shard counts and every default sharding.
 fn everywhere(before: &str, query: &str, rows: &[&str]) {
     for shards in [1, 2, 3, 8] {
         for (word, spread) in Spread::ALL {

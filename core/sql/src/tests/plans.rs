@@ -1,4 +1,4 @@
-//! Which shards are asked, what travels, and what EXPLAIN says of it.
+//! Shard pruning, pushdown and EXPLAIN.
 
 use super::{cluster, said};
 use crate::{Cluster, Dialect, Reply};
@@ -68,14 +68,14 @@ fn shards_do_what_they_can() {
         // The first three of each shard.
         ("SELECT id FROM orders ORDER BY amount DESC LIMIT 3", 12),
         ("SELECT DISTINCT country FROM users", 8),
-        // Partners lie together.
+        // Co-located joins.
         ("SELECT count(*) FROM users u JOIN orders o ON o.user_id = u.id", 4),
         ("SELECT count(*) FROM users u JOIN countries c ON c.code = u.country", 4),
         (
             "SELECT count(*) FROM users u WHERE EXISTS (SELECT 1 FROM orders o WHERE o.user_id = u.id)",
             4,
         ),
-        // A few users go to the orders, as no joined row has to come back.
+        // Shipping the few users to the orders avoids returning joined rows.
         ("SELECT sum(amount) FROM orders o JOIN users u ON u.id = o.id", 504),
         ("SELECT count(*) OVER (PARTITION BY user_id) FROM orders WHERE user_id = 3", 10),
     ] {

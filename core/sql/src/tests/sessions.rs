@@ -1,7 +1,7 @@
-//! Sessions with transactions side by side: what each sees, who waits, who is refused.
+//! Isolation tests with concurrent sessions.
 //!
-//! A play is a text: `1 begin` says what the first session does. What comes of it is told in the same way: rows, `ok`, `waits`,
-//! or the message of a refusal; a statement that goes on later is told with its session when it does.
+//! Each script line is a session number and a statement. Its output is the rows, `ok`, `waits` or
+//! an error message. A blocked statement reports again when it finishes, prefixed with its session.
 
 use crate::parse::parse;
 use crate::{Cluster, Dialect, Progress, Reply, Settings, Spread};
@@ -24,7 +24,6 @@ fn word(reply: &Result<Reply, crate::Problem>) -> String {
     }
 }
 
-/// What comes of the steps of a play.
 fn played(cluster: &mut Cluster, play: &str) -> Vec<String> {
     let mut told = Vec::new();
     for line in play.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -46,7 +45,7 @@ fn played(cluster: &mut Cluster, play: &str) -> Vec<String> {
 const SETUP: &str = "CREATE TABLE test (id INT PRIMARY KEY, value INT, code TEXT UNIQUE);
     INSERT INTO test VALUES (1, 10, 'a'), (2, 20, 'b'), (3, 30, 'c');";
 
-/// Plays with every number of shards and every way to spread tables.
+/// Runs the script for several shard counts and every default sharding.
 fn everywhere(play: &str, wanted: &[&str]) {
     for shards in [1, 2, 3, 8] {
         for (way, spread) in Spread::ALL {
@@ -133,7 +132,7 @@ fn who_waits_looks_again_or_is_refused() {
         &play("repeatable read"),
         &["ok", "ok", "ok", "waits", "ok", refused, "ok", "1 11, 2 20, 3 30"],
     );
-    // The row does not fit any more, or is gone.
+    // The row no longer matches, or was deleted.
     everywhere(
         "1 begin
         2 begin
@@ -223,7 +222,7 @@ fn a_key_that_comes_twice_waits_for_the_first() {
         3 select id from test where code = 'd'",
         &["ok", "ok", "waits", "waits", "ok", "2: ok", "3: ok", "5"],
     );
-    // A key is free once the row that had it is gone for good.
+    // A key is free only once its deletion commits.
     everywhere(
         "1 begin
         1 delete from test where id = 1
@@ -297,10 +296,10 @@ fn serializable_transactions_could_have_come_one_after_the_other() {
     };
     let wanted = ["ok", "ok", "30", "30", "ok", "ok", "ok", refused, "1 0, 2 20, 3 30"];
     everywhere(&play("2"), &wanted);
-    // The other one does not look at this row.
+    // The other transaction does not read this row.
     let wanted = ["ok", "ok", "30", "30", "ok", "ok", "ok", "ok", "1 0, 2 20, 3 0"];
     everywhere(&play("3"), &wanted);
-    // A row that comes is noticed by whoever looked for it.
+    // Predicate locks detect phantoms.
     everywhere(
         "1 begin isolation level serializable
         2 begin isolation level serializable

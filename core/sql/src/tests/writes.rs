@@ -1,4 +1,4 @@
-//! Rows that come, change and go, wherever they lie.
+//! INSERT, UPDATE and DELETE across shards.
 
 use super::{cluster, everywhere, said};
 use crate::Dialect;
@@ -15,7 +15,7 @@ fn rows_change_and_move() {
         "UPDATE stock SET n = n + 1 WHERE id > 1; SELECT id, n FROM stock ORDER BY id",
         &["1 5", "2 1", "3 2", "4 3"],
     );
-    // The key decides on the shard, so rows move; all keys are free by then.
+    // Updating the shard key moves rows. Old keys are freed before new ones are checked.
     everywhere(
         STOCK,
         "UPDATE stock SET id = id + 1; SELECT id, code FROM stock ORDER BY id",

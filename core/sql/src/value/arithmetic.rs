@@ -1,4 +1,4 @@
-//! What an operator makes of two values.
+//! Operators on values.
 
 use super::cast::{number_of, real_text};
 use super::time;
@@ -9,7 +9,7 @@ use crate::problem::{Outcome, Problem};
 use alloc::format;
 use alloc::string::String;
 
-/// The value of an operation. An unknown operand makes the result unknown.
+/// A NULL operand yields NULL.
 pub fn operate(infix: Infix, one: &Value, other: &Value, dialect: Dialect) -> Outcome<Value> {
     if one.is_null() || other.is_null() {
         return Ok(Value::Null);
@@ -64,7 +64,6 @@ pub fn operate(infix: Infix, one: &Value, other: &Value, dialect: Dialect) -> Ou
     }
 }
 
-/// The value with its sign turned.
 pub fn negate(value: &Value, dialect: Dialect) -> Outcome<Value> {
     match value {
         Value::Null => Ok(Value::Null),
@@ -79,7 +78,7 @@ pub fn negate(value: &Value, dialect: Dialect) -> Outcome<Value> {
     }
 }
 
-/// A number as one with a fraction; anything else is 0.
+/// Non-numeric values convert to 0.
 pub(super) fn as_real(value: &Value) -> f64 {
     match value {
         Value::Integer(number) => *number as f64,
@@ -134,7 +133,7 @@ fn integers(infix: Infix, one: i64, other: i64, dialect: Dialect) -> Outcome<Val
         Infix::Subtract => one.checked_sub(other),
         Infix::Multiply => one.checked_mul(other),
         Infix::Divide => one.checked_div(other),
-        // The one that overflows has no rest.
+        // `i64::MIN % -1` overflows, but its remainder is 0.
         _ => Some(one.checked_rem(other).unwrap_or(0)),
     };
     match result {
@@ -153,7 +152,6 @@ fn decimals(infix: Infix, one: &Decimal, other: &Decimal) -> Outcome<Value> {
 
 fn reals(infix: Infix, one: f64, other: f64, dialect: Dialect) -> Outcome<Value> {
     if other == 0.0 && matches!(infix, Infix::Divide | Infix::Modulo) {
-        // What is no number stays that.
         return if one.is_nan() { Ok(Value::Real(one)) } else { by_zero(dialect) };
     }
     let result = match infix {
@@ -161,7 +159,7 @@ fn reals(infix: Infix, one: f64, other: f64, dialect: Dialect) -> Outcome<Value>
         Infix::Subtract => one - other,
         Infix::Multiply => one * other,
         Infix::Divide => one / other,
-        // SQLite takes the rest of the whole parts.
+        // SQLite truncates both operands to integers.
         _ if dialect.is_sqlite() => match (one as i64, other as i64) {
             (_, 0) => return Ok(Value::Null),
             (one, other) => one.checked_rem(other).unwrap_or(0) as f64,

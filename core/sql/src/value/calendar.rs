@@ -1,4 +1,4 @@
-//! Days and moments of the calendar: dates as days since 2000, moments as microseconds since then, both without a zone.
+//! Dates are days since 2000-01-01; timestamps are microseconds since then.
 
 use alloc::format;
 use alloc::string::String;
@@ -6,9 +6,7 @@ use core::ops::Range;
 use jiff::civil::Date;
 use jiff::{SignedDuration, Span};
 
-/// How many microseconds a day has.
 pub(super) const DAY: i64 = 86_400_000_000;
-/// How many microseconds a second has.
 pub(super) const SECOND: i64 = 1_000_000;
 /// The days between 1970 and 2000.
 pub(super) const EPOCH: i64 = 10_957;
@@ -30,7 +28,6 @@ fn day_number(date: Date) -> Option<i32> {
     DAYS.contains(&day).then_some(day as i32)
 }
 
-/// The date of a day number.
 #[must_use]
 pub(super) fn civil(day: i32) -> Date {
     DAY_ZERO.saturating_add(SignedDuration::from_hours(24 * i64::from(day)))
@@ -55,21 +52,18 @@ pub(super) fn is_known(moment: i64) -> bool {
     DAYS.contains(&moment.div_euclid(DAY))
 }
 
-/// A date as a text.
 #[must_use]
 pub(super) fn date_text(day: i32) -> String {
     let (year, month, day) = date_of(day);
     format!("{year:04}-{month:02}-{day:02}")
 }
 
-/// A moment as a text.
 #[must_use]
 pub(super) fn moment_text(moment: i64) -> String {
     let day = i32::try_from(moment.div_euclid(DAY)).unwrap_or(i32::MAX);
     format!("{} {}", date_text(day), clock_text(moment.rem_euclid(DAY)))
 }
 
-/// Hours, minutes and seconds; these have a fraction if they need one.
 #[must_use]
 pub(super) fn clock_text(micros: i64) -> String {
     let (seconds, rest) = (micros / SECOND, micros % SECOND);
@@ -78,8 +72,7 @@ pub(super) fn clock_text(micros: i64) -> String {
     if rest == 0 { text } else { text + format!(".{rest:06}").trim_end_matches('0') }
 }
 
-/// The moment that a text means: a date, perhaps with a time behind it. As in PostgreSQL, a type without a zone ignores an
-/// offset.
+/// As in PostgreSQL, a type without a time zone ignores the offset.
 #[must_use]
 pub(super) fn moment(text: &str, is_zoned: bool) -> Option<i64> {
     let (day, clock, offset) = day_and_clock(text)?;
@@ -87,7 +80,7 @@ pub(super) fn moment(text: &str, is_zoned: bool) -> Option<i64> {
         .filter(|it| is_known(*it))
 }
 
-/// The day that a text means, the time of it, and how far that is ahead of UTC.
+/// Returns the day number, and the time of day and UTC offset in microseconds.
 #[must_use]
 pub(super) fn day_and_clock(text: &str) -> Option<(i32, i64, i64)> {
     let text = text.trim();
@@ -130,7 +123,7 @@ fn offset(zone: &str) -> Option<i64> {
         .map(|it| if zone.starts_with('-') { -it } else { it })
 }
 
-/// Hours, minutes and perhaps seconds, in microseconds.
+/// Parses `HH:MM` with optional seconds into microseconds.
 #[must_use]
 pub(super) fn clock(text: &str) -> Option<i64> {
     let mut parts = text.split(':');
@@ -148,7 +141,7 @@ pub(super) fn clock(text: &str) -> Option<i64> {
     Some((hours * 3_600 + minutes * 60 + whole) * SECOND + millionths(part)?)
 }
 
-/// The digits behind a point as millionths, the seventh rounded.
+/// Parses fractional digits, rounded to millionths.
 #[must_use]
 pub(super) fn millionths(digits: &str) -> Option<i64> {
     if !digits.bytes().all(|it| it.is_ascii_digit()) {

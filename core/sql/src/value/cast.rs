@@ -1,4 +1,4 @@
-//! From one type to another.
+//! Casts and coercions.
 
 use super::calendar::{self, DAY};
 use super::{Decimal, Interval, Type, Value};
@@ -8,10 +8,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// How dates are written.
 const WRITTEN: &str = "write it as 2024-01-31 or 2024-01-31 12:30:00";
 
-/// The value as one of a type, as CAST has it.
 pub fn cast(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
     if value.is_null() {
         return Ok(Value::Null);
@@ -122,7 +120,6 @@ fn uuid(text: &str) -> Option<Value> {
     Some(Value::text(&digits))
 }
 
-/// The bytes that hexadecimal digits mean, two each.
 #[must_use]
 pub fn bytes_of(digits: &str) -> Option<Vec<u8>> {
     if digits.len() % 2 == 1 || !digits.is_ascii() {
@@ -173,7 +170,6 @@ fn fits(number: i64, kind: Type) -> bool {
     }
 }
 
-/// What was worked out in a type of whole numbers, if it fits into that.
 pub fn fitted(value: Value, kind: Type) -> Outcome<Value> {
     match value {
         Value::Integer(number) if !fits(number, kind) => {
@@ -184,7 +180,7 @@ pub fn fitted(value: Value, kind: Type) -> Outcome<Value> {
     }
 }
 
-/// A text as a number of eight bytes. One that is too great or too small for it is refused, not taken for another.
+/// Rejects overflow and underflow.
 fn real_of(text: &str) -> Option<f64> {
     let text = text.trim();
     let number: f64 = text.parse().ok()?;
@@ -195,9 +191,9 @@ fn real_of(text: &str) -> Option<f64> {
     (!is_lost && !is_far).then_some(number)
 }
 
-/// The nearest whole number; of two the even one, as PostgreSQL rounds.
+/// Rounds half to even, as PostgreSQL does.
 pub(super) fn round_even(number: f64) -> f64 {
-    // From here on every number is whole.
+    // Doubles of this magnitude have no fraction.
     const WHOLE: f64 = 4_503_599_627_370_496.0;
     if number.abs() >= WHOLE {
         return number;
@@ -214,7 +210,7 @@ fn whole_if_exact(number: f64) -> Value {
     }
 }
 
-/// The number with which a value begins, as SQLite reads it; 0 if it begins with none.
+/// SQLite's coercion: the numeric prefix of a string, or 0.
 #[must_use]
 pub fn number_of(value: &Value) -> Value {
     match value {
@@ -229,7 +225,7 @@ pub fn number_of(value: &Value) -> Value {
     }
 }
 
-/// The value as a number if it is a text that is a number as a whole, as SQLite stores it in a column of numbers.
+/// SQLite's NUMERIC affinity: converts a string only if all of it is a number.
 #[must_use]
 pub fn prefer_number(value: &Value) -> Value {
     let Value::Text(text) = value else { return value.clone() };
@@ -244,7 +240,6 @@ pub fn prefer_number(value: &Value) -> Value {
     }
 }
 
-/// How many bytes at the beginning of a text are a number.
 fn number_length(text: &str) -> usize {
     let bytes = text.as_bytes();
     let digits = |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
@@ -278,7 +273,7 @@ fn parse_number(text: &str) -> Option<Value> {
     text.parse().ok().map(Value::Real)
 }
 
-/// A number with a fraction as a text: in PostgreSQL the fewest digits that mean it, in SQLite fifteen at most.
+/// PostgreSQL prints the shortest round-trip form, SQLite at most 15 digits.
 #[must_use]
 pub fn real_text(number: f64, dialect: Dialect) -> String {
     if number.is_nan() {
@@ -315,7 +310,6 @@ pub fn real_text(number: f64, dialect: Dialect) -> String {
         };
         format!("{}{dot}e{sign}{:02}", &digits[..1], power.unsigned_abs())
     };
-    // PostgreSQL leaves a fraction of nothing out.
     let plain = match plain.strip_suffix(".0") {
         Some(whole) if !dialect.is_sqlite() => whole.to_string(),
         _ => plain,

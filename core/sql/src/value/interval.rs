@@ -1,35 +1,29 @@
-//! Spans of time as PostgreSQL has them: months, days and microseconds, which are not made of each other.
+//! PostgreSQL intervals: independent months, days and microseconds.
 
 use super::calendar::{DAY, SECOND, clock, clock_text, millionths};
 use alloc::format;
 use alloc::string::String;
 use core::cmp::Ordering;
 
-/// A span of time.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Interval {
-    /// Months, whatever their length.
     pub months: i32,
-    /// Days.
     pub days: i32,
-    /// Microseconds.
     pub micros: i64,
 }
 
 impl Interval {
-    /// All of it in microseconds, with months of thirty days: by this, spans are compared.
+    /// The comparison key, which assumes 30-day months.
     #[must_use]
     pub fn all(self) -> i128 {
         let days = i128::from(self.months) * 30 + i128::from(self.days);
         days * i128::from(DAY) + i128::from(self.micros)
     }
 
-    /// A span of parts that may be too large for one.
     fn of(months: i64, days: i64, micros: i64) -> Option<Self> {
         Some(Self { months: i32::try_from(months).ok()?, days: i32::try_from(days).ok()?, micros })
     }
 
-    /// Two spans together.
     #[must_use]
     pub fn plus(self, other: Self) -> Option<Self> {
         let (months, days) = (
@@ -39,19 +33,17 @@ impl Interval {
         Self::of(months, days, self.micros.checked_add(other.micros)?)
     }
 
-    /// The same span backwards.
     #[must_use]
     pub fn turned(self) -> Option<Self> {
         Self::of(-i64::from(self.months), -i64::from(self.days), self.micros.checked_neg()?)
     }
 
-    /// The span between two moments, in days and what is left.
     #[must_use]
     pub fn between(micros: i64) -> Self {
         Self { months: 0, days: (micros / DAY) as i32, micros: micros % DAY }
     }
 
-    /// The span so many times, or a part of it. What months and days lack goes to the next smaller unit.
+    /// Scales each field; fractional months and days spill into the next smaller unit.
     #[must_use]
     pub fn scaled(self, by: &dyn Fn(f64) -> f64) -> Option<Self> {
         let (months, days) = (by(f64::from(self.months)), by(f64::from(self.days)));
@@ -76,7 +68,7 @@ impl Interval {
         Self::of(months as i64, whole, micros as i64)
     }
 
-    /// The span that a text means: `1 year 2 mons -3 days 04:05:06`.
+    /// Parses input such as `1 year 2 mons -3 days 04:05:06`.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let mut span = Self::default();
@@ -94,7 +86,7 @@ impl Interval {
             let part = if plain.contains(':') {
                 Self { micros: clock(plain)?, ..Self::default() }
             } else {
-                // A number may stand at its unit: 5d.
+                // The unit may be attached, as in `5d`.
                 let end = plain.find(|it: char| it != '.' && !it.is_ascii_digit());
                 let (number, unit) = plain.split_at(end.unwrap_or(plain.len()));
                 let unit = match (unit, words.peek()) {
@@ -110,7 +102,6 @@ impl Interval {
         (!is_empty).then_some(span)
     }
 
-    /// So many of a unit.
     fn measured(number: &str, unit: &str) -> Option<Self> {
         let (whole, part) = number.split_once('.').unwrap_or((number, ""));
         if whole.len() + part.len() == 0 {
@@ -120,7 +111,7 @@ impl Interval {
         let part = millionths(part)?;
         let unit = unit.to_ascii_lowercase();
         let months = |count: i64| {
-            // Of a fraction whole months count, the nearest.
+            // Fractional years round to whole months.
             let more = if count == 1 { 0 } else { (part * count + SECOND / 2) / SECOND };
             let rest = if count == 1 { part * 30 } else { 0 };
             let span = Self::of(whole.checked_mul(count)?.checked_add(more)?, rest / SECOND, 0)?;
@@ -151,7 +142,7 @@ impl Interval {
         }
     }
 
-    /// As PostgreSQL shows it.
+    /// PostgreSQL's output format.
     #[must_use]
     pub fn text(self) -> String {
         let mut text = String::new();
@@ -178,12 +169,11 @@ impl Interval {
     }
 }
 
-/// The nearest whole number.
 fn nearest(number: f64) -> f64 {
     super::cast::round_even(number)
 }
 
-/// Without the dust of a calculation behind the sixth digit.
+/// Removes floating-point noise.
 fn steady(number: f64) -> f64 {
     nearest(number * 1e6) / 1e6
 }

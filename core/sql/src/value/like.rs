@@ -1,6 +1,6 @@
-//! LIKE: `%` is any text, `_` is any letter.
+//! LIKE pattern matching.
 
-/// Whether a text is like a pattern. Work grows with the product of both lengths at most.
+/// Takes O(text length * pattern length) time at worst.
 #[must_use]
 pub fn like(text: &str, pattern: &str, escape: Option<char>, any_case: bool) -> bool {
     let is_special =
@@ -12,7 +12,7 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, any_case: bool) -> 
         one == other || any_case && one.to_lowercase().eq(other.to_lowercase())
     };
     let (mut text, mut pattern) = (text.chars(), pattern.chars());
-    // Where to go on if what follows the last % does not fit: one letter later.
+    // On a mismatch, retry from the last `%`, one character later.
     let mut again: Option<(core::str::Chars<'_>, core::str::Chars<'_>)> = None;
     loop {
         let mut next = pattern.clone();
@@ -42,7 +42,7 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, any_case: bool) -> 
     }
 }
 
-/// The same for a pattern whose only special sign is `%`: what stands between these comes in its order.
+/// Fast path for patterns whose only wildcard is `%`.
 fn has_parts(mut text: &[u8], pattern: &[u8]) -> bool {
     let mut parts = pattern.split(|sign| *sign == b'%');
     let first = parts.next().unwrap_or_default();
@@ -53,7 +53,7 @@ fn has_parts(mut text: &[u8], pattern: &[u8]) -> bool {
     text = rest;
     for part in parts.filter(|part| !part.is_empty()) {
         let (head, tail) = (part[0], part[part.len() - 1]);
-        // Two signs at once, and without a branch between them: one alone is there too often.
+        // Test two bytes without branching; one alone matches too often.
         let is_it = |it: &[u8]| (it[0] == head) & (it[it.len() - 1] == tail) && it == part;
         let Some(at) = text.windows(part.len()).position(is_it) else { return false };
         text = &text[at + part.len()..];

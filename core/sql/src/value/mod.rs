@@ -1,4 +1,4 @@
-//! Values: what stands in a cell, how two of them compare, and what types there are.
+//! SQL values, their ordering and hashing.
 
 mod arithmetic;
 mod calendar;
@@ -26,44 +26,33 @@ use alloc::string::{String, ToString};
 use core::cmp::Ordering;
 use core::hash::{Hash, Hasher};
 
-/// What stands in a cell.
 #[derive(Clone, Debug)]
 pub enum Value {
-    /// Nothing is known.
     Null,
-    /// True or false, where the rules have such a type.
+    /// Not used by the SQLite dialect.
     Boolean(bool),
-    /// A whole number.
     Integer(i64),
-    /// A number with a fraction.
     Real(f64),
-    /// An exact number: PostgreSQL's NUMERIC.
     Numeric(Decimal),
-    /// A text.
     Text(Rc<str>),
-    /// Bytes that are no text.
     Bytes(Rc<[u8]>),
     /// A date: days since 2000.
     Date(i32),
-    /// A moment without a zone: microseconds since 2000.
+    /// Microseconds since 2000, without a time zone.
     Timestamp(i64),
-    /// A TIMESTAMPTZ: the same in UTC, which is the zone of every session.
+    /// TIMESTAMPTZ: microseconds since 2000 in UTC, the zone of every session.
     Zoned(i64),
-    /// A span of time.
     Interval(Interval),
 }
 
-/// A row: shared between those who hold it.
 pub type Row = Rc<[Value]>;
 
 impl Value {
-    /// A text as a value.
     #[must_use]
     pub fn text(text: &str) -> Self {
         Self::Text(text.into())
     }
 
-    /// Whether it is NULL.
     #[must_use]
     pub fn is_null(&self) -> bool {
         matches!(self, Self::Null)
@@ -75,13 +64,11 @@ impl Value {
         matches!(self, Self::Null | Self::Integer(_) | Self::Real(_) | Self::Numeric(_))
     }
 
-    /// Whether it is a date, a moment or a span of time.
     #[must_use]
     pub fn is_time(&self) -> bool {
         matches!(self, Self::Date(_) | Self::Timestamp(_) | Self::Zoned(_) | Self::Interval(_))
     }
 
-    /// Where the type of a value stands among all types.
     fn rank(&self) -> u8 {
         match self {
             Self::Null => 0,
@@ -94,7 +81,7 @@ impl Value {
         }
     }
 
-    /// What a result shows: NULL is empty, as in the products' own tools.
+    /// Output format. NULL is empty, as in psql and sqlite3.
     #[must_use]
     pub fn shown(&self, dialect: Dialect) -> String {
         match self {
@@ -117,7 +104,7 @@ impl Value {
         }
     }
 
-    /// How many bytes it takes on the way between two nodes.
+    /// Size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -132,14 +119,12 @@ impl Value {
     }
 }
 
-/// A date as the moment with which it begins.
 fn begins(day: i32) -> i64 {
     i64::from(day) * calendar::DAY
 }
 
-/// The order of a whole number and one with a fraction, without loss. What is no number is the greatest.
+/// Compares without loss of precision. NaN sorts last.
 fn compare_mixed(whole: i64, real: f64) -> Ordering {
-    // The first number with a fraction that no whole number reaches.
     const BEYOND: f64 = 9_223_372_036_854_775_808.0;
     if real.is_nan() || real >= BEYOND {
         return Ordering::Less;
@@ -151,7 +136,7 @@ fn compare_mixed(whole: i64, real: f64) -> Ordering {
     whole.cmp(&cut).then_with(|| (cut as f64).partial_cmp(&real).unwrap_or(Ordering::Equal))
 }
 
-/// The order of an exact number and one of eight bytes, which stands for the nearest one.
+/// Non-integral decimals compare as their nearest double.
 fn compare_exact(exact: &Decimal, real: f64) -> Ordering {
     match exact.as_whole() {
         Some(whole) => compare_mixed(whole, real),
@@ -164,8 +149,8 @@ fn compare_reals(one: f64, other: f64) -> Ordering {
 }
 
 impl Ord for Value {
-    /// One order of all values: NULL, truth, numbers, texts by their bytes. NULL is equal to itself here, as in
-    /// GROUP BY; a comparison in SQL asks for NULL first.
+    /// A total order: NULL first, text bytewise. NULL equals NULL, as in GROUP BY; SQL comparisons
+    /// must check for it first.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         if let (Self::Integer(one), Self::Integer(other)) = (self, other) {
@@ -221,7 +206,7 @@ impl PartialEq for Value {
 impl Eq for Value {}
 
 impl Hash for Value {
-    /// Equal values have one digest: 5 and 5.0 too, so that they lie on one shard.
+    /// Equal values such as 5 and 5.0 hash alike, so they map to the same shard.
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
             Self::Null => state.write_u8(0),

@@ -1,4 +1,4 @@
-//! Numbers with fewer digits, as functions make them.
+//! `round`, `trunc`, `floor` and `ceil`.
 
 use super::cast::{cast, round_even};
 use super::{Decimal, Toward, Type, Value};
@@ -6,7 +6,6 @@ use crate::dialect::Dialect;
 use crate::problem::Outcome;
 use alloc::format;
 
-/// A number with so many digits behind its point, or none.
 pub fn rounded(
     value: &Value,
     digits: Option<&Value>,
@@ -19,11 +18,10 @@ pub fn rounded(
     };
     Ok(match value {
         Value::Numeric(number) => {
-            // No number has more digits than that.
             let most = crate::limit::DIGITS as i64;
             Value::Numeric(number.rounded(to.clamp(-2 * most, most), toward)?)
         }
-        // PostgreSQL has such functions for exact and real numbers alone.
+        // PostgreSQL defines these only for NUMERIC and doubles.
         Value::Integer(number) if !dialect.is_sqlite() && digits.is_some() => {
             return rounded(&Value::Numeric(Decimal::from(*number)), digits, toward, dialect);
         }
@@ -42,12 +40,12 @@ pub fn rounded(
 
 fn real(number: f64, to: i64, toward: Toward) -> f64 {
     if toward == Toward::Nearest {
-        // The text of a number is rounded exactly; a half goes away from zero.
+        // Formatting rounds exactly; the nudge sends ties away from zero.
         let digits = usize::try_from(to.clamp(0, 30)).unwrap_or(0);
         let nudged = number + number * f64::EPSILON;
         return format!("{nudged:.digits$}").parse().unwrap_or(number);
     }
-    // From here on every number is whole.
+    // Doubles from 2^52 upward have no fraction.
     if number.abs() >= 4_503_599_627_370_496.0 {
         return number;
     }

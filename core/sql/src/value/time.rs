@@ -1,4 +1,4 @@
-//! What can be done with dates, moments and spans of time.
+//! Date, timestamp and interval arithmetic.
 
 use super::calendar::{DAY, EPOCH, SECOND, add_months, civil, date_of, day_of, is_known};
 use super::{Decimal, Interval, Type, Value};
@@ -10,7 +10,6 @@ fn beyond() -> Problem {
     Problem::new("this time is out of range").hint("years go from 1 to 9999")
 }
 
-/// The type of an operation on times; none if there is no such operation.
 #[must_use]
 pub fn time_kind(infix: Infix, one: Type, other: Type) -> Option<Type> {
     use Type::{Date, Interval, Timestamp, Zoned};
@@ -29,7 +28,6 @@ pub fn time_kind(infix: Infix, one: Type, other: Type) -> Option<Type> {
     })
 }
 
-/// What an operator makes of two values, one of which is a time.
 pub(super) fn operate(infix: Infix, one: &Value, other: &Value) -> Outcome<Value> {
     let moment = |value: &Value| match value {
         Value::Date(day) => Some(i64::from(*day) * DAY),
@@ -85,7 +83,7 @@ pub(super) fn operate(infix: Infix, one: &Value, other: &Value) -> Outcome<Value
     })
 }
 
-/// A moment that was worked out from a TIMESTAMPTZ is one too.
+/// Restores the TIMESTAMPTZ type of a result.
 fn zoned(value: Value) -> Value {
     if let Value::Timestamp(moment) = value { Value::Zoned(moment) } else { value }
 }
@@ -97,7 +95,7 @@ fn moved(day: i32, by: i64) -> Outcome<Value> {
         .ok_or_else(beyond)
 }
 
-/// The moment behind another one: months first, whose last day may come earlier, then days, then the rest.
+/// Adds months (clamping the day), then days, then microseconds.
 fn after(moment: i64, by: Interval) -> Outcome<Value> {
     let (mut day, clock) = (moment.div_euclid(DAY), moment.rem_euclid(DAY));
     if by.months != 0 {
@@ -109,7 +107,7 @@ fn after(moment: i64, by: Interval) -> Outcome<Value> {
     moment.filter(|it| is_known(*it)).map(Value::Timestamp).ok_or_else(beyond)
 }
 
-/// One part of a time, as EXTRACT gives it: seconds have a fraction.
+/// EXTRACT. Seconds include their fraction.
 pub fn part_of(field: &str, value: &Value) -> Outcome<Decimal> {
     let unknown = || Problem::new(format!("such a time has no {field}"));
     let (day, clock, months) = match value {
@@ -145,7 +143,7 @@ pub fn part_of(field: &str, value: &Value) -> Outcome<Decimal> {
             "quarter" => months % 12 / 3 + 1,
             "day" => i64::from(day),
             "epoch" => {
-                // A year has a quarter of a day more.
+                // A year counts as 365.25 days.
                 let (years, months) = (months / 12, months % 12);
                 let seconds = years * 31_557_600 + months * 30 * 86_400 + i64::from(day) * 86_400;
                 return epoch(seconds);
@@ -171,11 +169,10 @@ pub fn part_of(field: &str, value: &Value) -> Outcome<Decimal> {
     }))
 }
 
-/// A moment without its smaller parts: `date_trunc`.
 pub fn cut(field: &str, value: &Value) -> Outcome<Value> {
     let moment = match value {
         Value::Timestamp(moment) => *moment,
-        // PostgreSQL makes a moment with a time zone of it.
+        // PostgreSQL promotes a date to TIMESTAMPTZ.
         Value::Date(day) => return cut(field, &Value::Zoned(i64::from(*day) * DAY)),
         Value::Zoned(moment) => return cut(field, &Value::Timestamp(*moment)).map(zoned),
         _ => return Err(Problem::new("date_trunc takes a timestamp")),

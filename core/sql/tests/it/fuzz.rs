@@ -9,7 +9,7 @@ fn inputs() -> u64 {
     scale::count(1_000, 4_000)
 }
 
-/// Pieces that garbage is made of, besides those of real queries.
+/// Tokens to splice into generated statements.
 const PIECES: [&str; 40] = [
     "(",
     ")",
@@ -79,7 +79,7 @@ fn garbage_brings_nothing_down() {
                 1 if pieces.len() > 1 => drop(pieces.remove(one)),
                 2 => pieces.insert(one, pieces[other]),
                 3 => pieces.insert(one, PIECES[rng.below(PIECES.len() as u64) as usize]),
-                // What is still a query gets further than the parser.
+                // Swapping operands keeps the syntax valid, which exercises the later phases.
                 _ if is_operand(&pieces[one]) && is_operand(&pieces[other]) => {
                     pieces.swap(one, other);
                 }
@@ -97,7 +97,7 @@ fn garbage_brings_nothing_down() {
             }
         }
     }
-    // If all were refused by the parser, nothing else was tried.
+    // Guard against a vacuous run in which the parser rejects everything.
     assert!(done > inputs() / 8 && refused > inputs() / 8, "{done} done, {refused} refused");
 }
 

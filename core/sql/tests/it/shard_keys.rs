@@ -38,7 +38,7 @@ fn conditions_spare_the_shards_that_they_can() {
         (LEVELS, "a in (0, 1) and b = 2", 2, 1),
     ] {
         let mut cluster = grid(by);
-        // A plan that is remembered must not keep its shards.
+        // A cached plan must not reuse its target shards.
         reply(&mut cluster, "select n from t where a = 9");
         let found = reply(&mut cluster, &format!("select n from t where {filter}"));
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Blocks that were read and stay in memory, as long as there is room.
+//! The LSM block cache.
 
 use super::files::Place;
 use alloc::collections::BTreeMap;
@@ -7,11 +7,10 @@ use alloc::collections::BTreeMap;
 struct Slot<V> {
     value: V,
     bytes: u64,
-    /// It was used since the hand came by last.
     used: bool,
 }
 
-/// A cache of a limited size. What nobody has used for a whole turn of the hand makes room (the clock algorithm).
+/// A cache with CLOCK eviction and a capacity in bytes.
 #[derive(Clone, Debug)]
 pub struct Cache<V> {
     slots: BTreeMap<Place, Slot<V>>,
@@ -21,26 +20,22 @@ pub struct Cache<V> {
 }
 
 impl<V> Cache<V> {
-    /// An empty cache of so many bytes.
     #[must_use]
     pub fn new(room: u64) -> Self {
         Self { slots: BTreeMap::new(), hand: Place::default(), bytes: 0, room }
     }
 
-    /// How many bytes it holds.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// What lies at a place, if it is here.
     pub fn get(&mut self, place: Place) -> Option<&V> {
         let slot = self.slots.get_mut(&place)?;
         slot.used = true;
         Some(&slot.value)
     }
 
-    /// Keeps a block.
     pub fn put(&mut self, place: Place, value: V, bytes: u64) {
         let before = self.slots.insert(place, Slot { value, bytes, used: true });
         self.bytes += bytes;
@@ -64,7 +59,6 @@ impl<V> Cache<V> {
         self.bytes -= self.slots.remove(&place).map_or(0, |slot| slot.bytes);
     }
 
-    /// Forgets the blocks of a file that is gone.
     pub fn forget_file(&mut self, file: u32) {
         let next = |slots: &BTreeMap<Place, Slot<V>>| {
             let first = slots.range(Place { file, block: 0 }..).next().map(|(place, _)| *place);

@@ -1,4 +1,4 @@
-//! What every engine on a disk is asked, and what it says.
+//! The common interface of the disk engines.
 
 use super::entry::{Entry, Key, newest};
 use super::files::{Block, Change, Files, Read};
@@ -8,16 +8,13 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 
-/// What an engine is asked to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op {
-    /// Read a key.
     Get(Key),
-    /// Write a value of so many bytes.
+    /// Key and value length in bytes.
     Put(Key, u32),
-    /// Delete a key.
     Delete(Key),
-    /// Read so many keys from one on.
+    /// Start key and limit.
     Scan(Key, u32),
 }
 
@@ -30,51 +27,43 @@ impl Op {
         }
     }
 
-    /// True if it changes something.
     #[must_use]
     pub fn writes(self) -> bool {
         matches!(self, Self::Put(..) | Self::Delete(_))
     }
 }
 
-/// What an operation came to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// What the key holds.
     Found(Option<Entry>),
-    /// The write has this number, and is safe.
+    /// The write is durable.
     Written(Entry),
-    /// The keys that were found.
     Scanned(Vec<Entry>),
 }
 
 tagged!(Answer { 0 Found(a), 1 Written(a), 2 Scanned(a) });
 
-/// What an operation cost beside its time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Cost {
-    /// Blocks or pages that it looked into.
     pub looked: u32,
-    /// So many of them came from the disk.
+    /// Accesses that missed the cache.
     pub fetched: u32,
 }
 
-/// What an engine does behind the operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Work {
-    /// Writes have to wait from now on.
+    /// A write stall began.
     Stalled,
-    /// They go on.
     Resumed,
-    /// A memtable was written to the disk: so many bytes.
+    /// Bytes written by a memtable flush.
     Flushed(u64),
-    /// A compaction has begun: from a level into the next one, with so many bytes to read.
+    /// Source level and input bytes.
     Compacts(u32, u64),
-    /// A compaction has ended: from a level, so many bytes written.
+    /// Source level and output bytes.
     Compacted(u32, u64),
-    /// A checkpoint has begun, of so many pages.
+    /// Number of pages.
     Checkpoints(u32),
-    /// A checkpoint has ended: so many pages are in their places.
+    /// Number of pages.
     Checkpointed(u32),
 }
 
@@ -88,59 +77,49 @@ tagged!(Work {
     6 Checkpointed(a),
 });
 
-/// What an engine says in one call. Its changes are carried out in their order, and the engine is told once all of them
-/// are safe ([`Engine::landed`]), batch after batch.
+/// Output of one engine call. The caller applies `changes` in order and calls `on_write_complete`
+/// once per non-empty batch, in FIFO order, when it is durable.
 #[derive(Clone, Debug, Default)]
 pub struct Out {
-    /// What is to be written.
     pub changes: Vec<Change>,
-    /// What is to be read.
     pub reads: Vec<Read>,
-    /// Who asked gets this.
+    /// Completed operations by ID.
     pub answers: Vec<(u32, Answer, Cost)>,
-    /// What goes on behind that.
     pub work: Vec<Work>,
 }
 
-/// Known mistakes, to be switched on.
+/// Planted bugs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Mistakes {
     /// A write is acknowledged before its log record is on the disk.
     pub early_ack: bool,
-    /// Bloom filters do not know deleted keys.
     pub blind_filter: bool,
-    /// A compaction drops tombstones though older values lie deeper.
+    /// Compaction drops tombstones that still shadow older values.
     pub early_drop: bool,
-    /// A table is listed before it is written.
+    /// The manifest references an SSTable before it is written.
     pub early_manifest: bool,
-    /// Pages are written to their places without a copy in the journal.
+    /// Pages are overwritten without a journal copy.
     pub no_journal: bool,
-    /// The log is deleted before what it tells of is on the disk elsewhere.
+    /// The WAL is truncated before its data is flushed.
     pub early_cut: bool,
     /// Versions are collected though an open snapshot still reads them.
     pub early_collect: bool,
 }
 
-/// How an engine is set up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Setting {
-    /// A tree of sorted runs.
     Lsm(lsm::Setting),
-    /// A tree of pages.
     Btree(btree::Setting),
 }
 
-/// An engine of either kind.
 #[derive(Clone, Debug)]
 pub enum Engine {
-    /// A tree of sorted runs.
     Lsm(Box<Lsm>),
-    /// A tree of pages.
     Btree(Box<Btree>),
 }
 
 impl Engine {
-    /// Opens what lies on a disk, and says how many bytes had to be read for that.
+    /// Recovers an engine; also returns the number of bytes read.
     #[must_use]
     pub fn open(setting: Setting, mistakes: Mistakes, files: &Files) -> (Self, u64) {
         match setting {
@@ -155,7 +134,7 @@ impl Engine {
         }
     }
 
-    /// Takes an operation. The ticket tells its answer from others; it is free again after that.
+    /// Starts an operation. `op_id` identifies the response and may be reused after it.
     pub fn ask(&mut self, ticket: u32, op: Op, out: &mut Out) {
         match self {
             Self::Lsm(it) => it.ask(ticket, op, out),
@@ -163,7 +142,6 @@ impl Engine {
         }
     }
 
-    /// What was to be read is here.
     pub fn fetched(&mut self, id: u32, blocks: &[Block], out: &mut Out) {
         match self {
             Self::Lsm(it) => it.fetched(id, blocks, out),
@@ -171,7 +149,7 @@ impl Engine {
         }
     }
 
-    /// The oldest changes that are under way are safe on the disk.
+    /// Reports that the oldest in-flight batch is durable.
     pub fn landed(&mut self, out: &mut Out) {
         match self {
             Self::Lsm(it) => it.landed(out),
@@ -180,7 +158,7 @@ impl Engine {
     }
 }
 
-/// What whoever opens these files finds: the newest entry of each key, tombstones as far as a log still has them.
+/// The newest recoverable entry of each key, including tombstones still in the WAL.
 #[must_use]
 pub fn contents(setting: Setting, files: &Files) -> Vec<Entry> {
     let (mut engine, _) = Engine::open(setting, Mistakes::default(), files);
@@ -191,7 +169,7 @@ pub fn contents(setting: Setting, files: &Files) -> Vec<Entry> {
         let mut out = Out::default();
         engine.ask(0, Op::Scan(from, PART), &mut out);
         next = None;
-        // The engine is thrown away, so nothing of what it wants to write has to land.
+        // The engine is discarded, so its writes are ignored.
         while out.answers.is_empty() && !out.reads.is_empty() {
             for read in core::mem::take(&mut out.reads) {
                 engine.fetched(read.id, &files.read(&read), &mut out);
@@ -208,5 +186,4 @@ pub fn contents(setting: Setting, files: &Files) -> Vec<Entry> {
     found
 }
 
-/// So many entries are read at once.
 const PART: u32 = 1_024;

@@ -1,4 +1,4 @@
-//! A disk as engines see it: files of blocks. An engine orders changes to it, and the owner carries them out.
+//! An in-memory model of block files.
 
 use super::btree::page::{Page, TreeRoot};
 use super::entry::{self, Entry};
@@ -7,44 +7,34 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// Where a block lies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Place {
-    /// The number of the file.
     pub file: u32,
-    /// The number of the block in it.
     pub block: u32,
 }
 
-/// The file with the two places where an engine says which files count. They are written in turn, so that one of them
-/// is whole whatever happens to the other.
+/// Holds two manifest or superblock slots, written alternately so that one always survives a torn
+/// write.
 pub const ROOTS: u32 = 0;
 /// The file with the pages of a B-tree.
 pub const PAGES: u32 = 1;
-/// The first number of all other files.
 pub const FIRST: u32 = 2;
 
-/// What lies at one place.
 #[derive(Clone, Debug)]
 pub enum Block {
-    /// Writes in a log, in their order.
     Record(Rc<[Entry]>),
-    /// A part of a table: entries in the order of their keys.
+    /// A sorted SSTable data block.
     Data(Rc<[Entry]>),
-    /// What a table says about itself.
+    /// An SSTable footer.
     Table(Rc<Table>),
-    /// Which tables count.
     Manifest(Rc<Manifest>),
-    /// A page of a B-tree.
     Page(Rc<Page>),
-    /// Where a B-tree begins.
     Root(TreeRoot),
-    /// Nobody can read it: the power went while it was written.
+    /// Unreadable after a partial write.
     Torn,
 }
 
 impl Block {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -58,17 +48,14 @@ impl Block {
     }
 }
 
-/// A change to the files.
 #[derive(Clone, Debug)]
 pub enum Change {
-    /// A block is written, in the place of what was there.
     Write(Place, Block),
     /// A file is deleted.
     Remove(u32),
 }
 
 impl Change {
-    /// How many bytes are written.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -77,7 +64,7 @@ impl Change {
         }
     }
 
-    /// What is left of it when the power goes in the middle.
+    /// The result of interrupting this change with a power failure.
     #[must_use]
     pub fn torn(self) -> Self {
         match self {
@@ -87,7 +74,7 @@ impl Change {
     }
 }
 
-/// In how many stretches changes lie on the disk: the head has to go to each of them.
+/// Number of contiguous extents written, at least 1.
 #[must_use]
 pub fn stretches(changes: &[Change]) -> u32 {
     let mut last: Option<Place> = None;
@@ -103,7 +90,6 @@ pub fn stretches(changes: &[Change]) -> u32 {
     count.max(1)
 }
 
-/// All files.
 #[derive(Clone, Debug, Default)]
 pub struct Files {
     blocks: BTreeMap<Place, Block>,
@@ -111,7 +97,6 @@ pub struct Files {
 }
 
 impl Files {
-    /// Carries out a change.
     pub fn apply(&mut self, change: Change) {
         match change {
             Change::Write(place, block) => {
@@ -134,13 +119,12 @@ impl Files {
         (place.file == file).then_some(*place)
     }
 
-    /// What lies at a place.
     #[must_use]
     pub fn block(&self, place: Place) -> Option<&Block> {
         self.blocks.get(&place)
     }
 
-    /// What lies at a place and at so many in all from there on; what is missing counts as torn.
+    /// Missing blocks read as `Torn`.
     #[must_use]
     pub fn read(&self, read: &Read) -> Vec<Block> {
         let Place { file, block } = read.from;
@@ -148,7 +132,6 @@ impl Files {
         places.map(|place| self.block(place).cloned().unwrap_or(Block::Torn)).collect()
     }
 
-    /// The numbers of all files, in their order.
     #[must_use]
     pub fn numbers(&self) -> Vec<u32> {
         let mut numbers = Vec::new();
@@ -169,22 +152,18 @@ impl Files {
         all.take_while(|block| !matches!(block, Block::Torn))
     }
 
-    /// How many bytes all files take.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 }
 
-/// Blocks that an engine wants to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Read {
-    /// The number under which the engine wants to have them.
+    /// Passed back to the engine on completion.
     pub id: u32,
-    /// The first of them.
     pub from: Place,
-    /// How many follow each other there.
     pub count: u32,
-    /// About how many bytes they are.
+    /// Estimated size.
     pub bytes: u64,
 }

@@ -1,8 +1,8 @@
-//! The write-ahead log: what is written stands there before anybody is told that it is safe.
+//! The write-ahead log.
 //!
-//! The writes of one turn are one record. A log is cut into files, so that old ones can be deleted as a whole. After a
-//! crash a log ends where a record is missing or torn. Writing goes on in another file then: what lies behind the gap was
-//! never acknowledged, and must not come back later.
+//! The writes of one engine call form one record. The log is segmented so that truncation deletes
+//! whole files. Recovery reads each segment up to the first missing or torn record and then starts
+//! a new one, so unacknowledged records after the gap never reappear.
 
 use super::engine::{Answer, Cost, Out};
 use super::entry::{Entry, Key};
@@ -10,27 +10,26 @@ use super::files::{Block, Change, Files, Place};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-/// The log that an engine writes, and the answers that wait for it.
 #[derive(Clone, Debug)]
 pub struct Log {
-    /// Files of the log that are still needed, the one that is written last.
+    /// Live segments; the last is active.
     files: Vec<u32>,
     next: u32,
-    /// The number of the last write.
+    /// Last assigned sequence number.
     pub seq: u32,
     /// How many bytes the current file has.
     pub bytes: u64,
     batch: Vec<Entry>,
-    /// Writes that are not on the disk yet, by their keys.
+    /// Latest non-durable sequence number per key.
     fresh: BTreeMap<Key, u32>,
-    /// Answers that rest on such writes, and the last of these.
+    /// Responses awaiting durability: `(sequence number, operation ID, response, cost)`.
     held: VecDeque<(u32, u32, Answer, Cost)>,
-    /// The mistake: answers do not wait.
+    /// Planted bug: respond without waiting for durability.
     early: bool,
 }
 
 impl Log {
-    /// A log that goes on in a new file behind others.
+    /// Starts segment `file` after the existing `files`.
     #[must_use]
     pub fn new(mut files: Vec<u32>, file: u32, seq: u32, early: bool) -> Self {
         files.push(file);
@@ -38,7 +37,7 @@ impl Log {
         Self { files, next: 0, seq, bytes: 0, batch: Vec::new(), fresh, held, early }
     }
 
-    /// What a log holds from a file on, in the order in which it was written, and its files.
+    /// Returns the entries, in log order, and the segments from file `from` on.
     #[must_use]
     pub fn recover(files: &Files, from: u32) -> (Vec<Entry>, Vec<u32>) {
         let (mut entries, mut own) = (Vec::new(), Vec::new());
@@ -55,13 +54,13 @@ impl Log {
         (entries, own)
     }
 
-    /// The file that is written.
+    /// The active segment.
     #[must_use]
     pub fn file(&self) -> u32 {
         self.files.last().copied().unwrap_or_default()
     }
 
-    /// Takes a write, and numbers it.
+    /// Buffers a write and assigns its sequence number.
     pub fn append(&mut self, key: Key, len: Option<u32>) -> Entry {
         self.seq += 1;
         let entry = Entry { key, seq: self.seq, len };
@@ -70,14 +69,14 @@ impl Log {
         entry
     }
 
-    /// The last write of these keys that is not on the disk yet.
+    /// Highest non-durable sequence number among keys `from..=to`.
     #[must_use]
     pub fn fresh(&self, from: Key, to: Key) -> Option<u32> {
         let these = self.fresh.range(from..).take_while(|(key, _)| **key <= to);
         these.map(|(_, seq)| *seq).max()
     }
 
-    /// Gives an answer once what it rests on is on the disk.
+    /// Responds once write `depends_on` is durable.
     pub fn answer(
         &mut self,
         ticket: u32,
@@ -92,7 +91,7 @@ impl Log {
         }
     }
 
-    /// Writes what has come since the last record, and gives the number of the last write in it.
+    /// Emits the buffered writes as one record and returns its last sequence number.
     pub fn write(&mut self, out: &mut Out) -> Option<u32> {
         let last = self.batch.last()?.seq;
         let record = Block::Record(core::mem::take(&mut self.batch).into());
@@ -103,13 +102,13 @@ impl Log {
         Some(last)
     }
 
-    /// Goes on in another file. What has come before must have been written.
+    /// Starts a new segment. Call `flush` first.
     pub fn rotate(&mut self, file: u32) {
         self.files.push(file);
         (self.next, self.bytes) = (0, 0);
     }
 
-    /// Everything up to that write is on the disk.
+    /// Releases the responses that waited for writes up to `seq`.
     pub fn landed(&mut self, seq: u32, out: &mut Out) {
         self.fresh.retain(|_, fresh| *fresh > seq);
         let mut at = 0;
@@ -122,7 +121,6 @@ impl Log {
         }
     }
 
-    /// Deletes the files before one.
     pub fn cut(&mut self, file: u32, out: &mut Vec<Change>) {
         out.extend(self.files.iter().filter(|it| **it < file).map(|it| Change::Remove(*it)));
         self.files.retain(|it| *it >= file);

@@ -1,20 +1,11 @@
-//! Engines whose data lies on a disk: a B-tree of pages, and a log-structured merge tree (LSM).
+//! Sans-I/O disk engines: a B+ tree and an LSM tree.
 //!
-//! ```text
-//!            ask ─▶ ┌────────┐ ─▶ answers
-//! blocks: fetched ─▶ │ engine │ ─▶ reads     ─▶ the owner reads blocks, and hands them over
-//!   safe: landed  ─▶ └────────┘ ─▶ changes   ─▶ the owner writes them, and says when they are safe
-//! ```
+//! An engine takes operations and emits responses, block reads and file changes. The caller
+//! performs the I/O and reports completions, which also drive background work. The caller thus
+//! controls timing, and tests can crash between any two writes.
 //!
-//! An engine does nothing by itself: it has no disk, no clock and no thread. What goes on in the background goes on
-//! whenever something that was ordered is done. So the owner decides how long things take, and a test can let the power go
-//! between any two writes.
-//!
-//! A value is known by the number of the write that made it, and takes so many bytes: that is all that an engine needs to
-//! know of it.
-//!
-//! **Invariant:** what was acknowledged is there when the disk is opened again, whatever became of writes that were under
-//! way: each of them may be there, gone or torn, later ones without earlier ones.
+//! **Invariant:** acknowledged writes survive recovery, even if each in-flight write is
+//! independently applied, lost or torn.
 
 pub mod btree;
 pub mod cache;

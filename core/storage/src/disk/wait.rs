@@ -10,22 +10,18 @@ use alloc::vec::Vec;
 /// An operation that is not done yet.
 #[derive(Clone, Debug)]
 pub struct Task {
-    /// Whose answer it is.
     pub ticket: u32,
-    /// What is to be done.
     pub op: Op,
-    /// What it has cost so far.
     pub cost: Cost,
-    /// What a scan has found.
+    /// Scan results so far.
     pub found: Vec<Entry>,
-    /// Where a scan goes on.
+    /// Resume key of a scan.
     pub next: Key,
-    /// Blocks that it has read; they never change.
+    /// Immutable blocks already read, pinned against cache eviction.
     pub held: Vec<(Place, Rc<[Entry]>)>,
 }
 
 impl Task {
-    /// One that begins.
     #[must_use]
     pub fn new(ticket: u32, op: Op) -> Self {
         let (found, held) = (Vec::new(), Vec::new());
@@ -33,7 +29,7 @@ impl Task {
     }
 }
 
-/// What is read for operations: each block once, however many wait for it.
+/// In-flight reads; requests for the same block are coalesced.
 #[derive(Clone, Debug, Default)]
 pub struct Waiting {
     tasks: BTreeMap<u32, (Place, Vec<Task>)>,
@@ -41,13 +37,11 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// A new number for a read.
     pub fn number(&mut self) -> u32 {
         self.next = self.next.wrapping_add(1);
         self.next
     }
 
-    /// Lets an operation wait for a block.
     pub fn wait(&mut self, mut task: Task, place: Place, bytes: u64, reads: &mut Vec<Read>) {
         task.cost.fetched += 1;
         if let Some((_, tasks)) = self.tasks.values_mut().find(|(known, _)| *known == place) {
@@ -59,7 +53,6 @@ impl Waiting {
         self.tasks.insert(id, (place, Vec::from([task])));
     }
 
-    /// The operations that have waited for this read, and the place of their block.
     pub fn take(&mut self, id: u32) -> Option<(Place, Vec<Task>)> {
         self.tasks.remove(&id)
     }

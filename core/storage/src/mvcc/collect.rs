@@ -1,16 +1,15 @@
-//! Garbage collection: of the versions of a key up to the watermark only the newest stays, and not even that if it is a deletion.
+//! Garbage collection: at or below the watermark only a key's newest version is kept, unless it is
+//! a tombstone.
 
 use super::key::{decode, seek};
 use super::{Mvcc, Task, Timestamp};
 use crate::disk::{Entry, Key, Op};
 
-/// So many keys are swept at once.
 const SWEEPS: usize = 32;
-/// A sweep looks at so many versions at once.
 const PART: u32 = 16;
 
 impl Mvcc {
-    /// The timestamp of the oldest reader: an open snapshot, or a read on its way.
+    /// Timestamp of the oldest open snapshot or in-flight read.
     #[must_use]
     pub fn watermark(&self) -> Timestamp {
         let reads = self.tasks.values().filter_map(|task| match task {
@@ -28,7 +27,7 @@ impl Mvcc {
             self.due.insert(key, ());
         }
         while self.sweeps.len() < SWEEPS {
-            // Keys take turns, so that hot ones cannot starve the others.
+            // Round-robin, so that hot keys cannot starve the others.
             let round = self.due.range(self.cursor..).chain(self.due.iter());
             let Some(key) = round.map(|(key, ())| *key).find(|key| !self.sweeps.contains_key(key))
             else {
@@ -45,7 +44,7 @@ impl Mvcc {
     pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
         let own = entries.partition_point(|entry| decode(entry).key == key);
         let is_deleted = own > 0 && decode(&entries[0]).len.is_none();
-        // A deletion goes last, in a sweep of its own: else a crash could bring back what it hides.
+        // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
         let kept = usize::from(!is_deleted || own > 1);
         if own == PART as usize || is_deleted && own > 1 {
             self.due.insert(key, ());
@@ -57,7 +56,6 @@ impl Mvcc {
         self.swept(key);
     }
 
-    /// One operation of a sweep is done.
     pub(super) fn swept(&mut self, key: Key) {
         let left = self.sweeps.entry(key).or_default();
         *left -= 1;

@@ -1,20 +1,16 @@
-//! The key of a version: versions lie in the order of their keys, and of each key the newest comes first.
-//!
-//! ```text
-//! key: 32 bits │ timestamp, inverted: 31 bits │ deleted: 1 bit
-//! ```
+//! Version key encoding: key (32 bits), inverted timestamp (31 bits), tombstone flag (1 bit).
+//! Versions sort by key, newest first.
 
 use crate::disk::{Entry, Key};
 
-/// The number of a version, from one.
+/// Version timestamps start at 1.
 pub type Timestamp = u32;
 
-/// The highest timestamp.
 pub(super) const LAST: Timestamp = u32::MAX >> 1;
 /// The highest key. One is left above it, so that a scan can always step to the next.
 pub(super) const KEY_MAX: Key = u32::MAX as Key - 1;
 
-/// Where a read begins: the first entry from here on is the version that it sees, if that has its key.
+/// The first entry from this engine key on is the version visible at `at`, if it belongs to `key`.
 pub(super) fn seek(key: Key, at: Timestamp) -> Key {
     key << 32 | Key::from(LAST - at) << 1
 }

@@ -1,16 +1,11 @@
-//! Versions over an ordered engine: each write is an entry of its own, under its key and a timestamp.
+//! Multi-version storage over a disk engine: each write is a separate entry keyed by `(key,
+//! timestamp)`.
 //!
-//! ```text
-//! get, scan at a timestamp ─▶ seeks        ─┐
-//! put, delete              ─▶ a new entry  ─┼─▶ B-tree or LSM (`disk`)
-//! the watermark moves      ─▶ sweeps       ─┘
-//! ```
+//! The interface mirrors the engine's, with `seq` holding the timestamp. Writes are acknowledged in
+//! timestamp order, so no version appears below a timestamp already read. Snapshots hold back
+//! garbage collection, never block writers and do not survive a crash.
 //!
-//! It is asked and answers as the engine does; the `seq` of an entry is its timestamp here. Writes are acknowledged in the
-//! order of their timestamps, so nothing appears later below a timestamp that was read. A snapshot is only a number: it blocks
-//! no writer, and holds back the collection. Snapshots end with a crash, and the past with them.
-//!
-//! **Invariant:** reads at a timestamp have the same answers as long as a snapshot at or below it is open.
+//! **Invariant:** reads at a timestamp are repeatable while a snapshot at or below it is open.
 
 mod collect;
 mod key;
@@ -25,7 +20,6 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use read::Reading;
 
-/// Why an operation is not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// A read below the watermark, or a write that is not above all others.
@@ -36,7 +30,6 @@ pub enum Refusal {
     Key,
 }
 
-/// What an operation of the engine is for.
 #[derive(Clone, Debug)]
 enum Task {
     Read(Reading),
@@ -45,7 +38,7 @@ enum Task {
     Remove(Key),
 }
 
-/// The versions in an engine. All calls must name the same engine, and nobody else may ask it.
+/// Every call must pass the same engine, which no other code may use.
 #[derive(Clone, Debug, Default)]
 pub struct Mvcc {
     /// The timestamp of the last acknowledged write.
@@ -53,28 +46,26 @@ pub struct Mvcc {
     /// Versions that were replaced up to this timestamp may be gone.
     collected: Timestamp,
     snapshots: Vec<Timestamp>,
-    /// Writes that are not acknowledged, the oldest first: the ticket, the version, and its cost once it is safe.
+    /// Unacknowledged writes, oldest first: operation ID, version, and cost once durable.
     writes: VecDeque<(u32, Entry, Option<Cost>)>,
     /// Acknowledged writes above the watermark.
     written: VecDeque<(Timestamp, Key)>,
-    /// Keys that wait for a sweep, and where the next one is looked for.
     due: BTreeMap<Key, ()>,
     cursor: Key,
-    /// Keys that are swept, each with its operations on their way.
+    /// Outstanding operations per key being swept.
     sweeps: BTreeMap<Key, u32>,
     tasks: BTreeMap<u32, Task>,
     tickets: u32,
-    /// What the engine is still to be asked in this call.
     orders: VecDeque<(u32, Op)>,
-    /// Of each batch on its way to the disk, how many of the engine's it holds.
+    /// Number of engine batches combined into each in-flight batch.
     batches: VecDeque<u32>,
     versions: u64,
-    /// The mistake.
+    /// Planted bug.
     ignores_snapshots: bool,
 }
 
 impl Mvcc {
-    /// Opens the contents of an engine, and gives the newest version of each key.
+    /// Recovers from an engine's contents; also returns each key's newest version.
     #[must_use]
     pub fn open(contents: &[Entry], mistakes: Mistakes) -> (Self, Vec<Entry>) {
         let mut mvcc = Self { ignores_snapshots: mistakes.early_collect, ..Self::default() };
@@ -118,7 +109,8 @@ impl Mvcc {
         self.run(engine, 0, Out::default())
     }
 
-    /// Takes an operation at a timestamp. Without one, a read sees all that is acknowledged and a write takes the next.
+    /// Starts an operation. Without `at`, reads see all acknowledged writes and writes take the
+    /// next timestamp.
     pub fn ask(
         &mut self,
         engine: &mut Engine,
@@ -138,14 +130,12 @@ impl Mvcc {
         Ok(self.run(engine, 0, Out::default()))
     }
 
-    /// What was to be read is here.
     pub fn fetched(&mut self, engine: &mut Engine, id: u32, blocks: &[Block]) -> Out {
         let mut said = Out::default();
         engine.fetched(id, blocks, &mut said);
         self.run(engine, 0, said)
     }
 
-    /// The oldest changes that are under way are safe on the disk.
     pub fn landed(&mut self, engine: &mut Engine) -> Out {
         let landed = self.batches.pop_front().unwrap_or(0);
         self.run(engine, landed, Out::default())
@@ -187,7 +177,7 @@ impl Mvcc {
         self.orders.push_back((self.tickets, op));
     }
 
-    /// Goes on from what the engine has said, and tells it of so many landed batches, until all waits for the disk.
+    /// Reports `completed` batches and drives the engine until all work is blocked on I/O.
     fn run(&mut self, engine: &mut Engine, mut landed: u32, mut said: Out) -> Out {
         let (mut out, mut batches) = (Out::default(), 0);
         loop {

@@ -1,16 +1,15 @@
-//! A read at a timestamp: of each key the newest version that is not newer.
+//! Snapshot reads: the newest version of each key at or below a timestamp.
 
 use super::key::{Timestamp, decode, seek};
 use crate::disk::{Answer, Cost, Entry, Key, Op};
 use alloc::vec::Vec;
 
-/// A get or a scan on its way.
 #[derive(Clone, Debug)]
 pub(super) struct Reading {
     pub(super) ticket: u32,
     pub(super) at: Timestamp,
     pub(super) cost: Cost,
-    /// How many keys a scan wants; nothing for a get.
+    /// `None` for a point read.
     count: Option<u32>,
     /// The first key whose version is not known yet.
     next: Key,
@@ -22,12 +21,11 @@ impl Reading {
         Self { ticket, at, cost: Cost::default(), count, next, found: Vec::new() }
     }
 
-    /// What the engine is asked next.
     pub(super) fn op(&self) -> Op {
         Op::Scan(seek(self.next, self.at), self.count.unwrap_or(1))
     }
 
-    /// Takes what the engine found; gives the answer once it is complete.
+    /// Consumes scanned entries; returns the response once complete.
     pub(super) fn take(&mut self, entries: &[Entry], cost: Cost) -> Option<Answer> {
         self.cost.looked += cost.looked;
         self.cost.fetched += cost.fetched;

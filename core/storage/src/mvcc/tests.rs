@@ -1,4 +1,4 @@
-//! Versions on each engine against a list of all that were ever written, with crashes; and TinyKV's cases of reads (TX1).
+//! Model-based MVCC tests with crashes, and TinyKV's read cases (TX1).
 
 use super::key::{KEY_MAX, LAST, decode, encode};
 use super::{Mvcc, Refusal, Timestamp};
@@ -11,7 +11,7 @@ use std::vec::Vec;
 
 const KEYS: Key = 24;
 
-/// An engine with versions on a disk. It holds every answer against the list.
+/// Checks every response against the full version history.
 struct Rig {
     setting: Setting,
     engine: Engine,
@@ -83,7 +83,7 @@ impl Rig {
         }
     }
 
-    /// Ends a read or the oldest write; false if nothing is under way.
+    /// Completes a read or the oldest write; false if idle.
     fn step(&mut self, rng: &mut Rng) -> bool {
         let out = if !self.reads.is_empty() && (self.under_way.is_empty() || rng.chance(700_000)) {
             let read = self.reads.swap_remove(rng.below(self.reads.len() as u64) as usize);
@@ -102,7 +102,7 @@ impl Rig {
         assert!((0..100_000).any(|_| !self.step(&mut rng)) && self.open.is_empty());
     }
 
-    /// What is left if the power goes now: each key has its acknowledged version, or a later one.
+    /// Recovers from a crash and checks that no acknowledged version is lost.
     fn crashed(&self, rng: &mut Rng) -> Self {
         let mut files = self.safe.clone();
         for change in self.under_way.iter().flatten().cloned() {

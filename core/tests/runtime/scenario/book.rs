@@ -3,7 +3,7 @@ use shardlab::scenario::book::*;
 use shardlab::scenario::parse;
 use shardlab::scenario::word::{metrics, verbs};
 
-/// Texts to which a line may be added; it has to be right behind one of them.
+/// Each example must parse after one of these or after a lab's own example.
 const BEFORE: [&str; 10] = [
     "",
     "ring 5 nodes\ntraffic c: 10/s, 100% get\nload 100 keys \"k{n}\"\nat 1s crash n2\n",

@@ -8,7 +8,7 @@ const TEXT: &str = "seed 3\nraft 5 nodes\nnemesis crash pause cut one-way lose s
 #[test]
 fn what_it_writes_can_be_read_and_is_the_same_run() {
     let (folded, problems) = parse(LABS, TEXT);
-    // Replicas do not look at their wall clocks.
+    // Raft replicas never read the wall clock.
     let about: Vec<&str> =
         problems.iter().map(|it| &TEXT[it.start as usize..it.end as usize]).collect();
     assert_eq!(about, ["skew"], "{problems:?}");

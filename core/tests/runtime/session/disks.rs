@@ -1,4 +1,4 @@
-//! What disks hold, and what they only say to hold.
+//! Durability checks, including on disks that acknowledge writes before syncing them.
 
 use super::*;
 
@@ -18,10 +18,10 @@ fn a_lie_that_nobody_has_found_out_has_lost_nothing() {
                 expect durable\n";
     let held = |text: &str| whole(text).verdicts()[0].holds;
     assert_eq!(held(text), Some(true));
-    // All fall before the disks have made good what they called safe: then it is lost, and stays so.
+    // All nodes crash before the real sync, so the write is lost.
     let fall = "at 1030ms crash n1 n2 n3 n4 n5\nat 2s restart n1 n2 n3 n4 n5\nexpect durable";
     assert_eq!(held(&text.replace("expect durable", fall)), Some(false));
-    // They fall after it: it is there.
+    // After the real sync, the write survives.
     let later = fall.replace("1030ms", "1900ms");
     assert_eq!(held(&text.replace("expect durable", &later)), Some(true));
 }

@@ -1,4 +1,4 @@
-//! Random edits of random texts, in the middle of their runs, against fresh starts.
+//! Editing a scenario mid-run must be equivalent to running the new text from the start.
 
 use shardlab::LABS;
 use shardlab::base::Rng;
@@ -6,7 +6,6 @@ use shardlab::scenario;
 use shardlab::session::script::Script;
 use shardlab::session::*;
 
-/// Lines that may stand in a text beside those that every text has.
 const LINES: [&str; 26] = [
     "at {t} crash n{n}",
     "at {t} restart n{n}",
@@ -37,7 +36,7 @@ const LINES: [&str; 26] = [
 ];
 
 fn line(rng: &mut Rng) -> String {
-    // Most lines have a time: an edit of one keeps what came before it.
+    // Prefer timed statements, whose edits let the session reuse a prefix of the run.
     let at = match rng.below(4) {
         0 => rng.below(LINES.len() as u64),
         _ => rng.below(19),
@@ -54,7 +53,6 @@ fn line(rng: &mut Rng) -> String {
     text
 }
 
-/// A text: the lines of its world, those that may be edited, and its expectations.
 fn text(rng: &mut Rng) -> Vec<String> {
     let world = match rng.below(3) {
         0 => "raft 3 nodes",
@@ -79,7 +77,7 @@ fn text(rng: &mut Rng) -> Vec<String> {
 
 fn edited(rng: &mut Rng, lines: &[String]) -> Vec<String> {
     let mut lines = lines.to_vec();
-    // The world stays: another world is another run, and nothing is kept of it.
+    // Leave the header alone: changing it would discard the whole run.
     let place = |rng: &mut Rng, len: usize| 6 + rng.below(len as u64 - 6) as usize;
     for _ in 0..rng.between(1, 2) {
         let at = place(rng, lines.len());
@@ -117,7 +115,7 @@ fn assert_same(edited: &Session, fresh: &Session, text: &str) {
 #[test]
 fn an_edit_anywhere_gives_the_run_that_a_fresh_start_gives() {
     let mut rng = Rng::derive(11, 14);
-    // Edits that kept something of the run before, with triggers under way, and with ones that fired.
+    // Coverage: edits that reused a checkpoint, had pending triggers, or had fired triggers.
     let (mut kept, mut waiting, mut fired) = (0, 0, 0);
     for _ in 0..150 {
         let mut lines = text(&mut rng);

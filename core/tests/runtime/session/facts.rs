@@ -1,4 +1,4 @@
-//! What a screen is told of machines, and what it offers.
+//! View models and editor suggestions.
 
 use super::*;
 use shardlab::LABS;
@@ -64,7 +64,7 @@ fn a_statement_at_the_end_of_a_run_gets_time_to_show_what_comes_of_it() {
     assert_eq!(session.diagnostics(), []);
     session.undo();
     assert_eq!(session.text(), text);
-    // On paper all is there at once.
+    // Placement analyses apply changes instantly and need no extra time.
     let mut paper = whole("end 2s\nplace ring, 4 nodes\nload 100 keys\n");
     paper.seek(paper.end());
     paper.act("join n5");
@@ -94,7 +94,7 @@ fn the_ways_of_one_store_are_not_offered_to_another() {
     };
     let has = |text: &str, word: &str| offered(text).iter().any(|offered| offered == word);
     assert!(has("raft 3 nodes, reads ", "index") && !has("raft 3 nodes, reads ", "QUORUM"));
-    // An operation can be of either.
+    // An operation may target either cluster.
     let by = "raft a: 3 nodes\nquorum b: 3 nodes\nc1: get x by ";
     assert!(has(by, "index") && has(by, "QUORUM"));
 }

@@ -1,4 +1,4 @@
-//! Figures that an audit found wrong, each beside what it must be.
+//! Regression tests for metric definitions.
 
 use super::stumbles::verdicts;
 use super::whole;
@@ -7,7 +7,6 @@ use shardlab::base::Time;
 use shardlab::scenario::Edit;
 use shardlab::session::Session;
 
-/// Every expectation of a text holds.
 fn holds(text: &str) {
     for verdict in verdicts(text) {
         assert_eq!(verdict.holds, Some(true), "{text}\n{verdict:?}");
@@ -16,7 +15,7 @@ fn holds(text: &str) {
 
 #[test]
 fn reads_of_a_busy_client_are_charged_whole() {
-    // Two hundred reads are under way at any time, so some have been asked for and not answered at the end.
+    // About 200 reads are always in flight, including at the end of the run.
     holds(
         "seed 1\nend 4s\nnetwork latency 100ms\nring a: 3 nodes\nload 300 keys \"u{n}\"\n\
          traffic c: 1000/s, 100% get, keys uniform, 1 clients\nexpect messages per read in 2..2.15\n",
@@ -25,7 +24,7 @@ fn reads_of_a_busy_client_are_charged_whole() {
 
 #[test]
 fn a_key_is_unavailable_for_as_long_as_it_is_itself() {
-    // Somebody is away all the time from 1 s to 5 s, but nobody for more than two seconds.
+    // Some node is down from 1 s to 5 s, but each only for about two seconds.
     holds(
         "seed 1\nend 8s\nring 3 nodes\nload 300 keys \"u{n}\"\nat 1s crash n1\nat 2900ms crash n2\n\
          at 3s restart n1\nat 5s restart n2\nexpect unavailable-time in 2s..2500ms\n",
@@ -36,7 +35,7 @@ fn a_key_is_unavailable_for_as_long_as_it_is_itself() {
 fn a_node_without_keys_counts_where_keys_are_placed() {
     let list = "list a: 3 nodes, eu on n1, us on n2, ap on n3\nload 300 keys \"eu:{n}\"\n";
     holds(&format!("end 2s\n{list}expect balance = 3\nexpect spread > 1\n"));
-    // One that has left does not.
+    // A node that has left does not count.
     holds("end 9s\nring 3 nodes\nload 900 keys \"u{n}\"\nat 1s leave n3\nexpect balance < 1.5\n");
 }
 
@@ -144,7 +143,7 @@ fn percentiles_of_equal_spans_are_exact() {
     );
 }
 
-/// A text that places a column of 5,000 rows, of which one value has 22 %.
+/// Runs `text` on 5,000 rows, 22% of which belong to the tenant `large`.
 fn with_tenant(large: &str, text: &str) -> Session {
     let row = |at: u32| match at % 100 < 22 {
         true => format!("{large}\n"),
@@ -160,7 +159,7 @@ fn with_tenant(large: &str, text: &str) -> Session {
 
 #[test]
 fn the_rows_of_a_large_tenant_stay_together_under_a_bound() {
-    // 22 % on one of so many nodes.
+    // The lower bound is 22% times the node count.
     for (change, least) in [("", "1.76"), ("at 1s join n9", "1.98"), ("at 1s leave n1", "1.54")] {
         let text = format!("place bounded, 8 nodes\n{change}\nexpect balance in {least}..2.05\n");
         let session = with_tenant("acme", &text);
@@ -202,7 +201,7 @@ fn moved_means_the_same_in_a_cluster_and_in_an_analysis() {
 
 #[test]
 fn with_replicas_the_bytes_that_travel_stand_beside_the_keys_that_move() {
-    // A third of the keys changes one of three copies: a ninth of the 3 MB that are stored.
+    // A third of the keys move one of three replicas: a ninth of the 3 MB stored.
     holds(
         "end 9s\nring 8 nodes, 150 vnodes, 3 replicas\nload 1000 keys \"u{n}\", values 1kB\nat 1s join n9\n\
          expect moved in 28%..39%\nexpect moved-bytes in 280kB..400kB\n",
@@ -283,7 +282,6 @@ fn a_heavy_node_with_few_keys_is_not_counted_as_empty() {
     );
 }
 
-/// A figure of a whole run, as it reads.
 fn shown(session: &Session, name: &str) -> String {
     let found = session.final_metrics().into_iter().find(|it| it.name == name);
     found.map(|it| it.shown).unwrap_or_default()

@@ -82,7 +82,7 @@ fn a_long_judgement_is_done_in_steps_and_comes_to_the_same() {
     let spent = steps.judged().map(|all| all[0].judgement().spent());
     assert!(steps.is_judged() && waited > 0, "{waited} {spent:?}");
     assert_eq!(steps.verdicts(), whole.verdicts());
-    // An edit ends what is under way.
+    // An edit cancels the check in progress.
     steps.edit(&[text, "title Another\n"].concat());
     while !steps.compute(10_000) {}
     assert_eq!(steps.verdicts(), whole.verdicts());

@@ -1,8 +1,8 @@
-//! `leader` is a name for whoever leads when a statement comes.
+//! The name `leader` resolves to the leader at the time a statement runs.
 
 use super::whole;
 
-/// Who was crashed or turned on, in order.
+/// Crash and restart events, in order.
 fn faults(text: &str) -> Vec<String> {
     let session = whole(text);
     assert!(session.diagnostics().is_empty(), "{text}: {:?}", session.diagnostics());

@@ -1,4 +1,4 @@
-//! A session moves through time, and an edit of the past is as good as a new start.
+//! Tests of `Session`: seeking, editing, metrics and verdicts.
 
 use shardlab::LABS;
 use shardlab::base::Role;
@@ -49,7 +49,7 @@ fn whole(text: &str) -> Session {
     session
 }
 
-/// Everything that a screen shows of a moment, but for the revision.
+/// The UI state at the cursor, excluding the revision.
 fn look(session: &Session) -> (Snapshot, Vec<MetricFact>) {
     (session.snapshot(), session.metrics())
 }
@@ -134,7 +134,7 @@ fn every_event_has_a_chain_of_causes_that_goes_back_in_time() {
     assert!(longest > 5);
 }
 
-/// Compares in small slices until the answer is there.
+/// Runs a comparison to completion in small slices.
 fn compared(session: &Session, text: &str) -> Compared {
     let mut comparison = Comparison::new(session, text);
     let mut slices = (0..100_000).map(|_| comparison.step(session, 50));
@@ -163,7 +163,7 @@ fn a_far_moment_is_reached_in_slices_with_progress_and_cancel() {
     assert!(0 < progress.done && progress.done < progress.all, "{progress:?}");
     let mut cancelled = session.clone();
     assert!(cancelled.cancel() && !cancelled.is_underway() && cancelled.now() < far);
-    // A run that plays meanwhile does not forget where it was sent.
+    // Playback must not discard the pending seek target.
     while session.is_underway() {
         session.advance(Span(1));
     }
@@ -247,7 +247,7 @@ fn a_large_survey_is_made_ready_in_steps_and_is_the_same_then() {
     };
     assert_eq!(number(&steps, "keys(b)"), Some(60_000_000_000));
     assert_eq!(number(&steps, "moved(a)"), number(&whole, "moved(a)"));
-    // An edit takes over what it leaves as it was.
+    // An edit reuses the preparation that it does not affect.
     steps.edit(&text.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
     assert!(steps.preparing().is_none());
     while !steps.compute(1_000) {}
@@ -271,7 +271,7 @@ fn a_file_that_is_given_is_placed_however_large_it_is() {
 
 #[test]
 fn what_a_file_brings_is_asked_for_as_often_as_it_stands_there() {
-    // A row in ten is another user; the large table is known by a part of its rows.
+    // 90% of the rows share one user. The larger table is sampled.
     for rows in [1_000, 60_000] {
         let mut table = String::from("id,user,note\n");
         for row in 0..rows {

@@ -1,4 +1,4 @@
-//! A name holds for all who bear it, also for who enters later.
+//! Name resolution for nodes, groups, racks and regions, including nodes that join later.
 
 use super::*;
 use shardlab::LABS;
@@ -15,7 +15,7 @@ fn a_rack_or_a_region_is_a_name_for_the_nodes_that_stand_there() {
     };
     assert_eq!(hit("crashes"), ["n1", "n2"]);
     assert_eq!(hit("stands still"), ["n3"], "{:?}", hit("stands still"));
-    // A node that is called so comes first, so that no text of before means another thing.
+    // Node names take precedence, so existing scenarios keep their meaning.
     let clash = whole("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
     let events = clash.events(0, clash.event_count());
     let crashed: Vec<_> = events.iter().filter(|event| event.text.starts_with("crashes")).collect();
@@ -32,7 +32,7 @@ fn a_region_stands_for_its_nodes_where_several_fit() {
     };
     assert_eq!(members("us"), members("n1 n2"));
     assert_ne!(members("us"), members("n1 n2 n3 n4"));
-    // The names of newcomers are those of the region, not the region's own.
+    // Joining a region adds its nodes, not a node named after it.
     for (store, verb) in [("raft 4 nodes", "learner"), ("ring 4 nodes", "join")] {
         let joined = |name: &str| {
             let text = format!("{store}\n{places}end 4s\nat 2s {verb} {name}\n");
@@ -44,13 +44,13 @@ fn a_region_stands_for_its_nodes_where_several_fit() {
         let names: Vec<String> = session.snapshot().nodes.into_iter().map(|n| n.name).collect();
         assert!(names.iter().any(|name| name == "n5") && names.iter().all(|name| name != "us"));
     }
-    // On paper there are no nodes to be found: the names count there, too.
+    // Names also resolve in placement analyses, which have no simulated nodes.
     let paper = |what: &str| {
         let text = format!("place modulo, 4 nodes\nload 500 keys\n{places}end 2s\nat 1s {what}\n");
         whole(&text).hash()
     };
     assert_eq!(paper("leave eu"), paper("leave n3 n4"));
-    // A group of one is as good as its node.
+    // A single-node group can stand for its node.
     let led = |to: &str| {
         let text = format!("raft 3 nodes\ngroup boss: n2\nend 3s\nat 2s transfer leader to {to}\n");
         assert!(Session::open(LABS, &text).diagnostics().is_empty());
@@ -61,8 +61,8 @@ fn a_region_stands_for_its_nodes_where_several_fit() {
 
 #[test]
 fn cuts_and_links_by_name_hold_for_who_enters_later() {
-    // Of n1 -> n3, n4 -> n3 (which joins), c2 -> n3 (which comes with its first operation) and c1 -> n3:
-    // whether it is cut, and how much slower it is, in hundredths.
+    // Expected (partitioned, latency in percent) for the links to n3 from n1, n4, c2 and c1. n4
+    // joins later, and clients appear with their first operation.
     for (network, wanted) in [
         ("slow us 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
         ("link us -> n3 slow 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
@@ -112,7 +112,7 @@ fn a_clock_that_is_set_at_the_start_holds_for_who_comes_later() {
         session.seek(session.end());
         session.snapshot().nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
     };
-    // A node that joins has the rate from then on.
+    // Drift accumulates from the time the node joins.
     let ring = "end 3s\nring 3 nodes\nclock n4 drift 10%\nat 1s join n4\n";
     assert_eq!(error(ring, "n4"), Some(200_000));
     assert_eq!(error(ring, "n1"), Some(0));

@@ -1,4 +1,4 @@
-//! Orders that cannot be carried out are answered, or wait and say for whom.
+//! Admin commands that cannot run are rejected, or report what they wait for.
 
 use super::*;
 
@@ -53,7 +53,7 @@ fn a_leave_of_a_node_that_is_off_waits_and_says_for_whom() {
     let controller = nodes.iter().find(|node| node.name == "controller").expect("it has one");
     let next = controller.state.iter().find(|(label, _)| label == "Next");
     assert_eq!(next.map(|(_, value)| &**value), Some("n2 leaves (waits for n2)"));
-    // What it shares with others can be had from them.
+    // With replication, other replicas supply the data.
     let copies =
         text.replace("ring 3 nodes", "ring 4 nodes, 2 replicas").replace("at 8s restart n2\n", "");
     let verdicts = whole(&copies).verdicts();
@@ -73,6 +73,6 @@ fn a_number_means_the_shard_of_that_number() {
     let [by_number, by_name] = [moved("0"), moved("s0")];
     assert!(by_number.as_ref().is_some_and(|said| said.ends_with("s0")), "{by_number:?}");
     assert_eq!(by_number, by_name);
-    // All else is a key.
+    // Anything else is a key.
     assert_ne!(moved("\"user:7\""), None);
 }

@@ -1,4 +1,4 @@
-//! What clients cannot begin, as too much of their work is open, is counted and told in every store.
+//! Every lab counts and traces the operations that overloaded clients shed.
 
 use shardlab::LABS;
 use shardlab::base::NodeId;
@@ -15,7 +15,7 @@ fn figure(session: &Session, name: &str) -> Option<i64> {
     session.final_metrics().iter().find(|metric| metric.name == name).map(|metric| metric.value)
 }
 
-/// A store whose nodes are away for two seconds, and a client with so much work a second.
+/// A two-second total outage under `rate` writes per second.
 fn away(store: &str, rate: u32) -> String {
     format!(
         "seed 1\nend 6s\n{store}\ntraffic c: {rate}/s, 100% put, keys uniform of 9, 1 clients\n\
@@ -27,8 +27,8 @@ fn away(store: &str, rate: u32) -> String {
 fn what_clients_cannot_begin_lowers_the_share_that_is_answered() {
     for store in ["ring 3 nodes, 2 replicas", "raft 3 nodes", "quorum 3 nodes, 3 replicas"] {
         let (some, many) = (whole(&away(store, 10)), whole(&away(store, 900)));
-        // Nothing is told where all could begin. Where clients do one thing at a time, some wait in line until the
-        // deadline has passed.
+        // Under light load only sequential clients shed operations, whose deadlines expire in the
+        // queue.
         let in_line = store.starts_with("raft");
         assert_eq!(figure(&some, "not-begun").is_some(), in_line, "{store}");
         let told = many.events(0, u32::MAX);
@@ -37,7 +37,7 @@ fn what_clients_cannot_begin_lowers_the_share_that_is_answered() {
         assert!(counted > 100 && counted == told as i64, "{store}: {counted}, {told} told");
         let whole = |name: &str| figure(&many, name).unwrap_or(0) / 1_000_000;
         let (ended, failed) = (whole("operations"), whole("failed"));
-        // The one client is behind, or it is not.
+        // With a single client, the whole queue is overdue if any in-flight operation is.
         let run = many.timeline().front();
         let open = run.measures.clusters()[0].client.unended(many.end());
         let late =
@@ -54,7 +54,7 @@ fn what_clients_cannot_begin_lowers_the_share_that_is_answered() {
 
 #[test]
 fn time_in_line_counts_as_latency() {
-    // Each write takes a sync of 50 ms, and they come every 25 ms: the line grows all the time.
+    // Writes arrive every 25 ms and take a 50 ms sync, so the queue keeps growing.
     let text = "seed 1\nend 2s\nraft 1 nodes, deadline 9s\ndisk sync 50ms\n\
                 traffic c: 40/s, 100% put, keys uniform of 9, 1 clients\n";
     let session = whole(text);

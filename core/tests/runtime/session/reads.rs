@@ -1,4 +1,4 @@
-//! What reads cost and what they are worth, held against small runs whose figures can be counted.
+//! Read cost and staleness metrics, on runs small enough to verify by hand.
 
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
@@ -15,11 +15,12 @@ fn figure(session: &Session, name: &str) -> i64 {
     all.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
 }
 
-/// Three nodes that are all equally far, and a client that knows the leader.
+/// Three equidistant nodes and a client that knows the leader.
 const QUIET: &str = "seed 4\nend 3s\nnetwork latency 1ms\nraft 3 nodes, lease 100ms\n\
                      at 1s transfer leader to n1\nat 1500ms c1: put x 1\n";
 
-/// What the same run sends more if these lines are added, against what is said of each read.
+/// Adds `lines` to the baseline. Returns the extra messages (in millionths), the extra operations
+/// and the reported `messages-per-read` (in millionths).
 fn against(lines: &str) -> (i64, i64, i64) {
     let (bare, read) = (whole(QUIET), whole(&[QUIET, lines].concat()));
     let more = figure(&read, "messages") - figure(&bare, "messages");
@@ -30,11 +31,11 @@ fn against(lines: &str) -> (i64, i64, i64) {
 #[test]
 fn a_read_is_charged_with_what_it_adds() {
     for (way, messages) in [
-        // A call and its answer.
+        // Request and reply.
         ("lease", 2),
-        // And a heartbeat to each of two others, and theirs.
+        // Plus a heartbeat and its reply for each of two followers.
         ("index", 6),
-        // And an append, its answer and the news of the commit instead.
+        // Instead of heartbeats: an append, its reply and a commit notice per follower.
         ("log", 8),
     ] {
         let (more, reads, each) = against(&format!("at 2s c1: get x by {way}\n"));
@@ -50,7 +51,7 @@ fn a_round_that_reads_share_is_charged_once() {
     });
     let (more, reads, each) = against(&asked.collect::<String>());
     assert_eq!(reads, 40);
-    // Some clients had to be sent to the leader first, and rounds were shared all the same.
+    // Sharing rounds outweighs the redirects that some clients needed.
     assert!(each < 6_000_000, "{each}");
     assert_eq!(more / reads, each);
 }
@@ -60,7 +61,7 @@ fn a_follower_asks_and_is_charged_for_it() {
     let asked: String =
         (0..20).map(|at| format!("at {}ms c1: get x by follower\n", 2_000 + 20 * at)).collect();
     let (more, reads, each) = against(&asked);
-    // Six of the leader itself, and two more of a follower that asks it.
+    // Six messages if the leader serves the read, eight if a follower does.
     assert!((6_000_000..8_000_000).contains(&each), "{each}");
     assert_eq!(more / reads, each);
 }
@@ -75,7 +76,7 @@ fn writes_beside_reads_are_not_charged_to_them() {
     let (more, _, each) = against(&asked);
     assert_eq!(each, 2_000_000);
     assert!(more > 20 * 8_000_000);
-    // A run without a read has no such figure.
+    // The metric is absent without reads.
     assert_eq!(figure(&whole(QUIET), "messages-per-read"), -1);
 }
 
@@ -94,13 +95,13 @@ fn a_read_is_as_old_as_what_has_overwritten_its_value() {
     };
     let stale = told("x = 1").len();
     assert!(stale > 0 && stale < 8, "{stale} of 8 asked the node that was cut off");
-    // The value was overwritten when the next one was acknowledged, not the one after that.
+    // Staleness starts when the first overwrite is acknowledged.
     let overwritten = told("x is written").get(1).copied().expect("it was acknowledged");
     let old = 2_500_000 - overwritten.0 as i64;
     let oldest = figure(&session, "staleness-max");
     assert!((oldest - old).abs() * 30 < old, "{oldest} against {old}");
     assert_eq!(figure(&session, "wrong"), stale as i64 * 1_000_000);
-    // A mean over all of them, and half of them found something fresh.
+    // The mean includes the fresh reads.
     let mean = figure(&session, "staleness");
     assert!((mean - old * stale as i64 / 8).abs() <= 1, "{mean}");
     assert_eq!(figure(&session, "staleness-p50"), if stale > 4 { oldest } else { 0 });
@@ -126,7 +127,7 @@ fn the_time_of_reads_is_told_apart_from_that_of_writes() {
         })
         .collect();
     let session = whole(&[QUIET, &asked].concat());
-    // There and back, within the three per cent of a histogram.
+    // One round trip, within the histogram's 3% error.
     let read = figure(&session, "read-p999");
     assert!((1_930..=2_060).contains(&read), "{read}");
     assert_eq!(figure(&session, "read-p50"), read);
@@ -144,8 +145,8 @@ fn fresh_reads_have_no_age() {
     assert_eq!((figure(&session, "staleness-max"), figure(&session, "wrong")), (0, 0));
 }
 
-/// A node that hears the leader again after a cut lacks what was written meanwhile, however lately the
-/// leader was heard; and a leader that is cut off believes in itself for a while.
+/// Covers two traps: after a heal, a follower hears the leader before it has caught up; and a
+/// partitioned leader takes a while to step down.
 #[test]
 fn a_read_within_a_span_is_no_older() {
     let mut stale = 0;

@@ -1,4 +1,4 @@
-//! Scans and the workloads of YCSB, on every store that `traffic` drives.
+//! Scans and YCSB workloads on every store that accepts `traffic`.
 
 use shardlab::LABS;
 use shardlab::base::Rng;
@@ -8,7 +8,7 @@ use shardlab::session::Session;
 use shardlab::sim::Kind;
 use std::collections::BTreeSet;
 
-/// Stores, with what each promises of reads on a bad day, and what befalls it there.
+/// Each store with its read guarantee and the faults to inject.
 const STORES: [(&str, &str, &str); 8] = [
     ("ring 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
     ("range 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
@@ -36,7 +36,6 @@ fn notes(session: &Session) -> impl Iterator<Item = &client::Note> {
     })
 }
 
-/// The keys that each scan found.
 fn scanned(session: &Session) -> Vec<Vec<String>> {
     let keys = |note: &client::Note| match note {
         client::Note::Answered { outcome: Outcome::Rows(rows), .. } => {
@@ -93,7 +92,7 @@ fn every_store_finds_what_a_sorted_set_does() {
 
 #[test]
 fn every_store_runs_every_workload_of_ycsb() {
-    // Gets, puts and scans of a hundred: F reads before each of its writes.
+    // Percentages of gets, puts and scans. Workload F reads before each write.
     let mixes = [[50, 50, 0], [95, 5, 0], [100, 0, 0], [95, 5, 0], [0, 5, 95], [67, 33, 0]];
     for (store, ..) in STORES {
         for (letter, mix) in ('a'..='f').zip(mixes) {

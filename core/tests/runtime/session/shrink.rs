@@ -1,4 +1,4 @@
-//! Shrinking of small texts: what goes, and what must stay for the failure to be the same one.
+//! Shrinking removes irrelevant statements while preserving the original failure.
 
 use shardlab::LABS;
 use shardlab::session::Session;

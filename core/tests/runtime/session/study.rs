@@ -36,7 +36,7 @@ fn charts_and_figures_tell_the_same() {
         assert_eq!((answered + failed) as i64 * 1_000_000, figure(format!("operations({name})")));
         let p99 =
             fact.steps.iter().find(|step| step.1 * 1_000 >= answered * 990).map(|step| step.0);
-        // A figure of a time is in seconds.
+        // Duration metrics are in millionths of a second.
         assert_eq!(p99.map(|it| it.0 as i64), Some(figure(format!("p99({name})"))));
     }
 }
@@ -116,7 +116,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
     assert_eq!(answered, all);
     assert!(took / answered > 400, "an answer takes longer than the work on one message");
     assert!(cells().all(|cell| (cell.messages > 0) == (cell.bytes > 0)));
-    // The longest line is the figure of the text, too.
+    // The peak queue length must match the `queue` metric.
     let figures = session.final_metrics();
     let queue = figures.iter().find(|one| one.name.starts_with("queue")).map(|one| one.value);
     let line = cells().map(|cell| cell.line).max().unwrap_or(0);

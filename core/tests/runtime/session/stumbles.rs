@@ -1,4 +1,4 @@
-//! What somebody who writes a first text may stumble on.
+//! Pitfalls for first-time scenario authors.
 
 use super::whole;
 use shardlab::LABS;
@@ -18,7 +18,7 @@ fn where_nobody_is_reached_no_law_of_clients_is_put_to_the_test() {
         ("ring 3 nodes", "at 500ms crash n1 n2 n3", false),
         ("quorum 3 nodes, 3 replicas", "at 500ms cut c1 c2 | n1 n2 n3", false),
         ("ring 3 nodes", "at 500ms cut c1 c2 | others", false),
-        // Some write came to a node, and was rightly not acknowledged.
+        // The write reached a node and was correctly left unacknowledged.
         ("raft 3 nodes", "at 500ms crash n2 n3", true),
         ("quorum 3 nodes, 3 replicas", "at 500ms cut n1 n2 n3 -> c1 c2", true),
     ] {
@@ -30,7 +30,7 @@ fn where_nobody_is_reached_no_law_of_clients_is_put_to_the_test() {
         assert_eq!(told[0].is_untested(), !tested, "{text}: {:?}", told[0]);
         assert_eq!(told[0].holds, Some(tested), "{text}: {:?}", told[0]);
         assert_eq!(told[1].holds, Some(false), "{text}: {:?}", told[1]);
-        // Whoever was reached, nobody was told anything that an order could contradict.
+        // No operation completed, so any linearization is valid.
         assert!(told[2].is_untested() && told[3].is_untested(), "{text}: {told:?}");
         assert_eq!(told[2].measured, "2 operations, none answered");
     }
@@ -48,7 +48,7 @@ fn one_answer_puts_a_history_to_the_test_and_what_was_loaded_is_none() {
          expect linearizable\n",
     );
     assert!(told[0].is_untested(), "{told:?}");
-    // A cluster of which nothing is known does not hide that another one is at fault.
+    // An untested cluster must not mask a violation in another.
     let told = verdicts(
         "ring a: 3 nodes\nring b: 3 nodes, 3 replicas\nend 9s\nat 500ms crash a.n1 a.n2 a.n3\n\
          at 1s a.c1: put x 1\nat 1s b.c1: put x 1\nat 1500ms b.c2: get x\n\
@@ -71,15 +71,15 @@ fn a_clock_that_is_set_before_its_node_is_there_holds_once_it_comes() {
     let client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms skew c1 10s\n\
                   at 700ms skew c1 -1s\nat 1s c1: put x 1\n";
     assert_eq!(error(client, "c1"), Some(9_000_000));
-    // It says the same as at the start, and what was said of others is not meant.
+    // Equivalent to an initial skew, and other nodes are unaffected.
     let ground = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 9s\nat 1s c1: put x 1\n";
     assert_eq!(error(ground, "c1"), Some(9_000_000));
     assert_eq!(error(client, "n1"), Some(0));
-    // A rate counts from when the node is there; the last one that was said is the one in force.
+    // The last drift setting applies, from the time the node joins.
     let ring =
         "end 3s\nring 3 nodes\nat 200ms drift n4 -10%\nat 400ms drift n4 10%\nat 1s join n4\n";
     assert_eq!(error(ring, "n4"), Some(200_000));
-    // What it was told while it was there already is not told again.
+    // A skew applied to an existing node is not applied again.
     let twice = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms c1: put x 1\n\
                  at 1s skew c1 10s\nat 2s c1: put x 2\n";
     assert_eq!(error(twice, "c1"), Some(10_000_000));
@@ -90,7 +90,7 @@ fn a_leave_waits_though_the_controller_is_off_too() {
     let text = "ring 3 nodes\nload 60 keys\nend 14s\nat 1s crash controller n2\nat 2s leave n2\n\
                 at 4s restart controller\nat 8s restart n2\nexpect leaves = 1\nexpect lost = 0\n";
     assert_eq!(whole(text).verdicts().iter().filter(|one| one.holds == Some(true)).count(), 2);
-    // Said twice it is done once, and it can be taken to a controller that has written a plan before.
+    // A repeated leave runs once, even if the controller has persisted an earlier plan.
     let later = text.replace("at 2s leave n2\n", "at 2s leave n2\nat 3s leave n2\n");
     let later = later.replace("end 14s\n", "end 14s\nat 500ms join n4\n");
     assert!(whole(&later).holds(), "{:?}", whole(&later).verdicts());
@@ -231,7 +231,7 @@ fn a_number_that_nothing_was_measured_for_neither_holds_nor_fails() {
         }
         assert!(untested >= 15, "{cluster}: {untested}");
     }
-    // What happened in part is measured in part.
+    // Writes alone do not exercise read metrics.
     let of = |happens: &str, claim: &str| {
         let text = format!("raft 3 nodes\nend 3s\n{happens}expect {claim}\n");
         let told = verdicts(&text);
@@ -245,10 +245,10 @@ fn a_number_that_nothing_was_measured_for_neither_holds_nor_fails() {
     for claim in ["p99 < 2s", "failed = 0", "available = 100%"] {
         assert_eq!((of("", claim), of(put, claim)), (untested, held), "{claim}");
     }
-    // What was not measured yet was not seen.
+    // `sometimes` ignores the time before the first sample.
     assert_eq!(of(get, "sometimes p99 > 10s"), (Some(false), false));
     assert_eq!(of(get, "sometimes p99 > 1us"), held);
-    // Of two clusters one in which something happened is enough, unless the other is named.
+    // One active cluster suffices, unless the expectation names the idle one.
     let two = |claim: &str| {
         let text = format!(
             "ring a: 3 nodes\nring b: 3 nodes\nend 3s\nat 1s a.c1: put x 1\nexpect {claim}\n"
@@ -312,7 +312,7 @@ fn a_number_that_was_once_too_large_is_told_as_it_was_then() {
     assert!(told[0].reason.contains("at 1s. By now 0"), "{told:?}");
 }
 
-/// The remarks on a text and on its run.
+/// Parse-time diagnostics and run-time warnings.
 fn remarks(text: &str) -> Vec<String> {
     let session = whole(text);
     let all = session.diagnostics().into_iter().chain(session.remarks());

@@ -1,4 +1,4 @@
-//! What is said of expectations, and when.
+//! Verdicts of expectations.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn a_verdict_names_events_that_there_are() {
     for verdict in session.verdicts() {
         let shown: Vec<_> = verdict.evidence.iter().map(|seq| session.event(*seq)).collect();
         assert!(shown.iter().all(Option::is_some), "{}: {:?}", verdict.text, verdict.evidence);
-        // What was nowhere to be seen is proven by no event; a change of the map is, by its end.
+        // The absence of a violation has no evidence. A join's evidence is its completion event.
         let kinds: Vec<_> = shown.into_iter().flatten().map(|event| event.kind).collect();
         let expected: &[&str] = if verdict.text.contains("joins") { &["done"] } else { &[] };
         assert_eq!(kinds, expected, "{}", verdict.text);
@@ -34,7 +34,7 @@ expect linearizable\nexpect p99(b) > 0\n";
     let truncated = session.truncated().expect("a million events are not ten seconds of it");
     assert!(truncated.at < Time(1_000_000) && truncated.events >= 1_000_000, "{truncated:?}");
     assert_eq!(session.end(), truncated.at);
-    // Bars over time keep their length, however soon the run was cut.
+    // Truncation does not change the timeline's bucket width.
     assert_eq!(session.lanes().stretch, Span(10_000_000_u64.div_ceil(240)));
     let verdicts = session.verdicts();
     let holds: Vec<_> = verdicts.iter().map(|verdict| verdict.holds).collect();
@@ -107,10 +107,10 @@ fn what_nothing_here_counts_is_not_zero() {
 #[test]
 fn what_must_be_so_in_time_has_its_time_from_the_start_or_from_the_last_change() {
     for (text, claim, wanted) in [
-        // Nothing changes before the third second; it has been so since the start.
+        // True from the start, although nothing happens for three seconds.
         ("at 3s c1: get \"k:1\"\n", "eventually failed = 0 within 1s", true),
         ("at 3s c1: put y 1\n", "eventually operations = 1 within 1s", false),
-        // A restart mends what the crash did; it is a change like a heal.
+        // A restart resets the deadline, as a heal does.
         (
             "at 1s crash n1 n2 n3\nat 4s restart n1 n2 n3\n",
             "eventually unavailable-now = 0 within 2s",
@@ -173,7 +173,7 @@ fn a_law_that_nothing_put_to_the_test_is_neither_held_nor_broken() {
             assert_eq!(session.holds(), tested && not.is_empty());
         }
     }
-    // What was broken was put to the test, whatever did not happen elsewhere.
+    // A violation counts as tested even if another cluster was idle.
     let two = "ring a: 1 node\nring b: 1 node\nend 3s\nat 0.5s a.c1: put x 1\nat 1s wipe a.n1\n";
     let verdict = whole(&format!("{two}expect durable\n")).verdicts().pop();
     let verdict = verdict.expect("one is expected");

@@ -7,17 +7,18 @@ use std::time::Duration;
 use fjall::config::CompressionPolicy;
 use fjall::{CompressionType, KeyspaceCreateOptions, PersistMode};
 use redb::{Durability, ReadableDatabase, ReadableTable, TableDefinition};
-use shardlab::storage::disk::{Answer, Engine, Files, Mistakes, Op, Out, Read, Setting, btree, lsm};
+use shardlab::storage::disk::{
+    Answer, Engine, Files, Mistakes, Op, Out, Read, Setting, btree, lsm,
+};
 
 use super::files::{Disk, KEY, VALUE, key, value};
 
-/// What may stay in memory of what lies on the disk, for each engine.
+/// Cache size in bytes.
 const CACHE: u64 = 8 << 20;
 /// A memtable, and the log between two checkpoints.
 const MEMTABLE: u64 = 2 << 20;
 const BLOCK: u32 = 4096;
 
-/// What is measured.
 pub(crate) trait Store {
     /// Writes a value, and returns once it is as safe as was asked for.
     fn put(&mut self, key: u32, number: u32);
@@ -27,7 +28,7 @@ pub(crate) trait Store {
     fn settle(&mut self);
 }
 
-/// Which engines there are, and how each is opened in a folder; the last word is whether each write is synced.
+/// Names and constructors. The flag makes every write sync.
 pub(crate) const ENGINES: [(&str, fn(&Path, bool) -> Box<dyn Store>); 4] = [
     ("LSM", |folder, syncs| Box::new(Own::new(lsm(), folder, syncs))),
     ("B-tree", |folder, syncs| Box::new(Own::new(btree(), folder, syncs))),
@@ -55,7 +56,6 @@ struct Own {
     engine: Engine,
     disk: Disk,
     reads: Vec<Read>,
-    /// So many calls have written something that the engine does not know to be safe yet.
     written: u32,
     answer: Option<Answer>,
 }

@@ -1,8 +1,8 @@
-//! A disk of real files for the core's engines, which say only what is to be read and written.
+//! Backs our I/O-free storage engines with real files.
 //!
-//! An engine knows a value by the number of its write and its length. Here its bytes are written in full, as those of
-//! the peers are, and blocks are read back from their bytes. What a table, a manifest and a root say of themselves is
-//! written in its full length, but never read: nobody opens these files again.
+//! The engines track only a value's sequence number and length; for fairness, full values are
+//! written and read here. Metadata blocks are written at full size but never read, as the files are
+//! not reopened.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -15,11 +15,9 @@ use shardlab::storage::disk::files::PAGES;
 use shardlab::storage::disk::{Block, Change, Entry, Place, Read};
 use twox_hash::XxHash3_64;
 
-/// A value has so many bytes, a key too.
 pub(crate) const VALUE: usize = 100;
 pub(crate) const KEY: usize = 16;
 
-/// What a page says of itself before its entries.
 const PAGE_HEAD: usize = 20;
 
 /// A key as bytes, in the order of its numbers.
@@ -58,7 +56,7 @@ impl Disk {
         self.folder.join(format!("{file}.blocks"))
     }
 
-    /// Carries out what an engine has said in one call. Blocks that follow each other are one write.
+    /// Applies changes, coalescing adjacent blocks into one write.
     pub(crate) fn apply(&mut self, changes: Vec<Change>) {
         let mut bytes = std::mem::take(&mut self.bytes);
         let mut written: Option<(u32, u64)> = None;
@@ -171,14 +169,14 @@ fn encode(block: &Block, bytes: &mut Vec<u8>) {
         Block::Table(_) | Block::Manifest(_) | Block::Root(_) | Block::Torn => {}
     }
     bytes.resize(from + block.bytes() as usize, 0);
-    // The peers prove that a block is whole when they read it, so this disk does, too.
+    // Use checksums, as redb and fjall do.
     if let Some(at) = checked(block) {
         let sum = XxHash3_64::oneshot(&bytes[from + at + 4..]) as u32;
         bytes[from + at..from + at + 4].copy_from_slice(&sum.to_le_bytes());
     }
 }
 
-/// Where the sum of a block stands that may be read again, for all that lies behind it.
+/// The checksum covers all bytes after it. Blocks that are never read have none.
 fn checked(block: &Block) -> Option<usize> {
     match block {
         Block::Record(_) | Block::Data(_) => Some(4),

@@ -22,7 +22,7 @@ const ROUNDS: usize = 5;
 /// A key and a value.
 const ROW: f64 = (files::KEY + files::VALUE) as f64;
 
-/// What one engine took: microseconds for a write and for a read, and bytes as multiples of what was asked for.
+/// Microseconds per write and read, and write, read and space amplification.
 #[derive(Clone, Copy, Default)]
 struct Took {
     write: f64,
@@ -80,7 +80,7 @@ pub(crate) fn store() -> bool {
     held
 }
 
-/// A folder in memory, where there is one: then nobody is measured by how a disk feels today.
+/// Prefers tmpfs, to exclude disk noise.
 fn folder() -> PathBuf {
     let memory = Path::new("/dev/shm");
     let parent = if memory.is_dir() { memory.into() } else { std::env::temp_dir() };

@@ -1,35 +1,31 @@
-//! Queries by chance: right ones, with joins of every kind, NULLs, aggregates, subqueries and sets.
+//! Generates valid random queries with joins, NULLs, aggregates, subqueries and set operations.
 //!
-//! What a query leaves open is not asked: rows behind a LIMIT are in an order that decides, and no sum depends on the
-//! order of its parts.
+//! Results are deterministic: LIMIT only follows an ORDER BY on all columns, and sums are exact in
+//! any order.
 
 use shardlab_base::Rng;
 
-/// A query, and whether the order of its rows counts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
-    /// The query.
     pub sql: String,
-    /// Whether the order of its rows counts.
+    /// Whether row order is significant.
     pub is_ordered: bool,
 }
 
-/// A column that an expression may name.
+/// A column in scope.
 #[derive(Debug, Clone)]
 struct Column {
     name: String,
     is_text: bool,
 }
 
-/// Makes queries.
 #[derive(Debug)]
 pub struct Questions {
     rng: Rng,
-    /// How many names were given.
     names: u32,
 }
 
-/// Tables with their columns; the name of a text begins with `s`.
+/// Tables and their columns. Names of text columns start with `s`.
 const TABLES: [(&str, &[&str]); 4] = [
     ("t1", &["a", "b", "s1"]),
     ("t2", &["a", "c", "s2"]),
@@ -40,7 +36,6 @@ const TABLES: [(&str, &[&str]); 4] = [
 const WORDS: [&str; 8] = ["", "a", "ab", "abc", "b", "B", "x%y", "zz"];
 
 impl Questions {
-    /// Queries of a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { rng: Rng::derive(seed, 7), names: 0 }
@@ -66,7 +61,7 @@ impl Questions {
         if self.chance(8) { "NULL".into() } else { format!("'{}'", self.one(&WORDS)) }
     }
 
-    /// Statements that make the tables and fill them.
+    /// Statements that create and populate the tables.
     pub fn tables(&mut self) -> Vec<String> {
         let mut made = Vec::new();
         for (name, columns) in TABLES {
@@ -101,7 +96,6 @@ impl Questions {
         made
     }
 
-    /// A query.
     pub fn question(&mut self) -> Question {
         self.names = 0;
         if self.chance(12) {
@@ -111,7 +105,6 @@ impl Questions {
         self.finished(sql, count)
     }
 
-    /// Perhaps in an order, and then perhaps only a part.
     fn finished(&mut self, sql: String, count: usize) -> Question {
         if !self.chance(40) {
             return Question { sql, is_ordered: false };
@@ -145,7 +138,7 @@ impl Questions {
         self.finished(sql, width)
     }
 
-    /// FROM with the columns that it makes.
+    /// A FROM clause and the columns that it brings into scope.
     fn sources(&mut self, outer: &[Column], depth: u32) -> (String, Vec<Column>) {
         let mut said = String::new();
         let mut columns: Vec<Column> = Vec::new();
@@ -165,7 +158,7 @@ impl Questions {
             if depth > 0 && self.chance(12) {
                 let inner = self.select(&[], 0, Some(2)).0;
                 source = format!("(SELECT * FROM ({inner}) AS y{0}) AS {alias}", self.names);
-                // Its names are not known here, so it only brings rows.
+                // The derived table's column names are unknown, so it only affects cardinality.
                 own.clear();
             }
             if at == 0 {
@@ -175,7 +168,8 @@ impl Questions {
             }
             let mut kinds =
                 vec![", ", " CROSS JOIN ", " JOIN ", " JOIN ", " LEFT JOIN ", " LEFT JOIN "];
-            // SQLite 3.40 is wrong on RIGHT and FULL JOIN behind others with a condition that never holds.
+            // SQLite 3.40 mishandles a RIGHT or FULL JOIN after a join with an always-false
+            // condition.
             if at == 1 {
                 kinds.extend([" RIGHT JOIN ", " FULL JOIN "]);
             }
@@ -185,7 +179,8 @@ impl Questions {
             };
             let (left, right) = (numbers(&columns), numbers(&own));
             columns.append(&mut own);
-            // A comma binds weaker than JOIN, so names before it would not be seen by what follows.
+            // A comma binds more loosely than JOIN and would hide earlier tables from later ON
+            // clauses.
             let kind = if kind == ", " && at + 1 < count { " CROSS JOIN " } else { kind };
             said += &format!("{kind}{source}");
             if kind.contains("CROSS") || kind == ", " {
@@ -204,7 +199,7 @@ impl Questions {
         (said, columns)
     }
 
-    /// SELECT with how many columns it gives.
+    /// A SELECT and its column count.
     fn select(&mut self, outer: &[Column], depth: u32, width: Option<usize>) -> (String, usize) {
         let (from, columns) = self.sources(outer, depth);
         let filter = if self.chance(70) {
@@ -233,7 +228,7 @@ impl Questions {
                 self.aggregate(&columns, outer)
             });
         }
-        // Without a key there must be an aggregate.
+        // Without GROUP BY keys there must be an aggregate.
         if keys.is_empty() {
             items[0] = self.aggregate(&columns, outer);
         }
@@ -274,7 +269,6 @@ impl Questions {
         if fit.is_empty() { None } else { Some(self.one(&fit).name.clone()) }
     }
 
-    /// A number.
     fn integer(&mut self, columns: &[Column], depth: u32) -> String {
         if depth == 0 || self.chance(50) {
             let column = if self.chance(80) { self.named(columns, false) } else { None };
@@ -311,7 +305,6 @@ impl Questions {
         }
     }
 
-    /// A number or a text.
     fn value(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
         if depth > 0 && self.chance(10) {
             let all: Vec<Column> = columns.iter().chain(outer).cloned().collect();
@@ -323,7 +316,7 @@ impl Questions {
     }
 
     fn condition(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
-        // Now and then it is about a row for which the whole query is run.
+        // Sometimes correlate with the outer query.
         let mixed: Vec<Column>;
         let columns = if !outer.is_empty() && self.chance(60) {
             mixed = columns.iter().chain(outer).cloned().collect();

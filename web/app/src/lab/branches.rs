@@ -1,4 +1,4 @@
-//! Branches: what-ifs that are kept, laid beside what is shown, and where the two part.
+//! Saved forks of a scenario, shown side by side with the current run and diffed against it.
 
 use leptos::either::EitherOf4;
 use leptos::prelude::*;
@@ -10,25 +10,15 @@ use shardlab_ui::player::fact::{Compared, Comparison, Session};
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::widgets::button::Button;
 
-/// A branch that is laid beside the run.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Beside {
-    /// Its place in the list.
     pub index: u32,
-    /// Its name.
     pub name: String,
-    /// Its text.
     pub text: String,
 }
 
-/// The list of kept branches.
 #[component]
-pub fn Branches(
-    /// The run.
-    player: Player,
-    /// The branch that is laid beside it.
-    beside: RwSignal<Option<Beside>>,
-) -> impl IntoView {
+pub fn Branches(player: Player, beside: RwSignal<Option<Beside>>) -> impl IntoView {
     let list = player.watch_slowly(Session::branches);
     view! {
         <div class="branches" data-role="branches">
@@ -51,7 +41,6 @@ pub fn Branches(
     }
 }
 
-/// One branch.
 #[component]
 fn Branch(player: Player, branch: Beside, beside: RwSignal<Option<Beside>>) -> impl IntoView {
     let index = branch.index;
@@ -77,13 +66,11 @@ fn Branch(player: Player, branch: Beside, beside: RwSignal<Option<Beside>>) -> i
     }
 }
 
-/// Events that are compared in one frame.
 const SLICE: u32 = 2_000;
 
-/// A comparison that is under way.
 type Search = StoredValue<Option<Comparison>, LocalStorage>;
 
-/// Compares a slice a frame, until the answer is there or the search is gone.
+/// Compares one batch of events per frame, until the diff finishes or `pending` is disposed.
 fn compare_on(player: Player, search: Search, found: RwSignal<Compared>) {
     request_animation_frame(move || {
         let Some(Some(mut comparison)) = search.try_update_value(Option::take) else { return };
@@ -96,7 +83,7 @@ fn compare_on(player: Player, search: Search, found: RwSignal<Compared>) {
     });
 }
 
-/// Where the run and the text of a branch diverge.
+/// The first event at which the current run and a branch differ.
 #[component]
 fn Divergence(player: Player, text: String) -> impl IntoView {
     let found = RwSignal::new(Compared::SoFar(0));
@@ -104,7 +91,7 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
         player.text.track();
         player.halted.track();
         let comparison = player.read(|session| Comparison::new(session, &text));
-        // The search belongs to this run of the effect: the next edit ends it.
+        // The diff is owned by this effect run, so the next edit cancels it.
         compare_on(player, StoredValue::new_local(Some(comparison)), found);
     });
     view! {
@@ -125,14 +112,9 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
     }
 }
 
-/// The stage of a branch, kept at the moment of the run it stands beside.
+/// A branch's stage, synchronized with the main player's clock.
 #[component]
-pub fn BesideStage(
-    /// The run.
-    player: Player,
-    /// The branch.
-    branch: Beside,
-) -> impl IntoView {
+pub fn BesideStage(player: Player, branch: Beside) -> impl IntoView {
     let other = player.beside(&branch.text);
     Effect::new(move || other.follow(player));
     other.nudge();

@@ -1,5 +1,5 @@
-//! What comes of a quantity that varies: a curve for each measure, the law of scalability beside it, and a table whose
-//! lines are links; all run beside the page.
+//! Parameter sweep results: a curve per metric, a Universal Scalability Law (USL) fit, and a table
+//! that links to each run. The sweep runs in a worker.
 
 use leptos::prelude::*;
 use std::time::Duration;
@@ -19,22 +19,19 @@ use shardlab_worker::family::{Member, Variants};
 
 /// The idle time after an edit before the variants are run again.
 const DEBOUNCE: Duration = Duration::from_millis(700);
-/// Points of a drawn law.
 const STEPS: u32 = 32;
 
-/// Words as a heading.
 fn capital(words: &str) -> String {
     let mut letters = words.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// What runs to the right, for the words that are varied most.
 fn across(varied: &str) -> &'static str {
     let known = ["rate", "clients", "nodes", "replicas", EVENS, "latency", "keys", "seed"];
     known.into_iter().find(|word| *word == varied).unwrap_or("value")
 }
 
-/// The curves of one measure.
+/// Plots one metric against the parameter, with a line per cluster.
 fn plot(members: &[Member], names: &[String], varied: &str, course: Curve) -> Plot {
     let Curve(word, title, unit, scale) = course;
     let mut order: Vec<&Member> = members.iter().filter(|member| member.amount.is_some()).collect();
@@ -50,7 +47,7 @@ fn plot(members: &[Member], names: &[String], varied: &str, course: Curve) -> Pl
     let mut lines: Vec<Line> = names.iter().enumerate().map(line).collect();
     lines.retain(|line| line.points.iter().any(|point| point.1.is_some()));
     let ends = order.first().zip(order.last()).and_then(|(low, high)| low.amount.zip(high.amount));
-    // More of the same that work together: how they scale has a law.
+    // The USL models throughput as a function of concurrency.
     let scales = word == "throughput" && matches!(varied, "clients" | "nodes");
     if let Some((low, high)) = ends.filter(|_| scales) {
         let law = |line: &Line| {
@@ -68,12 +65,12 @@ fn plot(members: &[Member], names: &[String], varied: &str, course: Curve) -> Pl
     }
     let evens = course == SPREAD && varied == EVENS;
     if evens {
-        // Straight on these axes.
+        // 1/sqrt(n) is a straight line on log-log axes.
         let known = order.iter().filter_map(|member| member.amount).filter(|many| *many > 0.0);
         let points = known.map(|many| (many, Some(1.0 / many.sqrt()))).collect();
         lines.push(Line { name: "theory".to_owned(), color: 8, points });
     }
-    // Throughput that grows less than in proportion must bend downwards.
+    // Throughput keeps a linear axis, so that sublinear scaling is visible as a bend.
     let log = ends.is_some_and(|(low, high)| low > 0.0 && (evens || high / low >= 8.0))
         && word != "throughput";
     let known = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
@@ -93,13 +90,12 @@ fn plot(members: &[Member], names: &[String], varied: &str, course: Curve) -> Pl
     }
 }
 
-/// Whether there is anything to draw: what is nought for every value stands in the table.
 fn counts(plot: &Plot) -> bool {
     let mut points = plot.lines.iter().flat_map(|line| &line.points);
     points.any(|(_, value)| value.is_some_and(|value| value != 0.0))
 }
 
-/// What virtual nodes are there for, in a sentence, and what they did.
+/// Describes how the number of virtual nodes affects balance.
 fn evened(members: &[Member], name: &str) -> Option<String> {
     let ranked = |one: &&Member, other: &&Member| {
         one.amount.partial_cmp(&other.amount).unwrap_or(core::cmp::Ordering::Equal)
@@ -116,7 +112,7 @@ fn evened(members: &[Member], name: &str) -> Option<String> {
     ))
 }
 
-/// The law behind the line of a party, in a sentence.
+/// Describes how the cluster `name` scales with the parameter.
 fn law(members: &[Member], name: &str, varied: &str) -> Option<String> {
     if varied == EVENS {
         return evened(members, name);
@@ -126,12 +122,8 @@ fn law(members: &[Member], name: &str, varied: &str) -> Option<String> {
     told(&members.iter().filter_map(point).collect::<Vec<_>>(), varied)
 }
 
-/// The curves of a text in which a quantity varies.
 #[component]
-pub fn Curves(
-    /// The run of that text.
-    player: Player,
-) -> impl IntoView {
+pub fn Curves(player: Player) -> impl IntoView {
     let family = Family::default();
     let varied = player.watch_text(|session| {
         session.scenario().vary.as_ref().map_or_else(String::new, |vary| vary.word.clone())
@@ -189,7 +181,7 @@ pub fn Curves(
             })
         })
     });
-    // What is nought for every value has no column.
+    // Metrics that are zero in every run get no column.
     let columns = Memo::new(move |_| {
         let (courses, names) = (courses.get(), names.get());
         let each = courses

@@ -1,5 +1,5 @@
-//! Before and after: how clients fared on either side of a fault, of the middle of a run without one, or of the moment
-//! that is shown.
+//! Client metrics before and after a split time: a fault, the middle of a fault-free run, or the
+//! playhead.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -12,10 +12,9 @@ use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::in_sight;
 
-/// So many faults are offered.
 const FAULTS: usize = 4;
 
-/// The first faults, each with its moment; those of one moment are one.
+/// The times and labels of the first faults. Simultaneous faults count once.
 fn faults(lanes: &Lanes) -> Vec<(u64, String)> {
     let mut found: Vec<(u64, String)> = Vec::new();
     for fault in lanes.faults.iter().filter(|fault| fault.at.0 > 0) {
@@ -38,12 +37,10 @@ fn half(it: &HalfFact) -> Half {
     }
 }
 
-/// The measures of each party before and after a moment.
 #[component]
 pub fn Halves(
-    /// The run.
     player: Player,
-    /// Moves when more of the run was read.
+    /// Incremented whenever more of the trace has been aggregated.
     read: RwSignal<u64>,
 ) -> impl IntoView {
     let faults = Memo::new(move |_| {
@@ -53,7 +50,7 @@ pub fn Halves(
         }
         found
     });
-    // The first fault, until somebody chooses; nothing stands for the moment that is shown.
+    // `None` defaults to the first fault; `Some(None)` follows the playhead.
     let chosen = RwSignal::new(None::<Option<u64>>);
     let fault = Memo::new(move |_| {
         let first = || faults.with(|faults| faults.first().map(|fault| fault.0));
@@ -69,7 +66,7 @@ pub fn Halves(
     });
     let parties = Memo::new(move |_| {
         read.track();
-        // A store that elects its first leader would make any fault look like a cure.
+        // Skip the warm-up: the initial election would make any fault look like an improvement.
         player.read(|session| session.halves(Time(moment.get() / 2), Time(moment.get())))
     });
     let title = Memo::new(move |_| {

@@ -1,4 +1,4 @@
-//! The legend: which form of a message carries what.
+//! Legend of the message shapes.
 
 use leptos::prelude::*;
 
@@ -6,13 +6,9 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Form;
 use shardlab_ui::views::form::shape;
 
-/// A line that explains the forms of messages.
 #[component]
-pub fn Legend(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
-    // A form that means two things in one run says both.
+pub fn Legend(player: Player) -> impl IntoView {
+    // A shape that several labs use lists all of its meanings.
     let forms = player.watch_text(move |session| {
         let mut forms: Vec<(Form, Vec<&'static str>)> = Vec::new();
         for (form, words) in player.labs.used_by(session).flat_map(|bench| bench.legend) {

@@ -1,4 +1,4 @@
-//! How busy nodes were: messages, bytes, answers, their latency or the line that waited, whichever the reader chooses.
+//! Heat map of per-node load: messages, bytes, responses, latency or queue length.
 
 use leptos::prelude::*;
 
@@ -6,9 +6,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{LoadCell, LoadFact, Session};
 use shardlab_ui::views::chart::{Heat, HeatMap, Scale};
 
-/// One thing that a map of the nodes can show.
 struct What {
-    /// The word on its button.
     word: &'static str,
     title: &'static str,
     scale: Scale,
@@ -48,7 +46,8 @@ const WHATS: [What; 5] = [
     },
 ];
 
-/// What a map can show of these nodes, and what it shows: an edit of the text may take away what was chosen.
+/// Returns the indices of the metrics that have data, and the one to show. An edit may leave the
+/// selected metric without data.
 fn shown(loads: &[LoadFact], chosen: usize) -> (Vec<usize>, usize) {
     let cells = || loads.iter().flat_map(|load| &load.nodes).flat_map(|(_, cells)| cells);
     let is_known = |at: &usize| cells().any(|cell| (WHATS[*at].of)(cell) > 0);
@@ -58,7 +57,7 @@ fn shown(loads: &[LoadFact], chosen: usize) -> (Vec<usize>, usize) {
     (known, shown)
 }
 
-/// What the nodes had to do, party by party; what is known of them, and what of it is shown.
+/// Returns the heat map of all clusters and the result of `resolve_metric`.
 fn heat(session: &Session, chosen: usize) -> (Heat, (Vec<usize>, usize)) {
     let loads = session.loads();
     let (known, shown) = shown(&loads, chosen);
@@ -76,12 +75,11 @@ fn heat(session: &Session, chosen: usize) -> (Heat, (Vec<usize>, usize)) {
     (heat, (known, shown))
 }
 
-/// The map, and what it can show. Nothing if no message came to anybody.
+/// The heat map and its metric selector. Hidden if there is no data.
 #[component]
 pub fn Load(
-    /// The run.
     player: Player,
-    /// Moves when more of the run was read.
+    /// Incremented whenever more of the trace has been aggregated.
     read: RwSignal<u64>,
 ) -> impl IntoView {
     let chosen = RwSignal::new(0_usize);
@@ -128,7 +126,7 @@ mod tests {
         };
         let queue = WHATS.len() - 1;
         assert_eq!(shown(&loads(busy), queue), (vec![0, 1, queue], queue));
-        // An edit took the work of the nodes away, and with it their queues.
+        // An edit removed the nodes' service time, and hence their queues.
         assert_eq!(shown(&loads(calm), queue), (vec![0, 1], 0));
         assert_eq!(shown(&[], queue), (vec![], 0));
     }

@@ -1,4 +1,4 @@
-//! Whether a difference is luck: the same text with other seeds. Bars and tables mark by the same ones.
+//! Reruns a scenario with other seeds to tell real differences between clusters from noise.
 
 use leptos::prelude::*;
 
@@ -9,24 +9,22 @@ use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::family::{Member, Variants};
 
-/// Seeds that say how much of a difference is luck.
 const SEEDS: u32 = 10;
 
-/// The least, the median and the most of a figure over seeds, each with its run.
+/// Minimum, median and maximum of a metric across seeds, each with its run.
 pub type Reach<'m> = [(f64, &'m Member); 3];
 
-/// The other seeds of a run.
+/// Runs with other seeds, shared by the bar charts and the metrics table.
 #[derive(Clone, Copy)]
 pub struct Luck {
     player: Player,
-    /// Those that somebody has asked for.
+    /// Empty until the user starts the runs.
     pub seeds: Family,
-    /// Whether chance has a part: keys that are only placed lie the same way with every seed.
+    /// False for static placement, which gives the same result with every seed.
     pub matters: Memo<bool>,
 }
 
 impl Luck {
-    /// None has been run.
     #[must_use]
     pub fn new(player: Player) -> Self {
         let seeds = Family::default();
@@ -44,7 +42,8 @@ impl Luck {
         Self { player, seeds, matters }
     }
 
-    /// Figures of a whole run without the marks that may be luck: all of them, until every seed has run.
+    /// Clears the best and worst marks that may be noise. Clears all marks until every seed has
+    /// run.
     #[must_use]
     pub fn sure(self, mut figures: Vec<Figure>, names: &[String]) -> Vec<Figure> {
         for figure in figures.iter_mut().filter(|_| self.matters.get()) {
@@ -59,7 +58,7 @@ impl Luck {
     }
 }
 
-/// How far a figure of each party reaches over seeds.
+/// The range of a metric across seeds, for each cluster.
 #[must_use]
 pub fn reaches<'m>(
     figure: &Figure,
@@ -76,14 +75,13 @@ pub fn reaches<'m>(
     names.iter().map(over).collect()
 }
 
-/// The button that runs the seeds, where chance has a part.
+/// Hidden if the results do not depend on the seed.
 #[component]
 pub fn TryLuck(
-    /// The seeds.
     luck: Luck,
-    /// What tests find it by.
+    /// The `data-role` attribute, for tests.
     role_name: &'static str,
-    /// What is said once there are some.
+    /// Explanation shown once there are results.
     told: &'static str,
 ) -> impl IntoView {
     let seeds = luck.seeds;

@@ -1,4 +1,4 @@
-//! The measured numbers of the run, each with its meaning, and a line over time for the chosen one.
+//! Metric tables and the timeline's time series chart.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -21,7 +21,7 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::in_sight;
 use shardlab_ui::widgets::term::Term;
 
-/// The points of a series, one at the end of each stretch.
+/// The points of a series, one at the end of each bucket.
 #[must_use]
 pub fn points(series: &SeriesFact) -> Vec<(u64, f64)> {
     series
@@ -32,7 +32,7 @@ pub fn points(series: &SeriesFact) -> Vec<(u64, f64)> {
         .collect()
 }
 
-/// What the parties of a run are compared by.
+/// Selects the metrics by which the clusters of a run are compared.
 #[must_use]
 pub fn compared_by(labs: &'static Labs, session: &Session) -> &'static Yardstick {
     let busy = session.scenario().asked().any(|spec| spec.kind.capabilities().is_busy());
@@ -46,7 +46,8 @@ pub fn compared_by(labs: &'static Labs, session: &Session) -> &'static Yardstick
     }
 }
 
-/// What the text expects of a figure, of each of these parties and of all; one of the figure is so much on the axis.
+/// The ranges that expectations allow for a metric, per cluster and overall. `scale` converts
+/// metric units to axis units.
 #[must_use]
 pub fn bands(player: Player, names: &[String], word: &str, scale: f64) -> Vec<Band> {
     player.text.track();
@@ -57,7 +58,7 @@ pub fn bands(player: Player, names: &[String], word: &str, scale: f64) -> Vec<Ba
     names.iter().map(Some).chain([None]).filter_map(band).collect()
 }
 
-/// Figures side by side: what is wanted and what one asks first, and the rest.
+/// Returns the primary metrics (expected, or named by the profile) and the rest.
 #[must_use]
 pub fn figures(
     metrics: &[MetricFact],
@@ -72,19 +73,14 @@ pub fn figures(
     side_by_side(metrics, names.len(), by, wanted)
 }
 
-/// The place of the party that a figure is of, if it is among these.
+/// The index in `names` of the metric's cluster.
 fn column(metric: &MetricFact, names: &[String]) -> Option<usize> {
     names.iter().position(|name| Some(name) == metric.of.as_ref())
 }
 
-/// The figures: a list of them, or a table where several clusters stand side by side.
+/// A list of metrics, or a comparison table if there are several clusters.
 #[component]
-pub fn Metrics(
-    /// The run.
-    player: Player,
-    /// Its other seeds.
-    luck: Luck,
-) -> impl IntoView {
+pub fn Metrics(player: Player, luck: Luck) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let seen = in_sight(node);
     let now = Memo::new(move |_| {
@@ -92,7 +88,7 @@ pub fn Metrics(
         player.read(Session::metrics)
     });
     let whole = player.final_metrics();
-    // Some are compared while they run, others as a whole, until somebody asks otherwise.
+    // The lab decides whether the default is current or final values.
     let reads =
         player.watch_text(move |session| player.labs.used_by(session).any(|bench| bench.runs_on));
     let by = Memo::new(move |_| {
@@ -107,7 +103,7 @@ pub fn Metrics(
     });
     let several = Memo::new(move |_| names.with(|names| !names.is_empty()));
     let zeros = RwSignal::new(false);
-    // What is zero everywhere at the end is folded away.
+    // Metrics that end at zero in every cluster are hidden by default.
     let tells = move |name: &str| {
         let is_it = |it: &MetricFact| it.name == name || it.word == name;
         zeros.get() || whole.with(|all| all.iter().any(|it| it.value != 0 && is_it(it)))
@@ -122,7 +118,7 @@ pub fn Metrics(
         let shown = if at_now.get() { now } else { whole };
         names.with(|names| {
             let (mut heads, rest) = shown.with(|metrics| figures(metrics, names, by.get(), &[]));
-            // Other seeds tell of whole runs only.
+            // Other seeds only provide final values.
             if at_now.get() && luck.matters.get() {
                 heads.iter_mut().flat_map(|it| &mut it.cells).for_each(|cell| cell.mark = None);
             }
@@ -222,7 +218,7 @@ pub fn Metrics(
     }
 }
 
-/// What the field calls a figure, with our word for it where that is another.
+/// The standard term for a metric, followed by its keyword if that differs.
 fn term(word: &str) -> String {
     let term = match word {
         "wrong" => Some("stale reads"),
@@ -232,17 +228,15 @@ fn term(word: &str) -> String {
     term.map_or_else(|| word.to_owned(), |term| format!("{term} ({word})"))
 }
 
-/// The head of a column, with what sorts by it.
 fn head(at: usize, figure: &Figure, sort: Sort) -> impl IntoView + use<> {
     let name = if figure.head.is_empty() { &figure.word } else { figure.head };
     sort.head(at, name, view! { <Term word=figure.head means=figure.means /> }.into_any())
 }
 
-/// A line of the table: a cluster, and what one asks first of it.
 fn line(name: String, at: usize, heads: &[Figure]) -> impl IntoView + use<> {
     let cells = heads.iter().map(|figure| {
         let cell = figure.cells.get(at).cloned().unwrap_or_default();
-        // A mark is a shape and a word beside its colour.
+        // A symbol and a label accompany the color, for accessibility.
         let (sign, class, said) = match cell.mark {
             Some(Mark::Best) => ("★", "best", " (best)"),
             Some(Mark::Worst) => ("▼", "worst", " (worst)"),
@@ -267,15 +261,15 @@ fn beside(figure: Figure) -> impl IntoView {
     }
 }
 
-/// The names of the numbers that have a course over time, in the order in which they are offered.
+/// Names of the metrics that have a time series, in menu order.
 #[must_use]
 pub fn courses(labs: &'static Labs, session: &Session) -> Vec<String> {
     let all = coursed(labs, session).into_iter();
     all.map(|(word, of)| MetricFact::named(word, of.as_deref())).collect()
 }
 
-/// The number that the timeline draws at first: one that an expectation speaks of, if it has a course; else the first
-/// course of the cluster that the expectations name first; else the first course of all.
+/// The series that the timeline shows initially: one named by an expectation, else the first of the
+/// first cluster that an expectation names, else the first of all.
 #[must_use]
 pub fn first_course(labs: &'static Labs, session: &Session) -> String {
     let (all, first) = (coursed(labs, session), session.first_expected());
@@ -288,9 +282,9 @@ pub fn first_course(labs: &'static Labs, session: &Session) -> String {
     found.map(|(word, of)| MetricFact::named(word, of.as_deref())).unwrap_or_default()
 }
 
-/// The words of these numbers, each with its cluster where there are several.
+/// Metrics that have a time series, with the cluster name if there are several clusters.
 fn coursed(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
-    // What takes no time has no course.
+    // Static analyses have no time series.
     let clusters = session.snapshot().clusters;
     let several = clusters.len() > 1;
     let mut found: Vec<(&'static str, usize)> = Vec::new();
@@ -299,7 +293,7 @@ fn coursed(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<
             found.extend(bench.courses.iter().map(|word| (*word, party)));
         }
     }
-    // One word of all clusters stands together.
+    // Group by metric, then by cluster.
     let mut words: Vec<&'static str> = Vec::new();
     for (word, _) in &found {
         if !words.contains(word) {
@@ -318,16 +312,11 @@ fn coursed(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<
     names
 }
 
-/// A line over time with the band that an expectation allows behind it.
+/// A time series, drawn over the range that an expectation allows.
 #[component]
 pub fn Course(
-    /// The series.
-    #[prop(into)]
-    series: Signal<SeriesFact>,
-    /// The scale of the timeline.
-    #[prop(into)]
-    scale: Signal<Scale>,
-    /// How high the drawing is.
+    #[prop(into)] series: Signal<SeriesFact>,
+    #[prop(into)] scale: Signal<Scale>,
     height: f64,
 ) -> impl IntoView {
     let rise = Memo::new(move |_| {
@@ -365,7 +354,7 @@ pub fn Course(
             <path class="course-area" d=move || series.with(|series| area(&points(series), scale.get(), rise.get()))></path>
             <path class="course-line" d=move || series.with(|series| steps(&points(series), scale.get(), rise.get()))></path>
             <text class="course-top" x="4" y="10">{move || {
-                // Without a line there is nothing to measure by.
+                // An empty series has no scale to label.
                 let any = series.with(|series| !series.values.is_empty());
                 if any { unit::amount(rise.get().high, unit()) } else { String::new() }
             }}</text>

@@ -1,4 +1,4 @@
-//! The parts of the lab that compose what tenants bring: the stage, its legend, the inspector, the timeline.
+//! Components of the lab page that combine the views supplied by each lab.
 
 pub mod branches;
 pub mod curves;

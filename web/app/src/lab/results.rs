@@ -1,4 +1,4 @@
-//! The results of a run on the whole stage: the answer in words, then the charts that it is read from.
+//! The results view: a one-sentence summary, followed by the charts that support it.
 
 use leptos::prelude::*;
 
@@ -23,22 +23,19 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::term::Term;
 use shardlab_worker::family::Member;
 
-/// Events that are read in one frame.
 const SLICE: u32 = 60_000;
-/// The quantiles to choose from.
 const QUANTILES: [&str; 3] = ["p50", "p99", "p99.9"];
-/// Lines that are further apart than this stand on an axis of equal ratios.
+/// The latency axis is logarithmic when max/min exceeds this ratio.
 const FAR: f64 = 30.0;
 
-/// A few clusters are an illustration beside the answer; more would be a blur.
+/// With more clusters, the small stage next to the summary would be illegible.
 const FEW: usize = 4;
 
-/// What the charts call a kept branch.
 const FORK: &str = "fork";
 
 const TIME: Measure = Measure { title: "time", unit: "us", log: false };
 
-/// Reads on in the run for the charts, a slice a frame, until all that is known is read.
+/// Aggregates one batch of events per frame until it catches up with the simulation.
 fn read_on(player: Player, read: RwSignal<u64>, busy: StoredValue<bool>) {
     if read.try_get_untracked().is_none() {
         return;
@@ -52,7 +49,7 @@ fn read_on(player: Player, read: RwSignal<u64>, busy: StoredValue<bool>) {
     }
 }
 
-/// Reads a run for the charts as far as it is known; the signal moves when there is more.
+/// Keeps the chart data up to date. The returned signal changes after each batch.
 fn reader(player: Player) -> RwSignal<u64> {
     let read = RwSignal::new(0_u64);
     let busy = StoredValue::new(false);
@@ -65,7 +62,6 @@ fn reader(player: Player) -> RwSignal<u64> {
     read
 }
 
-/// How the parties of a run have answered.
 fn answers(facts: &[LatencyFact], whole: &[MetricFact]) -> Vec<Answered> {
     let wrong = |name: &str| {
         let of = whole.iter().find(|one| one.is("wrong", name));
@@ -74,10 +70,10 @@ fn answers(facts: &[LatencyFact], whole: &[MetricFact]) -> Vec<Answered> {
     facts.iter().map(|fact| answered(fact, wrong(&fact.name))).collect()
 }
 
-/// What another run has in the charts beside this one, how it answered, in words, and its name.
+/// Latencies, summary and name of the run that is overlaid on the charts.
 type Laid = RwSignal<Option<(Vec<LatencyFact>, String, String)>>;
 
-/// Runs a kept branch or another seed for the charts.
+/// Runs a saved branch or another seed and publishes the result in `laid`.
 #[component]
 fn Overlay(player: Player, name: String, text: String, laid: Laid) -> impl IntoView {
     let other = player.beside(&text);
@@ -100,7 +96,7 @@ fn Overlay(player: Player, name: String, text: String, laid: Laid) -> impl IntoV
     other.nudge();
 }
 
-/// The kept branches and the next two seeds, each to be laid over the charts.
+/// Offers the saved branches and the next two seeds as overlays.
 #[component]
 fn Kept(player: Player, laid: Laid) -> impl IntoView {
     let branches = player.watch_slowly(Session::branches);
@@ -110,7 +106,7 @@ fn Kept(player: Player, laid: Laid) -> impl IntoView {
     });
     let chosen = RwSignal::new(None::<(String, String)>);
     Effect::new(move || {
-        // A seed of the text before an edit has no button any more.
+        // An edit invalidates a selected seed overlay.
         let is_offered = |it: &(String, String)| it.0 == FORK || seeds.get().contains(it);
         seeds.with(|_| ());
         if chosen.with_untracked(|it| it.as_ref().is_some_and(|it| !is_offered(it))) {
@@ -137,14 +133,8 @@ fn Kept(player: Player, laid: Laid) -> impl IntoView {
     }
 }
 
-/// The results.
 #[component]
-pub fn Results(
-    /// The run.
-    player: Player,
-    /// Its other seeds.
-    luck: Luck,
-) -> impl IntoView {
+pub fn Results(player: Player, luck: Luck) -> impl IntoView {
     let read = reader(player);
     let laid: Laid = RwSignal::new(None);
     let own = Memo::new(move |_| {
@@ -202,7 +192,7 @@ pub fn Results(
     let complete = player.watch_slowly(Session::is_complete);
     let answer = Memo::new(move |_| {
         let (heads, names, wanted) = (&heads.get(), &names.get(), &wanted.get());
-        // What a text was written to show comes before what is usually asked.
+        // The scenario's expectations take precedence over the default summary.
         let expected = answer::of_expected(heads, names, wanted);
         let (is_told, is_laid) = (!expected.is_empty(), laid.with(Option::is_some));
         let asked =
@@ -214,18 +204,19 @@ pub fn Results(
             let claim = caught.get().map(|(claim, _)| format!("Caught: {claim}. "));
             return claim.unwrap_or_default() + &expected;
         }
-        // That something went wrong, as the text says it does, is what it was written to show.
+        // An expected violation is the point of its scenario.
         if let Some((claim, reason)) = caught.get().filter(|_| laid.with(Option::is_none)) {
             return answer::of_caught(&claim, &reason);
         }
         let heard = own.with(|own| whole.with(|whole| answers(own, whole)));
-        // The times of a handful of answers say less than what the text comes to, if that is so: what it expects holds.
+        // With too few responses for latency statistics, use the last caption, provided that all
+        // expectations hold.
         let told = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         let few = heard.iter().map(|one| one.answered + one.failed).sum::<u64>() < answer::FEW;
         if let Some(told) = told.filter(|_| few && held.get() && laid.with(Option::is_none)) {
             return told;
         }
-        // Before a fault has come all answer alike, which is not the answer.
+        // Clusters look alike before the first fault, so a partial comparison would mislead.
         if !complete.get() && heard.len() > 1 {
             return "Measuring…".to_owned();
         }
@@ -263,25 +254,25 @@ pub fn Results(
     });
     let spread = Memo::new(move |_| facts.with(|facts| spread(facts)));
     let asked = Memo::new(move |_| !facts.with(Vec::is_empty));
-    // A curve through a handful of answers says less than the words.
+    // A handful of responses is not worth charting.
     let charted = Memo::new(move |_| {
         let count = |fact: &LatencyFact| fact.steps.last().map_or(0, |step| step.1);
         facts.with(|facts| facts.iter().any(|fact| count(fact) >= answer::FEW))
     });
     let moved = Memo::new(move |_| heads.with(|heads| names.with(|names| moved(heads, names))));
-    // An answer to the first second of a run is not yet that of the run.
+    // Label partial results as such.
     let so_far = player.watch_slowly(|session| {
         let [known, end] = [session.front().0, session.end().0].map(|at| unit::time(at as f64));
         (!session.is_complete()).then(|| format!("So far, from the first {known} of {end}."))
     });
-    // Why it went wrong as it was to is what the story says last.
+    // The last caption explains an expected violation.
     let moral = Memo::new(move |_| {
         let last = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         last.filter(|_| complete.get() && caught.with(Option::is_some) && names.with(Vec::len) == 1)
     });
     let machines = player
         .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.lab().has_machines));
-    // What is laid out as a sheet has no room beside an answer.
+    // Sheets do not fit next to the summary.
     let drawn = player
         .watch_text(move |session| player.labs.used_by(session).all(|bench| bench.sheet.is_none()));
     let sampled = player.watch_text(|session| session.scenario().sampled());
@@ -295,7 +286,7 @@ pub fn Results(
     });
     let compared =
         Memo::new(move |_| names.with(|names| names.len() > 1) && !heads.with(Vec::is_empty));
-    // Bars of what the text asks about stand above the curves, unless it asks about latencies.
+    // Bars of expected metrics precede the latency charts, unless those metrics are latencies.
     let leads = Memo::new(move |_| {
         let first = heads.with(|heads| heads.first().map(|figure| figure.word.clone()));
         compared.get()
@@ -351,7 +342,7 @@ pub fn Results(
     }
 }
 
-/// How long answers took: over time, and how many came within a time.
+/// Latency over time, and its cumulative distribution.
 #[component]
 fn Latencies(
     player: Player,
@@ -375,7 +366,7 @@ fn Latencies(
     }
 }
 
-/// The time that so many of a thousand answers did not exceed.
+/// The latency at a quantile, in microseconds.
 fn within(fact: &LatencyFact, per_mille: u64) -> f64 {
     let all = fact.steps.last().map_or(0, |step| step.1);
     let step = fact.steps.iter().find(|step| step.1 * 1_000 >= all * per_mille);
@@ -395,12 +386,11 @@ fn answered(fact: &LatencyFact, wrong: u64) -> Answered {
     }
 }
 
-/// The middle of a stretch.
 fn middle(stretch: Span, at: usize) -> f64 {
     (at as f64 + 0.5) * stretch.0 as f64
 }
 
-/// How long answers took over time: of several parties one quantile, of a single one all.
+/// Latency over time: one quantile for several clusters, or all quantiles for one.
 fn latency(
     facts: &[LatencyFact],
     quantile: usize,
@@ -419,7 +409,7 @@ fn latency(
     };
     let (title, lines): (String, Vec<Line>) = match facts {
         [one] => {
-            // The highest comes first, as it stands.
+            // Highest quantile first, to match the order of the lines.
             let all = QUANTILES.iter().enumerate().rev();
             ("Latency".to_owned(), all.map(|(at, name)| line(name, at, one, at)).collect())
         }
@@ -435,7 +425,7 @@ fn latency(
     Plot { title, across: TIME, up, lines, shades, bands }
 }
 
-/// How many a second there were over time.
+/// Requests per second over time.
 fn rates(
     facts: &[LatencyFact],
     shades: Vec<(f64, f64)>,
@@ -453,7 +443,6 @@ fn rates(
     Plot { title: title.to_owned(), across: TIME, up, lines, shades, bands: Vec::new() }
 }
 
-/// Which share of the answers took no longer than a time.
 fn spread(facts: &[LatencyFact]) -> Plot {
     let line = |(color, fact): (usize, &LatencyFact)| {
         let all = fact.steps.last().map_or(1, |step| step.1) as f64;
@@ -473,7 +462,7 @@ fn spread(facts: &[LatencyFact]) -> Plot {
     }
 }
 
-/// One figure of all parties, a bar each, with how far it reaches over other seeds.
+/// A bar per cluster for one metric, with whiskers for its range across seeds.
 fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> impl IntoView + use<> {
     let spans = reaches(figure, names, seeds);
     let most_seen = spans.iter().flatten().map(|ends| ends[2].0).fold(0.0, f64::max);

@@ -1,4 +1,4 @@
-//! What has no place in the drawing, as sheets on the stage: what tenants lay out so, and tables with their columns.
+//! Sheets: HTML content on the stage, namely lab-specific tables and column layouts.
 
 use leptos::prelude::*;
 
@@ -7,12 +7,10 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{GroupFact, QueryFact, Session, TableFact};
 use shardlab_ui::views::chart::Tables;
 
-/// All sheets of a run; nothing where there are none.
 #[component]
 pub fn Sheets(
-    /// The run.
     player: Player,
-    /// Small sheets have their head and their picture alone.
+    /// Shows only the heading and the diagram.
     small: bool,
 ) -> impl IntoView {
     let parties = player.watch(move |session| {
@@ -45,7 +43,7 @@ pub fn Sheets(
     }
 }
 
-/// One table: its groups of columns, and what each query reads before and after.
+/// A table's column groups, and the bytes each query reads before and after partitioning.
 fn table(fact: TableFact, small: bool) -> impl IntoView {
     let key = fact.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
     let group = move |group: &GroupFact| {

@@ -1,4 +1,4 @@
-//! The stage: every cluster in its own box, side by side or above each other.
+//! The stage: draws each cluster in its own frame.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -10,15 +10,13 @@ use shardlab_ui::lab::{Bench, Ground};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::measure::size_of;
 
-/// The stage of a run.
 #[component]
 pub fn Stage(
-    /// The run.
     player: Player,
-    /// A small stage has no titles, no words at the nodes, and cannot be touched.
+    /// A non-interactive thumbnail without titles or node labels.
     #[prop(optional)]
     small: bool,
-    /// The words that name the stage.
+    /// Accessible name.
     #[prop(into, default = "Stage".to_owned())]
     label: String,
 ) -> impl IntoView {
@@ -84,12 +82,9 @@ pub fn Stage(
     }
 }
 
-/// How far it is with what comes before the moment that was asked for: keys to place, or events.
+/// Progress of the key placement or simulation needed to reach the seek target.
 #[component]
-pub fn Preparing(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Preparing(player: Player) -> impl IntoView {
     let progress = Memo::new(move |_| player.preparing.get());
     let waits = Memo::new(move |_| progress.with(Option::is_some) && player.halted.get().is_none());
     let hundredths =
@@ -105,12 +100,9 @@ pub fn Preparing(
     }
 }
 
-/// Why the run halts and what can be done, while it does.
+/// The lab's explanation and controls while the run is halted.
 #[component]
-pub fn Halted(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Halted(player: Player) -> impl IntoView {
     let whose = Memo::new(move |_| {
         player.halted.get()?;
         let is_it = |bench: &&Bench| bench.halted.is_some() && player.read(|it| bench.is_in(it));
@@ -119,7 +111,7 @@ pub fn Halted(
     move || player.labs.views[whose.get()?].halted.map(|view| untrack(|| view(player)))
 }
 
-/// Patterns that say by shape what a color says.
+/// SVG patterns that convey state without relying on color.
 #[component]
 fn Definitions() -> impl IntoView {
     view! {

@@ -1,5 +1,4 @@
-//! The timeline: faults, notes, operations, the chosen metric and the verdicts over one axis, with
-//! the playhead across all of them.
+//! The timeline: faults, annotations, operations, a metric and verdicts on a shared time axis.
 
 use crate::panels::verdicts;
 use leptos::html;
@@ -16,22 +15,18 @@ use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::widgets::measure::size_of;
 use shardlab_ui::widgets::scrubber::{Scrub, Scrubber};
 
-/// The heights of the lanes with bars and lines.
 const BARS: f64 = 26.0;
 const COURSE: f64 = 40.0;
-/// The tip of a crowd of marks tells so many of them.
 const LINES_MAX: usize = 8;
 
-/// The parties that have a lane of their own, with it.
+/// Lab-specific lanes, each with its cluster index.
 fn lanes_of(labs: &'static Labs, session: &Session) -> impl Iterator<Item = (usize, Lane)> {
     let lanes = labs.views.iter().copied().filter_map(|bench| Some((bench.parties, bench.lane?)));
     lanes.flat_map(|(parties, lane)| parties(session).into_iter().map(move |at| (at, lane)))
 }
 
-/// The timeline of a run.
 #[component]
 pub fn Timeline(
-    /// The run.
     player: Player,
     /// The name of the metric to draw.
     picked: RwSignal<String>,
@@ -84,7 +79,7 @@ pub fn Timeline(
     let groups = player.watch_text(move |session| {
         lanes_of(player.labs, session).map(|(at, _)| at).collect::<Vec<_>>()
     });
-    // The lane of one party says what it shows; those of several say whose they are.
+    // A single lane is titled by its content, several by their cluster names.
     let titles = player.watch_text(move |session| {
         let clusters = &session.scenario().clusters;
         let name = |at: usize| clusters.get(at).map_or_else(String::new, |one| one.name.clone());
@@ -157,7 +152,7 @@ pub fn Timeline(
     }
 }
 
-/// Notes and captions share a lane; captions say their words.
+/// Merges annotations and captions into one lane, ordered by time.
 fn notes(lanes: &Lanes) -> Vec<MarkFact> {
     let mut marks = lanes.notes.clone();
     for mark in &lanes.captions {
@@ -167,7 +162,7 @@ fn notes(lanes: &Lanes) -> Vec<MarkFact> {
     marks
 }
 
-/// The measured value at a moment, for those who listen.
+/// The value of the series at `now`, for screen readers.
 fn tell(series: &SeriesFact, now: u64) -> String {
     let points = super::metrics::points(series);
     shardlab_layout::series::value_at(&points, now)
@@ -175,7 +170,6 @@ fn tell(series: &SeriesFact, now: u64) -> String {
         .unwrap_or_default()
 }
 
-/// The axis with its ticks.
 #[component]
 fn Axis(scale: Memo<Scale>) -> impl IntoView {
     view! {
@@ -194,12 +188,12 @@ fn Axis(scale: Memo<Scale>) -> impl IntoView {
     }
 }
 
-/// How far marks stand apart. Where the axis is short a finger must hit one and not the next.
+/// Minimum distance between markers in pixels; larger on narrow screens, for touch input.
 fn apart(scale: Scale) -> f64 {
     if scale.width < 800.0 { 24.0 } else { 7.0 }
 }
 
-/// Marks with words where there is room; crowds are one mark with a count.
+/// A lane of markers, labeled where there is room. Nearby markers are grouped.
 #[component]
 fn Marks(
     player: Player,
@@ -228,7 +222,7 @@ fn Marks(
                 .collect::<Vec<_>>()
         })
     });
-    // A fault and its end differ by more than their color.
+    // Faults and recoveries differ in shape as well as color.
     let sign = move |mends: bool| match class {
         "fault" if mends => "△",
         "fault" => "▲",
@@ -270,7 +264,7 @@ fn Marks(
     }
 }
 
-/// Of a crowd the first is said, and how many more there are: they may be of any kind.
+/// The first marker's text and the number of others.
 fn words(crowd: &Crowd, marks: &[MarkFact]) -> String {
     let first = &marks[crowd.first].text;
     match crowd.count {
@@ -279,12 +273,10 @@ fn words(crowd: &Crowd, marks: &[MarkFact]) -> String {
     }
 }
 
-/// Whether all that a mark stands for ends faults.
 fn mends(crowd: &Crowd, marks: &[MarkFact]) -> bool {
     marks[crowd.first..crowd.first + crowd.count].iter().all(|mark| mark.mends)
 }
 
-/// All that a mark stands for, as far as one reads on.
 fn all(crowd: &Crowd, marks: &[MarkFact]) -> String {
     let of = &marks[crowd.first..crowd.first + crowd.count];
     let line = |mark: &MarkFact| format!("{}: {}", unit::time(mark.at.0 as f64), mark.text);
@@ -295,7 +287,7 @@ fn all(crowd: &Crowd, marks: &[MarkFact]) -> String {
     lines.join("\n")
 }
 
-/// Operations that ended well rise, those that ended badly hang below.
+/// Stacked bars of successful and failed operations per time bucket.
 #[component]
 fn Operations(
     scale: Memo<Scale>,
@@ -353,10 +345,9 @@ fn Operations(
     }
 }
 
-/// How wide the sign of a verdict is.
 const SIGN: f64 = 10.0;
 
-/// A sign for verdicts that were decided alike and at about the same time.
+/// Stands for verdicts with the same outcome at about the same time.
 struct Decided {
     x: f64,
     outcome: Outcome,
@@ -365,10 +356,10 @@ struct Decided {
     words: String,
 }
 
-/// The signs of verdicts on a scale. One that would lie over another gives way to the left.
+/// Lays out verdict markers, shifting overlapping ones to the left.
 fn decided(verdicts: &[(MarkFact, Outcome)], scale: Scale) -> Vec<Decided> {
     let mut signs: Vec<Decided> = Vec::new();
-    // They come as the text has them.
+    // Verdicts arrive in source order.
     let mut verdicts: Vec<_> = verdicts.iter().filter(|(mark, _)| scale.holds(mark.at.0)).collect();
     verdicts.sort_by_key(|(mark, _)| mark.at);
     for (mark, outcome) in verdicts {
@@ -390,7 +381,6 @@ fn decided(verdicts: &[(MarkFact, Outcome)], scale: Scale) -> Vec<Decided> {
     signs
 }
 
-/// Verdicts where they were decided.
 #[component]
 fn VerdictMarks(player: Player, scale: Memo<Scale>, lanes: Memo<Lanes>) -> impl IntoView {
     let (quiet, untold) = (Memo::new(move |_| player.keeps_quiet()), player.untold());

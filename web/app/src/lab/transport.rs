@@ -1,4 +1,4 @@
-//! The transport: play, steps, speed, and running until something happens.
+//! Playback controls: play, step, speed and run-until.
 
 use leptos::prelude::*;
 use web_sys::SubmitEvent;
@@ -8,12 +8,8 @@ use shardlab_ui::player::{Player, pace};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
 
-/// The row of buttons under the stage.
 #[component]
-pub fn Transport(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Transport(player: Player) -> impl IntoView {
     let end = player.watch_slowly(|session| session.end().0);
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
@@ -41,7 +37,6 @@ pub fn Transport(
     }
 }
 
-/// The speed, as a slider over the steps of a thousandth to a thousandfold.
 #[component]
 fn Speed(player: Player) -> impl IntoView {
     let most = (pace::SPEEDS.len() - 1).to_string();
@@ -68,15 +63,14 @@ fn Speed(player: Player) -> impl IntoView {
     }
 }
 
-/// What one may wait for where no tenant says more.
+/// Run-until suggestions that apply to every lab.
 const ANYWHERE: [&str; 2] = ["crash", "lost"];
 
-/// Runs until an event whose line holds the words.
+/// Runs until an event whose description matches the query.
 #[component]
 pub fn Until(
-    /// The run.
     player: Player,
-    /// Whether it stands by the log, where there is no room for it in the transport.
+    /// The variant shown next to the log on narrow screens.
     #[prop(optional)]
     narrow: bool,
 ) -> impl IntoView {

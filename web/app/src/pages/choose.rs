@@ -1,4 +1,4 @@
-//! Which column should be the shard key: a table is read here, and every column of it is measured.
+//! The shard key advisor: samples a CSV table in the browser and evaluates each candidate key.
 
 use leptos::either::Either;
 use leptos::html;
@@ -20,29 +20,26 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Wordmark;
 use shardlab_ui::widgets::theme::ThemeSwitch;
 
-/// A file is read in pieces of this size, so that the page never stands still.
+/// Files are read in chunks to keep the page responsive.
 const PIECE: f64 = 1_048_576.0;
-/// Of a larger file, so many pieces are read, evenly spread over it.
+/// Larger files are sampled with this many evenly spaced chunks.
 const PIECES_MAX: f64 = 64.0;
-/// What is being written is measured once nobody has touched it for so long, in milliseconds.
 const REST_MS: u64 = 400;
 
 thread_local! {
-    /// What was asked of the table last: who comes back from the lab does not say it again.
+    /// The last workload input, restored when the user returns from the lab.
     static ASKED: RefCell<Option<Asked>> = const { RefCell::new(None) };
 }
 
-/// What is said beside a table.
 #[derive(Clone, Default)]
 struct Asked {
     queries: String,
-    /// Nobody has said yet how the table is asked.
+    /// The queries were guessed from the column names.
     guessed: bool,
-    /// What is assumed of rows that nobody has.
+    /// Assumptions behind synthetic rows.
     assumed: String,
 }
 
-/// What was found.
 #[derive(Clone)]
 struct Found {
     candidates: Vec<Candidate>,
@@ -53,24 +50,23 @@ struct Found {
 #[derive(Clone, Copy)]
 struct Choice {
     sample: StoredValue<Option<Sample>, LocalStorage>,
-    /// The name of the table, and the share of it that was read.
+    /// The table's name and the fraction of it that was read.
     table: RwSignal<(String, f64)>,
     nodes: RwSignal<u32>,
     then: RwSignal<u32>,
     replicas: RwSignal<u32>,
-    /// Also the pairs of columns that no query gives are measured.
+    /// Also evaluate column pairs that no query filters on.
     every_pair: RwSignal<bool>,
     queries: RwSignal<String>,
-    /// Nobody has said yet how the table is asked.
+    /// The queries were guessed from the column names.
     guessed: RwSignal<bool>,
-    /// What is assumed of rows that nobody has.
+    /// Assumptions behind synthetic rows.
     assumed: RwSignal<String>,
     busy: RwSignal<String>,
-    /// What is not understood of the queries.
     mistake: RwSignal<String>,
     /// The latest analysis, if any, or why the table could not be read.
     found: RwSignal<Result<Option<Found>, String>>,
-    /// The number of the work that is wanted; any other stops where it is.
+    /// Incremented for each task; tasks of an older generation stop.
     wanted: StoredValue<u32>,
 }
 
@@ -111,7 +107,7 @@ impl Choice {
         self.found.set(Err(words));
     }
 
-    /// What is found stays: it answers the queries that were understood last.
+    /// Reports invalid queries, keeping the analysis of the last valid ones.
     fn doubt(self, words: String) {
         self.busy.set(String::new());
         self.mistake.set(words);
@@ -122,7 +118,7 @@ impl Choice {
         self.made("shop-orders.csv", choice::example::table().as_bytes(), Some(asked));
     }
 
-    /// Invents rows for the names of columns.
+    /// Generates synthetic rows from a header line or `CREATE TABLE`.
     fn invent(self, words: &str) {
         match choice::invented::table(words) {
             Ok(made) => {
@@ -136,7 +132,7 @@ impl Choice {
         }
     }
 
-    /// Takes a table that was made here as one that was chosen, so that the lab finds it too.
+    /// Wraps generated CSV in a `File`, so that the lab can load it like an upload.
     fn made(self, name: &str, csv: &[u8], asked: Option<Asked>) {
         let parts = js_sys::Array::of1(&js_sys::Uint8Array::from(csv));
         if let Ok(file) = File::new_with_u8_array_sequence(&parts, name) {
@@ -144,7 +140,7 @@ impl Choice {
         }
     }
 
-    /// Reads a table; nobody has said anything of a new one.
+    /// Samples a table and analyzes it. Without `input`, the queries are guessed.
     fn read(self, file: File, asked: Option<Asked>) {
         TABLE.set(Some(file.clone()));
         let number = self.begin();
@@ -170,7 +166,7 @@ impl Choice {
                 }
                 at += step;
                 if step > 1.0 {
-                    // Between pieces that do not join on, only whole rows count.
+                    // Non-adjacent chunks are trimmed to whole rows.
                     let end = next.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
                     next.truncate(end);
                     let start = next.iter().position(|byte| *byte == b'\n').map_or(0, |at| at + 1);
@@ -206,7 +202,7 @@ impl Choice {
         });
     }
 
-    /// Measures every column, one after the other, so that the page can move between them.
+    /// Evaluates the candidate keys, yielding to the browser between them.
     fn measure(self) {
         let number = self.begin();
         let (nodes, then) = (self.nodes.get_untracked(), self.then.get_untracked());
@@ -252,7 +248,6 @@ impl Choice {
     }
 }
 
-/// Lets the page do what it has to.
 async fn breath() {
     let promise = js_sys::Promise::new(&mut |done, _| {
         set_timeout(
@@ -265,16 +260,14 @@ async fn breath() {
     let _ = JsFuture::from(promise).await;
 }
 
-/// The page.
 #[component]
 pub fn Choose() -> impl IntoView {
     let choice = Choice::new();
-    // Who comes back from the lab finds the table as it was.
+    // Restore the table when the user returns from the lab.
     if let Some(table) = TABLE.with_borrow(Clone::clone) {
         choice.read(table, ASKED.with_borrow(Clone::clone));
     }
     let rest = StoredValue::new(0_u32);
-    // Whoever writes or turns a number is answered after a pause.
     let later = move || {
         rest.update_value(|number| *number += 1);
         let mine = rest.get_value();
@@ -400,7 +393,7 @@ pub fn Choose() -> impl IntoView {
     }
 }
 
-/// The answer, and the table that it rests on.
+/// The recommended key and the table of all candidates.
 #[component]
 fn Answer(choice: Choice, found: Found) -> impl IntoView {
     let Found { candidates, advice, wish } = found;
@@ -464,7 +457,7 @@ fn Answer(choice: Choice, found: Found) -> impl IntoView {
             })
         })
         .collect();
-    // The number behind a cell, by its column and its row.
+    // The sort key of a cell.
     let value = move |column: usize, at: usize| {
         let it = &ranked[at];
         let bytes = it.moved_bytes as f64;

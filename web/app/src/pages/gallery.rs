@@ -14,7 +14,6 @@ use super::preview::{self, Picture, Preview, VerdictLine};
 use super::scenarios::{self, Header, Level, Path, Sought};
 use crate::panels::history::OpenHistoryImport;
 
-/// The start page.
 #[component]
 pub fn Gallery(
     /// Renders all cards at once, so that the scroll position can be restored.
@@ -112,7 +111,7 @@ fn Catalog(
             <ul class="paths" data-role="paths">{scenarios::PATHS.iter().map(path).collect_view()}</ul>
             <form class="seek" role="search" on:submit=move |event| {
                 event.prevent_default();
-                // Who has written words and presses Enter wants the first that fits.
+                // Enter opens the first match.
                 let first = first_found(&sought.get_untracked());
                 if let Some(header) = first {
                     let _ = window().location().set_hash(&url::gallery(header.name));
@@ -155,13 +154,13 @@ fn Catalog(
     }
 }
 
-/// The first scenario of the gallery that is looked for; none while nothing is.
+/// The first matching scenario, or `None` if the query is empty.
 fn first_found(sought: &Sought) -> Option<&'static Header> {
     let all = scenarios::themes().into_iter().flat_map(|theme| theme.1);
     all.filter(|_| !sought.words.trim().is_empty()).find(|header| sought.fits(header))
 }
 
-/// Gives the themes their cards one by one, and lets the page go on in between.
+/// Renders one theme per task to keep the page responsive.
 fn fill(filled: RwSignal<usize>, all: usize) {
     let next = move || {
         if let Some(before) = filled.try_get_untracked().filter(|before| *before < all) {
@@ -175,7 +174,6 @@ fn fill(filled: RwSignal<usize>, all: usize) {
 const LEVELS: [(Level, &str); 3] =
     [(Level::Basics, "Basics"), (Level::Usual, "Intermediate"), (Level::Advanced, "Advanced")];
 
-/// A path with its steps in their order.
 fn path(path: &'static Path) -> impl IntoView {
     let step = |name: &&'static str| {
         let title = scenarios::header(name).map_or(*name, |header| header.title);
@@ -201,7 +199,8 @@ fn ImportHistoryLink() -> impl IntoView {
     }
 }
 
-/// Goes to a place of the page. The part of the address behind `#` is a run's, so it cannot lead there.
+/// Scrolls to an element and focuses it. Anchors cannot be used because the URL fragment holds the
+/// route.
 fn go(place: &str) {
     let place = document().get_element_by_id(place);
     if let Some(place) = place.and_then(|place| place.dyn_into::<web_sys::HtmlElement>().ok()) {

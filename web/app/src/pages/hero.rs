@@ -15,10 +15,10 @@ use shardlab_ui::player::{Player, pace};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
 
-/// The place of a tenth of real time among the speeds: slow enough to follow a message.
+/// Selects a tenth of real time, which is slow enough to follow a message.
 const SPEED: usize = 6;
 
-/// What people come with, and where a run answers it at a glance.
+/// Common questions, each with a link to the page that answers it.
 const QUESTIONS: [(&str, &str); 4] = [
     ("Which of my columns should be the shard key?", "#choose-key"),
     ("How much moves when 8 shards become 9?", "#gallery=paper-eight-to-nine&view=results"),
@@ -26,10 +26,9 @@ const QUESTIONS: [(&str, &str); 4] = [
     ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),
 ];
 
-/// The running hero.
 #[component]
 pub fn Hero(
-    /// The text that runs.
+    /// Scenario source.
     text: &'static str,
 ) -> impl IntoView {
     let player = Player::open(use_labs(), text);
@@ -49,7 +48,7 @@ pub fn Hero(
         let running = storage.iter().filter(|node| node.power == Power::Up).count();
         (running, storage.len())
     });
-    // What the last node that came has moved: all moves together would say nothing of any of them.
+    // Baseline for showing only the keys that the latest join moved.
     let moved_before = RwSignal::new(0);
     let add = move |()| {
         moved_before.set(facts.get_untracked().1);
@@ -143,7 +142,7 @@ pub fn Hero(
     }
 }
 
-/// A number with its name, and whether it is nought.
+/// `value` holds the formatted number and whether it is zero.
 #[component]
 fn Figure(name: &'static str, value: Memo<(String, bool)>, meaning: &'static str) -> impl IntoView {
     let idle = move || value.with(|value| value.1);

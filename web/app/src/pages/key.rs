@@ -1,4 +1,4 @@
-//! The keys of the lab: one place that knows them all.
+//! Keyboard shortcuts of the lab page.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -8,7 +8,6 @@ use crate::panels::caption;
 use shardlab_ui::player::fact::{Power, Role};
 use shardlab_ui::player::{Chosen, Player};
 
-/// The keys and what they do, as the help shows them.
 #[must_use]
 pub fn list() -> Vec<(&'static str, &'static str)> {
     vec![
@@ -38,26 +37,20 @@ pub fn list() -> Vec<(&'static str, &'static str)> {
     ]
 }
 
-/// What a key asks of the page, where the player alone cannot do it.
+/// A shortcut that the page handles, rather than the player.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wish {
-    /// Show or hide the keys.
     Keys,
-    /// Show the messages over time, or the ring.
     Messages,
-    /// Show what the clients saw, or go back.
     History,
-    /// Show the charts, or go back.
     Results,
     /// Copy a link.
     Share,
-    /// Put the caret into the script.
     Write,
-    /// Close whatever is open.
+    /// Close the help and the notice.
     Close,
 }
 
-/// Whether the hand is in a field where keys mean letters.
 fn is_writing(event: &KeyboardEvent) -> bool {
     event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok()).is_some_and(
         |element| {
@@ -77,7 +70,7 @@ fn on_button(event: &KeyboardEvent) -> bool {
     )
 }
 
-/// Does what a key says; answers with a wish if the page must do it.
+/// Applies a player shortcut, or returns the command for the page to handle.
 pub fn press(player: Player, event: &KeyboardEvent) -> Option<Wish> {
     if is_writing(event) || event.alt_key() {
         return None;
@@ -139,7 +132,7 @@ pub fn press(player: Player, event: &KeyboardEvent) -> Option<Wish> {
     None
 }
 
-/// To the next or the previous fault, note or caption.
+/// Seeks to the next or previous fault, annotation or caption.
 fn jump(player: Player, now: u64, forward: bool) {
     let target = player.lanes.with_untracked(|lanes| {
         let marks = lanes.faults.iter().chain(&lanes.notes).chain(&lanes.captions);

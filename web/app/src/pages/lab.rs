@@ -1,4 +1,4 @@
-//! The lab: the stage in the middle, time along the bottom, the script and the inspector beside it.
+//! The lab page: stage, timeline, script editor and inspector.
 
 use leptos::ev;
 use leptos::prelude::*;
@@ -51,12 +51,10 @@ use shardlab_ui::widgets::theme::ThemeSwitch;
 const SCRIPT_WIDTHS: (f64, f64) = (240.0, 720.0);
 const INSPECTOR_WIDTHS: (f64, f64) = (260.0, 640.0);
 
-/// The lab on one run.
 #[component]
 pub fn Lab(
-    /// The run.
     player: Player,
-    /// What is to be told first, such as a damaged link.
+    /// The initial notice, for example about a damaged link.
     told: Option<Notice>,
     /// Whether only the stage and the transport show.
     embed: bool,
@@ -65,7 +63,8 @@ pub fn Lab(
     let keys_open = RwSignal::new(false);
     let script_width = PanelWidth::stored("width.script", 360.0, SCRIPT_WIDTHS);
     let inspector_width = PanelWidth::stored("width.inspector", 340.0, INSPECTOR_WIDTHS);
-    // Where three columns would leave results little room, they have the full width, unless somebody has chosen otherwise.
+    // On medium screens the results view starts with the side panels closed, unless a preference is
+    // stored.
     let width = window().inner_width().ok().and_then(|it| it.as_f64()).unwrap_or_default();
     let is_tight =
         player.sight.get_untracked() == StageMode::Results && (801.0..1200.0).contains(&width);
@@ -75,7 +74,7 @@ pub fn Lab(
     let is_phone = use_media_query("(max-width: 600px)");
     let seed = player.watch_text(|session| session.scenario().seed);
     let tab = RwSignal::new("script");
-    // On a phone the log has a tab, and who chooses that wants to see it.
+    // On a phone, selecting the log tab also expands the log.
     let is_log_tab = Memo::new(move |_| tab.get() == "log");
     let sight = player.sight;
     let turn = move |to: StageMode| sight.set(to.or_back(sight.get_untracked()));
@@ -126,7 +125,7 @@ pub fn Lab(
             None => {}
         });
     Effect::new(move || {
-        // On a phone, choosing a thing brings its inspector forward.
+        // On a phone, a selection switches to the inspector tab.
         if !player.chosen.with(Vec::is_empty) {
             tab.set("inspect");
         }
@@ -155,7 +154,7 @@ pub fn Lab(
         player.read(|session| {
             let told = session.verdicts().into_iter().map(|it| as_told(it, untold));
             let held = summary(&told.collect::<Vec<_>>(), session.truncated().is_some());
-            // What was not understood was not judged: that belongs beside the count.
+            // Lines with errors are not checked, so the count alone would mislead.
             let mistakes = session.diagnostics().iter().any(|diagnostic| !diagnostic.mild);
             if mistakes && !held.is_empty() {
                 format!("{held}, mistakes in the text")
@@ -176,7 +175,7 @@ pub fn Lab(
             "From here on the run is yours: what the text had planned for later is taken out. Undo brings it back.",
         )));
     };
-    // Where nothing is yet, a reader may look keys up all the same.
+    // Key lookup is also available in an empty scenario.
     let keyed = player.watch_text(move |session| {
         let mut here =
             player.labs.used_by(session).filter(|bench| !bench.courses.is_empty() || bench.places);
@@ -192,7 +191,7 @@ pub fn Lab(
     let folded = move |panel: &'static Panel| {
         view! { <Fold name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Fold> }
     };
-    // A panel stays while the tenant that brings it does.
+    // Keyed by name, so a panel keeps its state while its lab is in use.
     let panels = move |of: fn(&Bench) -> &'static [Panel]| {
         let here = player.watch_text(move |session| {
             let named = player.labs.used_by(session).flat_map(of).map(|panel| panel.name);
@@ -244,7 +243,7 @@ pub fn Lab(
                 </header>
             </Show>
             <NoticeBar notice=notice />
-            // Before what it moves: the grid puts it below, the Tab key comes to it first.
+            // The controls come first in tab order; the grid places them below the stage.
             <footer class="lab-foot">
                 <Transport player=player />
                 <Later><Timeline player=player picked=picked /></Later>
@@ -381,7 +380,7 @@ fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
     }
 }
 
-/// What comes after this run for who follows a path of the gallery.
+/// Link to the next scenario on the learning path.
 #[component]
 fn Next(player: Player) -> impl IntoView {
     let next = player.watch_text(|session| {
@@ -394,7 +393,6 @@ fn Next(player: Player) -> impl IntoView {
     }
 }
 
-/// The exports in their menu.
 #[component]
 fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     view! {
@@ -418,7 +416,7 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     }
 }
 
-/// The address of what one sees.
+/// The URL state of the current view.
 #[must_use]
 pub fn address_of(player: Player, embed: bool) -> Address {
     Address {
@@ -431,7 +429,7 @@ pub fn address_of(player: Player, embed: bool) -> Address {
     }
 }
 
-/// The newest thing worth saying, in a sentence: a verdict, a caption, a fault or a note.
+/// The latest verdict, caption, fault or annotation, for screen readers.
 fn narration(player: Player) -> Memo<String> {
     Memo::new(move |_| {
         player.beat.track();
@@ -456,7 +454,7 @@ fn narration(player: Player) -> Memo<String> {
     })
 }
 
-/// What was decided last, in a sentence: an expectation with its words, several at once as a count.
+/// Time and description of the latest verdict. Simultaneous verdicts are summarized as a count.
 fn decided(verdicts: &[(MarkFact, Outcome)], now: u64) -> Option<(u64, String)> {
     let past = || verdicts.iter().filter(move |(mark, _)| mark.at.0 <= now);
     let at = past().map(|(mark, _)| mark.at.0).max()?;
@@ -472,7 +470,7 @@ fn decided(verdicts: &[(MarkFact, Outcome)], now: u64) -> Option<(u64, String)> 
     ))
 }
 
-/// Opens a run for the lab: at the moment and with the choice that the address asks for.
+/// Opens a scenario at the time and with the selection given by `address`.
 #[must_use]
 pub fn open(labs: &'static Labs, text: &str, address: &Address) -> Player {
     let player = Player::open(labs, text);

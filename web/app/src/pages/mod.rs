@@ -1,4 +1,4 @@
-//! The pages: the gallery one arrives at, the lab one works in, and the choice of a shard key.
+//! The gallery, the lab page and the shard key advisor.
 
 pub mod choose;
 pub mod gallery;

@@ -1,18 +1,17 @@
-//! The scenarios that come with the page: by theme, by what somebody looks for, and as paths that lead on.
+//! The catalog of bundled scenarios: themes, search and learning paths.
 
 use shardlab_ui::url;
 
-/// What a card says about a scenario, taken from its own text.
+/// Scenario metadata, extracted from the source by the build script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// Its name in the gallery and in addresses.
+    /// Identifier used in URLs.
     pub name: &'static str,
-    /// Its title.
     pub title: &'static str,
-    /// Its question and the answer, in a line.
+    /// A question and its answer, in one line.
     pub summary: &'static str,
     tags: &'static str,
-    /// How long it takes to see and to read.
+    /// Estimated time to watch and read.
     seconds: u32,
     text: &'static str,
 }
@@ -48,22 +47,19 @@ const THEMES: [(&str, &[&str]); 22] = [
     ("Bugs to switch on", &["bug"]),
 ];
 
-/// The theme of what a judge has to say.
 pub const JUDGED: &str = "What clients saw";
 
-/// A way through the gallery for somebody who has come with a question.
+/// An ordered sequence of scenarios for one goal.
 pub struct Path {
-    /// Who goes it, in the words of the one who comes.
     pub title: &'static str,
-    /// What one knows at its end.
+    /// Completes the sentence "At the end you know ...".
     pub end: &'static str,
-    /// The names of its scenarios. None stands on two paths, so that each knows what comes next.
+    /// Scenario names. A scenario is on at most one path, so its successor is unique.
     pub steps: &'static [&'static str],
-    /// Where one brings data of one's own: words and address.
+    /// Label and route of a page that accepts the user's own data.
     pub own: Option<(&'static str, &'static str)>,
 }
 
-/// One for who must decide, one for who wants to understand, one for who will be asked.
 pub const PATHS: [Path; 3] = [
     Path {
         title: "I must choose a shard key",
@@ -114,7 +110,7 @@ pub const PATHS: [Path; 3] = [
     },
 ];
 
-/// What comes after the text of that title on its path. A scenario that was edited is still on it.
+/// Looks up the successor by title, so that an edited scenario stays on its path.
 #[must_use]
 pub fn next(title: &str) -> Option<&'static Header> {
     let here = HEADERS.iter().find(|header| header.title == title)?.name;
@@ -125,7 +121,7 @@ pub fn next(title: &str) -> Option<&'static Header> {
     steps.and_then(|name| header(name))
 }
 
-/// The text of a scenario by its name; empty if there is none.
+/// The source of a scenario; empty if the name is unknown.
 #[must_use]
 pub fn named(name: &str) -> String {
     header(name).map_or("", |header| header.text).to_owned()
@@ -137,14 +133,11 @@ pub fn header(name: &str) -> Option<&'static Header> {
     HEADERS.iter().find(|header| header.name == name)
 }
 
-/// How much a scenario asks of its reader.
+/// Difficulty of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
-    /// It needs nothing before it.
     Basics,
-    /// It builds on the basics of its theme.
     Usual,
-    /// A subtle fault, or a comparison of fine points.
     Advanced,
 }
 
@@ -153,7 +146,7 @@ impl Header {
         self.tags.split([',', ' ']).filter(|tag| !tag.is_empty())
     }
 
-    /// How much it asks of its reader: its tags say so.
+    /// Derived from the tags.
     #[must_use]
     pub fn level(&self) -> Level {
         let has = |tag| self.tags().any(|one| one == tag);
@@ -164,7 +157,6 @@ impl Header {
         }
     }
 
-    /// How many minutes it takes.
     #[must_use]
     pub fn minutes(&self) -> u32 {
         self.seconds.div_ceil(60)
@@ -176,7 +168,7 @@ impl Header {
     }
 }
 
-/// Words that people look for, and words of the gallery for the same; a number stands for growth, as in `8 to 9`.
+/// Space-separated search terms, and the gallery's term for them.
 const MEANT: [(&str, &str); 17] = [
     ("p50 p95 p99 p99.9 percentile slow slower tail", "latency"),
     ("csv table excel", "column"),
@@ -197,7 +189,7 @@ const MEANT: [(&str, &str); 17] = [
     ("stale staleness", "reads"),
 ];
 
-/// Terms of two words, and a word of the gallery for each.
+/// Phrases that are replaced before the query is split into words.
 const TERMS: [(&str, &str); 5] = [
     ("consistent hashing", "vnode"),
     ("consistent hash", "vnode"),
@@ -206,35 +198,31 @@ const TERMS: [(&str, &str); 5] = [
     ("two phase", "two-phase"),
 ];
 
-/// Words that say nothing of what is looked for.
 const IDLE: &str = " a an and are data do does from happens how i in is it many much my of on or should the there to what when which why \
      with ";
 
-/// Whether a text says a word, or another for the same.
+/// Whether `text` contains the word or its synonym. A number means "growth", as in `8 to 9`.
 fn says(text: &str, word: &str) -> bool {
     let known = MEANT.iter().find(|(said, _)| said.split(' ').any(|one| one == word));
     let meant = if word.parse::<u32>().is_ok() { Some("growth") } else { known.map(|it| it.1) };
-    // More of a thing is still that thing.
+    // Strip a plural suffix.
     let one = word.strip_suffix('s').filter(|one| one.len() > 3).unwrap_or(word);
     text.contains(one) || meant.is_some_and(|meant| text.contains(meant))
 }
 
-/// The times to read that can be asked for, in seconds and in words.
+/// Maximum duration in seconds, and its label.
 pub const LENGTHS: [(u32, &str); 2] = [(35, "Half a minute"), (60, "A minute")];
 
-/// What somebody looks for in the gallery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sought {
-    /// Each of these words must be said on the card, in the theme or in a tag.
+    /// Every word must occur in the title, summary, tags, name or theme.
     pub words: String,
-    /// Only this level.
     pub level: Option<Level>,
-    /// At most so many seconds.
+    /// Maximum duration.
     pub seconds: Option<u32>,
 }
 
 impl Sought {
-    /// Whether a scenario is looked for.
     #[must_use]
     pub fn fits(&self, header: &Header) -> bool {
         let theme = THEMES.get(header.theme()).map_or("", |theme| theme.0);
@@ -251,7 +239,7 @@ impl Sought {
     }
 }
 
-/// What one should see first of its theme, in this order; the others follow by name.
+/// Listed first within their theme, in this order; the others follow by name.
 const FIRST: [&str; 17] = [
     "raft-election",
     "raft-leader-falls",
@@ -272,7 +260,7 @@ const FIRST: [&str; 17] = [
     "txn-products",
 ];
 
-/// The gallery by theme; what belongs to none comes last.
+/// Scenarios grouped by theme. Those without a theme come last.
 #[must_use]
 pub fn themes() -> Vec<(&'static str, Vec<&'static Header>)> {
     let titles = THEMES.iter().map(|theme| theme.0).chain(["More"]);
@@ -365,7 +353,7 @@ mod tests {
             let count = words(natural);
             assert!(count > 0 && count < HEADERS.len() / 2, "{natural}: {count}");
         }
-        // A letter that is written finds nothing else than what begins so.
+        // A prefix matches at least as much as the whole word.
         assert!(words("lea") >= words("lease"));
         let levels = [Level::Basics, Level::Usual, Level::Advanced]
             .map(|level| found(Sought { level: Some(level), ..Sought::default() }));

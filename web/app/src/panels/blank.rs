@@ -1,4 +1,4 @@
-//! A stage with nothing on it: what one may write to begin.
+//! Placeholder for a scenario without clusters, with suggested first lines.
 
 use leptos::prelude::*;
 
@@ -7,12 +7,8 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Session;
 use shardlab_ui::widgets::button::Button;
 
-/// Words and lines for a text without a cluster.
 #[component]
-pub fn Blank(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Blank(player: Player) -> impl IntoView {
     let empty = player.watch_text(|session| {
         session.scenario().parties().next().is_none() && Session::tables(session).is_empty()
     });

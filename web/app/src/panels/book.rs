@@ -1,4 +1,4 @@
-//! The words of the language, to look up and to write with: each line of the book can be added to the text.
+//! Searchable reference of the scenario language. Clicking an example adds it to the script.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -7,17 +7,13 @@ use web_sys::Event;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{BookEntry, Chapter, book_on, with_line};
 
-/// Writes a line behind the text of the run.
+/// Appends a line to the scenario.
 pub fn add_line(player: Player, line: &str) {
     player.edit(&with_line(&player.text.get_untracked(), line));
 }
 
-/// All words, or those that somebody looks for.
 #[component]
-pub fn Book(
-    /// The run, whose text the lines are added to.
-    player: Player,
-) -> impl IntoView {
+pub fn Book(player: Player) -> impl IntoView {
     let sought = RwSignal::new(String::new());
     let said = RwSignal::new(String::new());
     let found = Memo::new(move |_| sought.with(|sought| book_on(player.labs.engines, sought)));
@@ -66,7 +62,7 @@ pub fn Book(
     }
 }
 
-/// Brings the end of the script into sight, once it has the new line.
+/// Waits one frame, so that the new line has been rendered.
 fn show_end() {
     request_animation_frame(|| {
         if let Ok(Some(sheet)) = document().query_selector(".editor-scroll") {

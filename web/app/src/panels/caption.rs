@@ -1,19 +1,12 @@
-//! The caption in force, and the captions as steps that can be walked: back, on, taken over, hidden.
+//! The current caption, and controls for stepping through a narrated scenario.
 
 use leptos::prelude::*;
 
 use shardlab_ui::player::{Player, fact::MarkFact};
 use shardlab_ui::widgets::button::Button;
 
-/// The caption under the stage.
 #[component]
-pub fn Caption(
-    /// The run.
-    player: Player,
-    /// Whether the visitor wants no captions.
-    #[prop(into, optional)]
-    hidden: Signal<bool>,
-) -> impl IntoView {
+pub fn Caption(player: Player, #[prop(into, optional)] hidden: Signal<bool>) -> impl IntoView {
     let said = player.see(|scene| scene.caption.as_ref().map(|caption| caption.text.clone()));
     view! {
         <Show when=move || said.get().is_some() && !hidden.get()>
@@ -22,15 +15,14 @@ pub fn Caption(
     }
 }
 
-/// The moments of the captions, as far as the run is known.
 fn moments(marks: &[MarkFact]) -> Vec<u64> {
     let mut moments: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
     moments.dedup();
     moments
 }
 
-/// To the next caption or to the one before; behind the last is the end, where one sees what came of
-/// it. True if there was somewhere to go to.
+/// Seeks to the next or previous caption; the end of the run follows the last one. Returns whether
+/// there was a target.
 pub fn step(player: Player, forward: bool) -> bool {
     let now = player.clock.get_untracked();
     let moments = player.lanes.with_untracked(|lanes| moments(&lanes.captions));
@@ -48,14 +40,11 @@ pub fn step(player: Player, forward: bool) -> bool {
     target.is_some()
 }
 
-/// The steps of a narrated run: where one is, and the ways on.
 #[component]
 pub fn Steps(
-    /// The run.
     player: Player,
-    /// Whether the captions are hidden.
     hidden: RwSignal<bool>,
-    /// What happens once the visitor has taken over.
+    /// Called after the user chooses "Edit from here".
     #[prop(into)]
     on_taken: Callback<()>,
 ) -> impl IntoView {

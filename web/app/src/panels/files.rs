@@ -1,4 +1,4 @@
-//! Keys of one's own: from a file, which stays in this browser, or from a pasted list.
+//! Imports the user's keys from a file, which never leaves the browser, or from a pasted list.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -16,28 +16,25 @@ use shardlab_ui::player::fact::{Edit, FILE_KEYS_MAX, Session, csv};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::notice::{Notice, Tone};
 
-/// A file is read in pieces of this size, so that the page never stands still.
+/// Files are read in chunks to keep the page responsive.
 const PIECE: f64 = 2_097_152.0;
-/// Of a pasted list, so many bytes fit into the text and its link.
+/// Pasted keys become part of the scenario, and so must fit in its link.
 const PASTED_MAX: usize = 60_000;
 
 thread_local! {
-    /// The table whose columns were compared: who follows one into the lab does not choose the file again.
+    /// The shard key advisor's table, retained so that the lab need not ask for it again.
     pub static TABLE: RefCell<Option<File>> = const { RefCell::new(None) };
 }
 
-/// What all of this needs.
 #[derive(Clone, Copy)]
 struct Intake {
     player: Player,
     notice: RwSignal<Option<Notice>>,
-    /// The file that was chosen.
     picked: StoredValue<Option<File>, LocalStorage>,
     /// Columns to choose from.
     columns: RwSignal<Vec<String>>,
-    /// What is being read, in words.
     busy: RwSignal<String>,
-    /// The number of the reading that is wanted; another one stops where it is.
+    /// Incremented for each read; reads of an older generation stop.
     wanted: StoredValue<u32>,
 }
 
@@ -53,7 +50,7 @@ impl Intake {
         }
     }
 
-    /// Stops what is being read, and gives the next reading its number.
+    /// Cancels the current read and returns the next generation.
     fn stop(self) -> u32 {
         self.busy.set(String::new());
         self.wanted.update_value(|number| *number += 1);
@@ -66,7 +63,7 @@ impl Intake {
         self.notice.try_set(Some(Notice::new(tone, words)));
     }
 
-    /// Looks at a file; one with a single column is read at once.
+    /// Reads the file's header. A single-column file is imported immediately.
     fn look(self, file: File) {
         self.columns.set(Vec::new());
         if file.size() == 0.0 {
@@ -90,12 +87,12 @@ impl Intake {
                 );
             }
             let columns = csv::headings(&first);
-            // What the text already asks for is not asked again, unless the file has no such column.
+            // Use the column that the scenario names, if the file has it.
             let wanted = self.player.read(|session| session.column_asked(&file.name()));
             let wanted = wanted.filter(|column| !lacks(&first, column));
             let several = columns.len() > 1;
             self.picked.set_value(Some(file));
-            // They stay, so that another one can be chosen.
+            // Keep offering the columns, so that the user can switch.
             self.columns.set(if several { columns } else { Vec::new() });
             match wanted {
                 Some(column) => self.read(column),
@@ -105,7 +102,7 @@ impl Intake {
         });
     }
 
-    /// Reads the keys of a column, piece by piece, and gives them to the run.
+    /// Imports the column that `selector` identifies, by name or 1-based position.
     fn read(self, wanted: String) {
         let Some(file) = self.picked.get_value() else { return };
         let number = self.stop();
@@ -125,7 +122,7 @@ impl Intake {
                         format!("{name} stopped being readable at {}.", unit::bytes(at)),
                     );
                 };
-                // The panel was closed or another file chosen: this one is not wanted any more.
+                // The panel was closed or another file was selected.
                 if self.wanted.try_get_value() != Some(number) {
                     return;
                 }
@@ -194,26 +191,26 @@ impl Intake {
     }
 }
 
-/// Gives the run a file, and lets it go on.
+/// Attaches a file to the session and seeks back to the current time.
 fn give(player: Player, name: &str, bytes: &[u8]) {
     player.change(|session| {
         let now = session.goal();
         session.give_file(name, bytes);
         session.seek(now);
     });
-    // The same text means another run now.
+    // The source is unchanged, but everything derived from it is stale.
     player.text.notify();
     player.nudge();
 }
 
-/// The bytes from a place of a file to another.
+/// Reads the byte range `from..to`, clamped to the file size.
 pub async fn piece(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
     let blob = file.slice_with_f64_and_f64(from, to.min(file.size())).ok()?;
     let buffer = JsFuture::from(blob.array_buffer()).await.ok()?;
     Some(js_sys::Uint8Array::new(&buffer).to_vec())
 }
 
-/// Puts a file on this browser's own shelf, or takes it from there.
+/// Writes a file to browser storage, or reads it if `bytes` is null.
 async fn shelf(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
     let call = js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;
     let call: js_sys::Function = call.dyn_into().ok()?;
@@ -223,11 +220,10 @@ async fn shelf(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
 }
 
 async fn keep(name: &str, bytes: &[u8]) {
-    // A browser that keeps nothing asks for the file again the next time.
+    // If storage is unavailable, the user is asked for the file again next time.
     let _ = shelf(name, &js_sys::Uint8Array::from(bytes)).await;
 }
 
-/// A field that takes a file.
 #[component]
 fn FileField(intake: Intake, label: &'static str) -> impl IntoView {
     view! {
@@ -245,7 +241,7 @@ fn FileField(intake: Intake, label: &'static str) -> impl IntoView {
     }
 }
 
-/// What is being read, and the columns of a file that has several.
+/// Read progress and the column picker.
 #[component]
 fn ReadProgress(intake: Intake) -> impl IntoView {
     view! {
@@ -259,7 +255,7 @@ fn ReadProgress(intake: Intake) -> impl IntoView {
                 <p>"Which column has the keys?"</p>
                 <div class="button-row" data-role="columns">
                     {columns.into_iter().enumerate().map(|(at, name)| {
-                        // A heading that is a number could not be told from the column's place.
+                        // A numeric heading would be mistaken for a column position.
                         let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
                         let wanted = if by_name { name.clone() } else { (at + 1).to_string() };
                         let label = if by_name { name } else { format!("Column {}", at + 1) };
@@ -273,14 +269,8 @@ fn ReadProgress(intake: Intake) -> impl IntoView {
     }
 }
 
-/// The panel that takes keys in.
 #[component]
-pub fn Keys(
-    /// The run.
-    player: Player,
-    /// Where it says what became of them.
-    notice: RwSignal<Option<Notice>>,
-) -> impl IntoView {
+pub fn Keys(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     let intake = Intake::new(player, notice);
     let list = NodeRef::<html::Textarea>::new();
     let place = move |()| {
@@ -335,15 +325,13 @@ pub fn Keys(
     }
 }
 
-/// Files that the run reads and that are not there, or not with the column that the text names by now: of a file that was
-/// read before, only the column is kept that was asked for.
+/// Files that are absent or lack the required column. Only the imported column of a file is stored.
 fn missing(session: &Session) -> Vec<String> {
     let mut names = session.missing_files();
     names.extend(session.missing_columns().into_iter().map(|(name, _)| name));
     names
 }
 
-/// Why a file is asked for.
 fn why(session: &Session, name: &str) -> String {
     let is_there = !session.missing_files().iter().any(|missing| missing == name);
     match session.column_asked(name).filter(|_| is_there) {
@@ -358,20 +346,15 @@ fn why(session: &Session, name: &str) -> String {
     }
 }
 
-/// Says which file the run needs, and takes it.
+/// Asks for a file that the scenario needs.
 #[component]
-pub fn Missing(
-    /// The run.
-    player: Player,
-    /// Where it says what became of it.
-    notice: RwSignal<Option<Notice>>,
-) -> impl IntoView {
+pub fn Missing(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     let intake = Intake::new(player, notice);
     let missing = Memo::new(move |_| {
         player.revision.track();
         player.read(missing)
     });
-    // What this browser has kept is taken from its shelf.
+    // Try the advisor's table and browser storage first.
     Effect::new(move || {
         for name in missing.get() {
             let table = TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
@@ -409,7 +392,7 @@ mod tests {
         let kept = b"\"user id\"\n\"ann\"\n\"bob\"\n";
         assert!(!lacks(kept, "user id") && !lacks(kept, "1"));
         assert!(lacks(kept, "tenant") && lacks(kept, "2"));
-        // A column that was chosen by its place stands there, behind empty ones.
+        // A column selected by position is padded with empty columns to keep that position.
         assert!(lacks(b",\"x\"\n,\"y\"\n", "1") && !lacks(b",\"x\"\n,\"y\"\n", "2"));
     }
 

@@ -1,4 +1,4 @@
-//! The chooser of troubles: a mix is an edit of the text, so it can be read, undone and shared.
+//! The fault mix selector. Selecting a mix edits the scenario, so it can be undone and shared.
 
 use leptos::prelude::*;
 use serde::Serialize;
@@ -7,15 +7,15 @@ use shardlab_layout::mix::{MIXES, words};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{Edit, Session};
 
-/// The choice that is none of the mixes.
+/// Option value for a `nemesis` line that matches no preset.
 const OWN: &str = "own";
 
 /// The parts of a scenario into which faults can be injected.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 struct FaultTargets {
-    /// Whether there are machines that can be harmed.
+    /// The scenario has simulated nodes.
     machines: bool,
-    /// Whether some of them agree on a log.
+    /// Some nodes form a consensus group.
     grouped: bool,
 }
 
@@ -27,14 +27,9 @@ fn targets(session: &Session) -> FaultTargets {
     }
 }
 
-/// The chooser.
 #[component]
-pub fn Nemesis(
-    /// The run whose text gets it.
-    player: Player,
-) -> impl IntoView {
+pub fn Nemesis(player: Player) -> impl IntoView {
     let targets = player.watch_text(targets);
-    // Which mix the text calls for: its place, none, or one of the author's own.
     let called = player.watch_text(Session::nemesis);
     let now = Memo::new(move |_| {
         let grouped = targets.get().grouped;
@@ -110,7 +105,7 @@ mod tests {
             let mut session = Session::open(LABS, text);
             session.rewrite(&Edit::Nemesis(Some(&words(mix, true))));
             assert!(session.text().contains(mix.words), "{}", session.text());
-            // A remark that a word does nothing in this text is no error.
+            // Warnings about keywords without effect are allowed.
             let understood = session.diagnostics().iter().all(|problem| problem.mild);
             assert!(understood, "{}", session.text());
             assert!(targets(&session) == FaultTargets { machines: true, grouped: true });

@@ -1,4 +1,4 @@
-//! The script: the text that is the run, in the editor, with everything the language knows about it.
+//! The scenario editor, with highlighting, diagnostics and completion.
 
 use leptos::prelude::*;
 
@@ -6,12 +6,8 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::TEXT_MAX;
 use shardlab_ui::widgets::editor::{Editor, Offer, Problem, Stretch};
 
-/// The editor on the text of the run.
 #[component]
-pub fn Script(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Script(player: Player) -> impl IntoView {
     let stretches = Callback::new(move |text: String| {
         player.read(|session| {
             session
@@ -25,7 +21,7 @@ pub fn Script(
                 .collect::<Vec<_>>()
         })
     });
-    // What is to be remarked on the run is known once it has ended, and another run says another thing.
+    // Runtime warnings are known once the run ends. The hash changes with the run.
     let ended = player.watch_slowly(|session| session.is_complete().then(|| session.hash()));
     let problems = Memo::new(move |_| {
         player.text.track();

@@ -1,4 +1,4 @@
-//! The space-time picture: time to the right, one line of life a node, one slanted stroke a message.
+//! Space-time (Lamport) diagram: a horizontal lifeline per node and an arrow per message.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -10,17 +10,13 @@ use shardlab_ui::player::fact::{Lane, NodeId, Role, Session, Snapshot, Time, Wha
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::widgets::measure::size_of;
 
-/// Messages shown at most.
 const STROKES_MAX: usize = 90;
-/// How many events back they are looked for.
 const BACK: u32 = 900;
-/// Lines of life at most; of more nodes the first are shown.
 const LIVES_MAX: usize = 24;
-/// Room for names on the left and for the axis above.
 const NAMES: f64 = 96.0;
 const AXIS: f64 = 26.0;
 
-/// A message that has arrived, was lost, or is on its way.
+/// A delivered, lost or in-flight message.
 #[derive(Clone, Debug, PartialEq)]
 struct Passage {
     seq: u32,
@@ -31,7 +27,7 @@ struct Passage {
     text: String,
 }
 
-/// What stands on one line of life.
+/// An annotation or fault on a lifeline.
 #[derive(Clone, Debug, PartialEq)]
 struct Dot {
     seq: u32,
@@ -41,7 +37,6 @@ struct Dot {
     text: String,
 }
 
-/// Everything the picture shows.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Picture {
     lives: Vec<(NodeId, String)>,
@@ -51,13 +46,13 @@ struct Picture {
     end: u64,
 }
 
-/// Reads the events before the present moment into a picture.
+/// Builds the diagram from the events just before the playhead.
 fn picture(session: &Session, scene: &Snapshot) -> Picture {
     let now = session.now().0;
     let end = session.seq_after(Time(now));
     let first = end.saturating_sub(BACK);
     let events = session.events(first, end - first);
-    // Events come in the order of their numbers.
+    // Events are sorted by sequence number.
     let by_seq = |seq: u32| {
         events.binary_search_by_key(&seq, |event| event.seq).ok().map(|place| &events[place])
     };
@@ -122,19 +117,15 @@ fn picture(session: &Session, scene: &Snapshot) -> Picture {
         })
         .collect();
     let start = start.min(now.saturating_sub(1_000));
-    // A long silence would press all that was said into a corner.
+    // Trim trailing idle time, which would squeeze the messages into a corner.
     let last = passages.iter().map(|it| it.to.0).chain(dots.iter().map(|it| it.at)).max();
     let upto = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
-    // A little of the future is shown, so that what is on its way has somewhere to go.
+    // Leave a margin for in-flight messages.
     Picture { lives, passages, dots, start, end: upto + (upto - start) / 12 + 100 }
 }
 
-/// The space-time picture of what has just happened.
 #[component]
-pub fn SpaceTime(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn SpaceTime(player: Player) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = size_of(node);
     let drawn = Memo::new(move |_| {
@@ -153,7 +144,7 @@ pub fn SpaceTime(
     let chosen = move |drawn: &Picture| {
         drawn.passages.iter().find(|it| player.is_chosen(&Chosen::Event(it.seq))).cloned()
     };
-    // Left and right are the timeline's.
+    // The left and right arrows are reserved for the timeline.
     let walk = move |event: web_sys::KeyboardEvent| {
         let is_back = match event.key().as_str() {
             "ArrowUp" => true,
@@ -268,7 +259,6 @@ pub fn SpaceTime(
     }
 }
 
-/// One message as a stroke with a head.
 #[component]
 fn Line(
     line: Stroke,

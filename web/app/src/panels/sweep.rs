@@ -1,4 +1,4 @@
-//! The map of seeds: the same text under many seeds, a cell each and each a link, and what fails how often.
+//! Seed sweep: runs the scenario with many seeds and shows a grid of outcomes and failure counts.
 
 use std::rc::Rc;
 
@@ -19,9 +19,7 @@ use shardlab_worker::shrink::ShrinkJob;
 use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
 use shardlab_worker::{Attachments, Worker};
 
-/// The most seeds that one sweep runs in the page.
 const SEEDS_MAX: u64 = 10_000;
-/// Of the failing ones so many are listed with what fails.
 const LISTED_MAX: usize = 50;
 
 /// The state of a sweep.
@@ -102,7 +100,6 @@ fn fate(report: &SeedReport) -> Fate {
     }
 }
 
-/// The same in words.
 fn told(report: &SeedReport) -> String {
     let seed = report.seed;
     match fate(report) {
@@ -118,12 +115,8 @@ fn told(report: &SeedReport) -> String {
     }
 }
 
-/// The panel that runs and shows a sweep.
 #[component]
-pub fn SweepPanel(
-    /// The run whose text is swept.
-    player: Player,
-) -> impl IntoView {
+pub fn SweepPanel(player: Player) -> impl IntoView {
     let sweep = Sweep::new();
     let count = RwSignal::new(100_u64);
     let start = move |_| {
@@ -152,7 +145,7 @@ pub fn SweepPanel(
                             }
                         }
                         on:change=move |event| {
-                            // What was no number of seeds does not go on standing there as if it were.
+                            // Replace invalid input with the value in effect.
                             event_target::<HtmlInputElement>(&event).set_value(&count.get_untracked().to_string());
                         }
                         on:keydown=|event| event.stop_propagation()
@@ -178,7 +171,6 @@ pub fn SweepPanel(
     }
 }
 
-/// How far it is, in words.
 fn summary(sweep: Sweep) -> String {
     sweep.seeds.with(|seeds| {
         let count = |wanted: Fate| seeds.iter().filter(|seed| fate(seed) == wanted).count();
@@ -211,14 +203,14 @@ fn summary(sweep: Sweep) -> String {
     })
 }
 
-/// The cells: those that have been run, and pale ones for those that are to come.
+/// A cell per seed, with placeholders for pending seeds.
 #[component]
 fn SeedMap(sweep: Sweep) -> impl IntoView {
     let cells = Memo::new(move |_| {
         let total = usize::try_from(sweep.total.get()).unwrap_or_default();
         sweep.seeds.with(|seeds| {
             let mut fates: Vec<Fate> = seeds.iter().map(fate).collect();
-            // Of those to come, none beyond the first can have a cell yet.
+            // Placeholders are limited to the size of the grid.
             fates.resize(fates.len().max(total.min(CELLS_MAX)), Fate::Ahead);
             let cells = drawn(&fates).into_iter();
             cells.map(|at| (at, fates[at])).collect::<Vec<_>>()
@@ -277,13 +269,12 @@ fn SeedMap(sweep: Sweep) -> impl IntoView {
     }
 }
 
-/// The cell that an event is about.
 fn cell_of(event: &web_sys::Event) -> Option<Element> {
     let target = event.target()?.dyn_into::<Element>().ok()?;
     target.closest("[data-seed]").ok()?
 }
 
-/// Gives a cell its link once somebody turns to it: to pack a thousand texts at once takes too long.
+/// Sets a cell's link on first interaction: encoding a thousand scenarios up front is too slow.
 fn lead(sweep: Sweep, event: &web_sys::Event) {
     let Some(cell) = cell_of(event).filter(|cell| !cell.has_attribute("href")) else { return };
     let seed = cell.get_attribute("data-seed").and_then(|seed| seed.parse().ok());
@@ -293,7 +284,7 @@ fn lead(sweep: Sweep, event: &web_sys::Event) {
     }
 }
 
-/// The arrows walk from cell to cell; of all of them one can be reached by Tab.
+/// Arrow key navigation with a roving tabindex.
 fn walk(sweep: Sweep, event: &web_sys::KeyboardEvent) {
     let Some(here) = cell_of(event) else { return };
     let Ok(Some(map)) = here.closest(".seeds") else { return };
@@ -301,7 +292,7 @@ fn walk(sweep: Sweep, event: &web_sys::KeyboardEvent) {
     let cells: Vec<HtmlElement> =
         (0..cells.length()).filter_map(|at| cells.get(at)?.dyn_into().ok()).collect();
     let Some(at) = cells.iter().position(|cell| **cell == here) else { return };
-    // A row is as long as the cells that stand as high as the first.
+    // The row length is the number of cells level with the first.
     let top = |cell: &HtmlElement| cell.get_bounding_client_rect().top();
     let first = cells.first().map_or(0.0, top);
     let row = cells.iter().take_while(|cell| (top(cell) - first).abs() < 2.0).count();
@@ -314,7 +305,7 @@ fn walk(sweep: Sweep, event: &web_sys::KeyboardEvent) {
         "Home" => 0,
         "End" => last,
         "Enter" => {
-            // The link follows by itself; the keys of the lab are not meant.
+            // Let the browser follow the link without triggering the lab's shortcuts.
             event.stop_propagation();
             return lead(sweep, event);
         }
@@ -329,7 +320,7 @@ fn walk(sweep: Sweep, event: &web_sys::KeyboardEvent) {
     }
 }
 
-/// What fails how often, and the seeds in which it does.
+/// Failure counts per expectation, and the failing seeds.
 #[component]
 fn Failures(sweep: Sweep) -> impl IntoView {
     let failing = Memo::new(move |_| {

@@ -1,4 +1,4 @@
-//! The log around the present moment: what has just happened, and what comes next.
+//! The event log.
 
 use leptos::prelude::*;
 
@@ -6,17 +6,13 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{Lane, Time};
 use shardlab_ui::views::event::EventList;
 
-/// How many lines are shown.
 const LINES: u32 = 60;
 
-/// The events up to the present moment, newest first.
+/// The events up to the playhead, newest first.
 #[component]
-pub fn Trace(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Trace(player: Player) -> impl IntoView {
     let machinery = RwSignal::new(false);
-    // While time runs, the log follows a few times a second: faster cannot be read.
+    // Throttled during playback to stay readable.
     let lines = Memo::new(move |_| {
         player.beat.track();
         let all = machinery.get();

@@ -1,4 +1,4 @@
-//! What became of each expectation: its words, what was measured, and the events that prove it.
+//! The verdict of each expectation, with its measured value and evidence.
 
 use leptos::prelude::*;
 
@@ -7,20 +7,20 @@ use shardlab_ui::player::fact::{Ground, Outcome, Time, Verdict};
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::widgets::button::Button;
 
-/// The state of a verdict: a class, a sign and a word.
+/// CSS class, symbol and label of an outcome.
 #[must_use]
 pub fn state(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
     match outcome {
         Outcome::Untested => ("waiting", "–", "not put to the test"),
         Outcome::Undecided => ("waiting", "…", "not decided"),
-        // What was to go wrong has: that is no success of the store.
+        // An expected violation is not styled as a success.
         Outcome::Caught => ("caught", "✗", "caught, as expected"),
         Outcome::Held => ("good", "✓", "holds"),
         Outcome::Failed => ("fault", "✗", "does not hold"),
     }
 }
 
-/// A verdict as far as it is told; see [`Player::untold`].
+/// Presents a verdict as undecided if it was reached at or after `hidden_from`.
 #[must_use]
 pub fn as_told(verdict: Verdict, untold: Option<Time>) -> Verdict {
     match verdict.at.zip(untold).filter(|(at, untold)| at >= untold) {
@@ -38,7 +38,7 @@ pub fn as_told(verdict: Verdict, untold: Option<Time>) -> Verdict {
     }
 }
 
-/// How many hold, in words.
+/// A summary such as "2 of 3 hold".
 #[must_use]
 pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     let held = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
@@ -56,7 +56,7 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     }
 }
 
-/// That a text has mistakes, in words: what was not understood was not judged.
+/// Warns that lines with errors were not checked.
 fn told(mistakes: usize) -> Option<String> {
     match mistakes {
         0 => None,
@@ -69,12 +69,8 @@ fn told(mistakes: usize) -> Option<String> {
     }
 }
 
-/// The list of verdicts.
 #[component]
-pub fn Verdicts(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Verdicts(player: Player) -> impl IntoView {
     let verdicts = player.watch_slowly(|session| {
         let numbered = session.verdicts().into_iter().enumerate();
         let all = numbered.map(|(number, verdict)| (verdict, untried(&session.untried(number))));
@@ -88,7 +84,7 @@ pub fn Verdicts(
     let claim = player.watch_text(|session| session.scenario().claim());
     let quiet = Memo::new(move |_| player.keeps_quiet());
     let untold = player.untold();
-    // Who has come to the end knows them, and goes on knowing them.
+    // Verdicts stay revealed once the playhead has reached the end.
     Effect::new(move || {
         if !player.revealed.get() && player.clock.get() >= player.read(|session| session.end().0) {
             player.revealed.set(true);
@@ -126,16 +122,14 @@ pub fn Verdicts(
     }
 }
 
-/// Which parts of a law nothing put to the test, in words.
+/// Lists the parts of an invariant that the run never exercised.
 fn untried(parts: &[(&str, &str)]) -> Option<String> {
     let parts: Vec<String> = parts.iter().map(|(law, why)| format!("{law} ({why})")).collect();
     (!parts.is_empty()).then(|| format!("Not put to the test: {}.", parts.join(", ")))
 }
 
-/// A figure of more letters has no room beside its words.
 const BESIDE_MAX: usize = 8;
 
-/// One verdict.
 #[component]
 fn VerdictRow(player: Player, verdict: Verdict, untried: Option<String>) -> impl IntoView {
     let (class, sign, words) = state(verdict.outcome());
@@ -152,7 +146,7 @@ fn VerdictRow(player: Player, verdict: Verdict, untried: Option<String>) -> impl
             player.chosen.set(vec![Chosen::Event(seq)]);
         }
     };
-    // A short figure stands beside the words, a long one above them, and is not said twice.
+    // A long value gets its own line and is not repeated in the reason.
     let long = verdict.measured.chars().count() > BESIDE_MAX;
     let reason = verdict.gloss.filter(|_| long).unwrap_or(verdict.reason);
     view! {

@@ -1,4 +1,4 @@
-//! Where a key goes: step by step, in every cluster of the run and by the rules of products.
+//! Traces how a key is routed, in each cluster of the run and under the rules of real products.
 
 use leptos::prelude::*;
 use web_sys::Event;
@@ -6,12 +6,8 @@ use web_sys::Event;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::WhereFact;
 
-/// The panel that follows a key.
 #[component]
-pub fn WhereIs(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn WhereIs(player: Player) -> impl IntoView {
     let found = Memo::new(move |_| {
         player.text.track();
         player.beat.track();

@@ -1,4 +1,4 @@
-//! The last transfers: a list, and of one of them a lane for each shard, with its locks over time.
+//! Recent transfers, and a per-shard lock timeline for the selected one.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::fact::BankFact;
@@ -7,10 +7,9 @@ use shardlab_layout::unit;
 use shardlab_ui::player::fact::Span;
 use shardlab_ui::views::word::short_name;
 
-/// So many transfers are listed.
 const LISTED: usize = 5;
 
-/// The last transfers, and the chosen one, or one that is in doubt, or the newest that has ended.
+/// Lists recent transfers. The selection defaults to one in doubt, else the newest committed one.
 #[component]
 pub(crate) fn Transfers(bank: Memo<Option<BankFact>>) -> impl IntoView {
     let chosen = RwSignal::new(None::<String>);

@@ -1,4 +1,4 @@
-//! Transactions across shards: the accounts with their locks, and the last transfers, each with a lane for every shard.
+//! Views of the atomic commit lab: accounts, locks and recent transfers.
 
 pub mod lanes;
 pub mod results;
@@ -13,7 +13,6 @@ use shardlab_ui::player::fact::{Form, Session};
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::word::short_name;
 
-/// What transactions across shards bring to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
@@ -27,7 +26,6 @@ pub const BENCH: Bench = Bench {
     ..Bench::PLAIN
 };
 
-/// What messages carry.
 const LEGEND: [(Form, &str); 5] = [
     (Form::Ask, "request"),
     (Form::Data, "a shard's part"),
@@ -36,7 +34,7 @@ const LEGEND: [(Form, &str); 5] = [
     (Form::Rule, "commit"),
 ];
 
-/// Of more accounts than this a shard tells the number only.
+/// A shard with more accounts shows only their count and the locked ones.
 const SHOWN: usize = 24;
 
 #[component]
@@ -85,10 +83,9 @@ fn overview(player: Player, fact: &BankFact, small: bool) -> impl IntoView + use
     }
 }
 
-/// A node: whoever chooses it can turn it off.
 fn node(player: Player, fact: &NodeFact) -> impl IntoView + use<> {
     let (name, is_on) = (fact.name.as_str(), fact.is_on);
-    // The name of the party stands above.
+    // The heading already shows the cluster name.
     let short = short_name(name).to_owned();
     let chosen = name.to_owned();
     let choose = move |event: web_sys::MouseEvent| {
@@ -114,7 +111,7 @@ fn shard(player: Player, fact: &ShardFact, small: bool) -> impl IntoView + use<>
         let words = format!("{} in line", fact.queued);
         view! { <small>{words}</small> }
     });
-    // An operator can end what a shard is in doubt about, and may be wrong.
+    // An operator can force a heuristic decision on an in-doubt shard, which may break atomicity.
     let is_in_doubt = !small && fact.accounts.iter().any(|it| it.in_doubt);
     let runs = fact.nodes.iter().find(|it| it.leads || it.is_on && fact.nodes.len() == 1);
     let ends = runs.filter(|_| is_in_doubt).into_iter().flat_map(|node| {

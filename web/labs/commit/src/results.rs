@@ -1,4 +1,4 @@
-//! What transfers came to: the bank's total over time, and their price beside what papers say.
+//! Results: the bank's imbalance over time, and commit costs compared with published numbers.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::price::{Price, SPANNER};
@@ -8,7 +8,6 @@ use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::{Chart, Tables};
 
-/// A line for each bank.
 fn imbalance_plot(banks: &[Imbalance]) -> Plot {
     let lines = banks.iter().enumerate().map(|(color, bank)| {
         let point = |(bucket, peak): (usize, &u64)| {

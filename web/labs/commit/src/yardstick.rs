@@ -1,9 +1,8 @@
-//! What banks are compared by.
+//! The metrics and summary used to compare commit protocols.
 
 use shardlab_layout::beside::{Figure, cells};
 use shardlab_layout::yardstick::{ANSWERS, Asked, Yardstick};
 
-/// What it costs them to move money across shards.
 pub(super) const TRANSFERS: Yardstick = Yardstick {
     heads: &[
         ("throughput", "commits"),
@@ -18,14 +17,14 @@ pub(super) const TRANSFERS: Yardstick = Yardstick {
     ..ANSWERS
 };
 
-/// Who is the fastest is no answer where a text is about something else, such as what is oversold.
+/// Omits the latency ranking if the scenario is about something else, such as overselling.
 fn answer(asked: &Asked<'_>) -> Option<String> {
     let is_race = asked.wanted.iter().any(|word| word == "wrong-time");
     let has_news = asked.names.len() > 1 && (asked.is_told || asked.is_caught);
     (is_race || !has_news).then(|| of_transfers(asked.heads, asked.names))
 }
 
-/// Who moves money the fastest, at what price, and for whom the accounts did not add up meanwhile.
+/// Names the fastest protocol that kept the total consistent, and any faster one that did not.
 fn of_transfers(heads: &[Figure], names: &[String]) -> String {
     let cell = |word: &str, at: usize| cells(heads, word).get(at);
     let value = |word: &str, at: usize| cell(word, at).map_or(0, |cell| cell.value);

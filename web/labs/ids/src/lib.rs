@@ -1,4 +1,4 @@
-//! Makers of ids: their sheet on the stage, and what an id says.
+//! Views of the ID generation lab.
 
 pub mod reader;
 
@@ -11,7 +11,6 @@ use shardlab_ui::lab::{Bench, Panel};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Session;
 
-/// What makers of ids bring to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<ids::Process>,
     sheet: Some(|player, cluster, small| {
@@ -53,7 +52,6 @@ fn Generators(player: Player, cluster: usize, small: bool) -> impl IntoView {
     }
 }
 
-/// So many nodes show their last id.
 const LAST_SHOWN: usize = 8;
 
 fn latest(last: Memo<Vec<(String, String)>>) -> impl IntoView {
@@ -100,7 +98,7 @@ fn index(fact: &IdsFact) -> String {
     )
 }
 
-/// The leaves from first to last, each as high as it is full.
+/// An SVG path with one bar per index leaf; its height is the fill factor.
 fn bars(fact: &IdsFact) -> String {
     let width = 400.0 / fact.leaves.len().max(1) as f64;
     let mut path = String::new();

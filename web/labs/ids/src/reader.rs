@@ -1,4 +1,4 @@
-//! The id workbench: a pasted id is recognised and read bit by bit, as a ruler with named fields.
+//! Detects the format of a pasted ID and shows its bit fields.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -9,7 +9,6 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{IdPart, IdReading, decode_id, moment_of};
 use shardlab_ui::widgets::button::Button;
 
-/// Ids to begin with, one a kind.
 const EXAMPLES: [(&str, &str); 5] = [
     ("UUIDv4", "9b2f0c1e-6d3a-4f57-8a41-2f6d1c0b7e93"),
     ("UUIDv7", "017f22e2-79b0-7cc3-98c4-dc0c0c07398f"),
@@ -18,12 +17,8 @@ const EXAMPLES: [(&str, &str); 5] = [
     ("Instagram", "1387263000000005002"),
 ];
 
-/// The panel that reads ids.
 #[component]
-pub fn Ids(
-    /// The run, whose last ids can be read too.
-    player: Player,
-) -> impl IntoView {
+pub fn Ids(player: Player) -> impl IntoView {
     let text = RwSignal::new(String::new());
     let found = Memo::new(move |_| text.with(|text| decode_id(text)));
     let empty = move || text.with(String::is_empty);
@@ -63,7 +58,7 @@ pub fn Ids(
     }
 }
 
-/// One thing that it may be; the first is shown whole, the others when they are opened.
+/// One possible decoding of the ID, collapsed unless `open`.
 fn reading(one: &IdReading, open: bool) -> impl IntoView + use<> {
     let mut line = one.name.clone();
     if let Some(made) = one.made_at {
@@ -98,7 +93,7 @@ fn reading(one: &IdReading, open: bool) -> impl IntoView + use<> {
     }
 }
 
-/// Which bits they are, counted from the highest.
+/// Bit positions count from the most significant bit.
 fn span(part: &IdPart) -> String {
     match part.bits {
         1 => format!(" bit {}", part.first),
@@ -106,7 +101,7 @@ fn span(part: &IdPart) -> String {
     }
 }
 
-/// The bits themselves, in groups of eight.
+/// Formats a field's bits in groups of eight.
 fn bits(part: &IdPart, id: u128, all: u32) -> String {
     let mut text = String::new();
     for at in part.first..part.first + part.bits {

@@ -1,4 +1,4 @@
-//! The bench under the surveys: a node to drag in, points of rings, the lens; all of it by keys too.
+//! The placement toolbar: add a node, set the vnode count, zoom into rings.
 
 use leptos::prelude::*;
 use web_sys::{Event, MouseEvent, PointerEvent};
@@ -9,15 +9,10 @@ use shardlab_layout::survey::Lens;
 use shardlab_ui::player::fact::Edit;
 use shardlab_ui::widgets::button::Button;
 
-/// Points that a slider offers.
 const VNODES: [u32; 11] = [1, 2, 5, 10, 20, 50, 100, 150, 200, 500, 1000];
 
-/// The bench.
 #[component]
-pub fn Bench(
-    /// What it shares with the surveys.
-    desk: Desk,
-) -> impl IntoView {
+pub fn Bench(desk: Desk) -> impl IntoView {
     let player = desk.player;
     let hand = desk.hand;
     let name = player.watch_text(|session| session.next_name(None));
@@ -72,7 +67,6 @@ fn closer(lens: RwSignal<Lens>, factor: f64) {
     lens.update(|lens| *lens = lens.closer(factor, lens.angle));
 }
 
-/// How many points a node has on its ring.
 #[component]
 fn VnodesSlider(desk: Desk, vnodes: Signal<u32>) -> impl IntoView {
     // The value under the thumb, until it is released and written to the scenario.

@@ -11,11 +11,10 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
 use shardlab_worker::{Attachments, Worker};
 
-/// The heading of the column that the browser's own clock fills.
+/// Heading and tooltip of the column measured in wall-clock time.
 const LOOKUP: (&str, &str) =
     ("lookup", "time to find a key's node, measured here with this browser's clock");
 
-/// The comparison, as far as it has come.
 #[derive(Clone, Copy)]
 struct Comparison {
     player: Player,
@@ -65,7 +64,6 @@ impl Comparison {
         );
     }
 
-    /// The rows in the order that is asked for.
     fn sorted(self) -> Vec<Row> {
         let (column, down) = self.sort.get();
         let mut rows = self.rows.get();
@@ -81,7 +79,7 @@ impl Comparison {
         rows
     }
 
-    /// The table in lines of cells, the head first.
+    /// The table as rows of cells, header first.
     fn lines(self) -> Vec<Vec<String>> {
         let mut lines = vec![vec!["name".to_owned(), "strategy".to_owned()]];
         lines[0].extend(headings().iter().map(|heading| heading.0.to_owned()));
@@ -98,14 +96,12 @@ fn headings() -> Vec<(&'static str, &'static str)> {
     COLUMNS.into_iter().chain([LOOKUP]).collect()
 }
 
-/// A table as CSV.
 fn csv(lines: &[Vec<String>]) -> String {
     let mut table = Vec::new();
     lines.iter().for_each(|line| csv::push_row(&mut table, line));
     String::from_utf8_lossy(&table).into_owned()
 }
 
-/// A table as Markdown.
 fn markdown(lines: &[Vec<String>]) -> String {
     let mut text = String::new();
     for (number, line) in lines.iter().enumerate() {
@@ -117,12 +113,8 @@ fn markdown(lines: &[Vec<String>]) -> String {
     text
 }
 
-/// The panel that compares all surveys.
 #[component]
-pub fn Compare(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Compare(player: Player) -> impl IntoView {
     let table = Comparison::new(player);
     let label =
         Memo::new(move |_| if table.worker.is_running() { "Stop" } else { "Measure" }.to_owned());
@@ -138,7 +130,8 @@ pub fn Compare(
                     if table.worker.is_running() { table.worker.stop() } else { table.start() }
                 } />
                 <Button label="Compare all strategies on these keys" class="small" role_name="compare-all" on_press=move |()| {
-                    // Those of the beginning: who comes and goes later stands in the text already.
+                    // Use the initial node count; later joins and leaves are already in the
+                    // scenario.
                     let nodes = player.read(|session| {
                         let placed = session.scenario().stores().filter(|spec| spec.kind.lab().is_surveyed);
                         placed.map(|spec| spec.kind.capabilities().nodes(&spec.head) as usize).max()
@@ -147,7 +140,8 @@ pub fn Compare(
                 } />
             </div>
             <Show when=move || table.worker.is_running()>
-                // Half of the way is the first placing, the other half the changes that are tried.
+                // The first half of the bar is initial placement, the second the trial membership
+                // changes.
                 <progress aria-label="Strategies measured" max="200"
                     prop:value=move || {
                         let (done, total) = (table.rows.with(Vec::len), table.total.get().max(1));

@@ -1,4 +1,4 @@
-//! The key that is looked for, on every picture: its place, its owner, and who has copies.
+//! Highlights the selected key's position, owner and replicas in each diagram.
 
 use leptos::prelude::*;
 use web_sys::PointerEvent;
@@ -13,10 +13,9 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::WhereFact;
 use shardlab_ui::views::word::short_name;
 
-/// Keys among which the one under the pointer is looked for.
 const NEAR_MAX: usize = 20_000;
 
-/// Where a survey places `key`; `None` for the empty key.
+/// Locates `key` in a placement; `None` for the empty key.
 pub(super) fn locate(player: Player, cluster: usize, key: &str) -> Option<WhereFact> {
     if key.is_empty() {
         return None;
@@ -25,7 +24,6 @@ pub(super) fn locate(player: Player, cluster: usize, key: &str) -> Option<WhereF
     placements.into_iter().find(|placement| placement.cluster == Some(cluster))
 }
 
-/// Marks the key that is looked for.
 pub(super) fn mark(
     player: Player,
     cluster: usize,
@@ -85,7 +83,7 @@ pub(super) fn mark(
     })
 }
 
-/// Looks for the key nearest to the pointer.
+/// Selects the sampled key nearest to the pointer.
 pub(super) fn point(desk: Desk, cluster: usize, center: Point, event: &PointerEvent) {
     let Some(at) = pointer(event) else { return };
     let player = desk.player;

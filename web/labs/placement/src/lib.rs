@@ -1,5 +1,4 @@
-//! Keys on paper: each survey in its own box, with the picture that fits its strategy, what a change
-//! moved, and the figures of the bill.
+//! Views of the placement lab: one diagram per strategy, with moved keys and cost metrics.
 
 pub mod bench;
 pub mod compare;
@@ -28,7 +27,7 @@ use shardlab_ui::player::fact::Session;
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::chart::Chart;
 
-/// What placing on paper brings to the page. It takes no time and sends nothing.
+/// Placement is a static analysis: it takes no simulated time and sends no messages.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<placement::Process>,
     stage,
@@ -61,10 +60,10 @@ pub const BENCH: Bench = Bench {
     ..Bench::PLAIN
 };
 
-/// The surveys at the current time, with their cluster indices.
+/// The placements at the current time, with their cluster indices.
 fn surveys(player: Player) -> Memo<Vec<(usize, Arc<SurveyFact>)>> {
     player.shared(|player| {
-        // A survey is too expensive to rebuild on every revision.
+        // A placement is too expensive to rebuild on every revision.
         let fingerprints = player.watch(view_model::fingerprints);
         player.watch_text(move |session| {
             let surveys = fingerprints.with(|_| view_model::surveys(session));
@@ -73,7 +72,7 @@ fn surveys(player: Player) -> Memo<Vec<(usize, Arc<SurveyFact>)>> {
     })
 }
 
-/// The chart of the nodes' loads, the fullest first.
+/// Charts node loads in descending order.
 #[component]
 fn SortedLoad(player: Player) -> impl IntoView {
     let sorted = Memo::new(move |_| {
@@ -94,10 +93,9 @@ fn SortedLoad(player: Player) -> impl IntoView {
     }
 }
 
-/// The height of the bench under surveys; on a narrow stage it takes two lines.
+/// Height of one toolbar row; a narrow stage needs two.
 const FOOT: f64 = 44.0;
 
-/// Its surveys on a stage, with their bench below.
 fn stage(ground: Ground) -> Layers {
     let Ground { player, small, parties, .. } = ground;
     let desk = Desk::new(player, small);
@@ -114,28 +112,23 @@ fn stage(ground: Ground) -> Layers {
     }
 }
 
-/// Nodes of one survey that have marks of their own, at most; more are drawn together.
+/// Above this count, nodes are merged into one control.
 const MARKS_MAX: usize = 128;
-/// The same of all surveys of a stage.
 const ALL_MARKS_MAX: usize = 256;
 
-/// What the surveys of one stage share.
+/// State shared by all placements on a stage.
 #[derive(Clone, Copy)]
 pub struct Desk {
-    /// The run.
     pub player: Player,
-    /// What a hand drags.
     pub hand: Hand,
-    /// The lens over the rings.
     pub lens: RwSignal<Lens>,
-    /// Fingers on a ring: the number of each, and where it is.
+    /// Active touches on a ring, as (pointer ID, x, y).
     pub fingers: RwSignal<Vec<(i32, f64, f64)>>,
-    /// Whether it is a miniature.
+    /// Whether the stage is a thumbnail.
     pub small: bool,
 }
 
 impl Desk {
-    /// The desk of a stage.
     #[must_use]
     pub fn new(player: Player, small: bool) -> Self {
         Self {
@@ -147,21 +140,20 @@ impl Desk {
         }
     }
 
-    /// Whether a survey has more nodes than have room for marks of their own beside those of the others.
+    /// Whether a placement has too many nodes to draw individually.
     fn is_crowded(self, fact: &SurveyFact) -> bool {
         let surveys = surveys(self.player).with_untracked(Vec::len).max(1);
         fact.nodes.len() > MARKS_MAX.min(ALL_MARKS_MAX / surveys)
     }
 }
 
-/// A survey and its geometry.
 #[derive(PartialEq)]
 pub struct Layout {
     fact: Arc<SurveyFact>,
     plan: Plan,
 }
 
-/// Derives a value from a survey's layout, or the default while there is no layout.
+/// Derives a value from the layout, or the default while there is none.
 fn select<T: Default + PartialEq + Send + Sync + 'static>(
     layout: Memo<Option<Layout>>,
     derive: impl Fn(&SurveyFact, &Plan) -> T + Send + Sync + 'static,
@@ -179,21 +171,13 @@ fn redraw<V: IntoView + 'static>(
     move || layout.read().as_ref().map(|Layout { fact, plan }| draw(fact, plan).into_any())
 }
 
-/// One survey.
 #[component]
-pub fn SurveyView(
-    /// What it shares with others.
-    desk: Desk,
-    /// Its place in the text.
-    cluster: usize,
-    /// The box it has.
-    frame: Memo<Frame>,
-) -> impl IntoView {
+pub fn SurveyView(desk: Desk, cluster: usize, frame: Memo<Frame>) -> impl IntoView {
     let all = surveys(desk.player);
     let own = Memo::new(move |_| {
         all.with(|all| all.iter().find(|one| one.0 == cluster).map(|one| Arc::clone(&one.1)))
     });
-    // Many surveys that change at once are drawn in a task each, so that the page hears in between.
+    // With many placements, draw each in its own task to keep the page responsive.
     let is_late = Memo::new(move |_| all.with(Vec::len) > AT_ONCE_MAX);
     let late = RwSignal::new(None);
     Effect::new(move || {
@@ -225,18 +209,15 @@ pub fn SurveyView(
     }
 }
 
-/// So many surveys are drawn in one task.
 const AT_ONCE_MAX: usize = 6;
 
-/// A terse survey of less height has no room for a picture beside its words.
+/// A compact placement below this height shows labels only.
 const PICTURED: f64 = 124.0;
 
-/// Words of a class at a place.
 fn words(class: &'static str, x: f64, y: f64, text: String) -> impl IntoView {
     view! { <text class=class text-anchor="middle" x=short(x) y=short(y)>{text}</text> }
 }
 
-/// The name and what was moved, where there is room for no more.
 fn terse_words(fact: &SurveyFact, plan: &Plan) -> impl IntoView + use<> {
     let x = plan.frame.center().x;
     let moved = fact.moved_all as f64 / f64::from(fact.keys.max(1));
@@ -273,7 +254,7 @@ fn title(fact: &SurveyFact, plan: &Plan) -> impl IntoView + use<> {
     }
 }
 
-/// What was moved beside what theory expects, and the rest of the bill.
+/// Measured and expected key movement, followed by balance, fan-out and memory.
 fn figures(fact: &SurveyFact, plan: &Plan) -> impl IntoView + use<> {
     let x = plan.frame.center().x;
     let y = plan.frame.y + plan.frame.height;
@@ -285,7 +266,7 @@ fn figures(fact: &SurveyFact, plan: &Plan) -> impl IntoView + use<> {
     let mut told = format!("moved {}", unit::percent(moved));
     if fact.expected_all > 0 {
         let both = format!("{told}, expected {}", unit::percent(expected));
-        // These letters are larger.
+        // This line uses a larger font than `max_chars` assumes.
         if both.chars().count() as f64 * 8.0 < plan.frame.width {
             told = both;
         }
@@ -312,23 +293,21 @@ fn figures(fact: &SurveyFact, plan: &Plan) -> impl IntoView + use<> {
     }
 }
 
-/// How many letters a line of a width holds.
 fn room(width: f64) -> f64 {
     (width - 20.0) / 6.9
 }
 
-/// A line cut to what a width holds.
 fn fit(words: String, width: f64) -> String {
     unit::cut(words, room(width))
 }
 
-/// The first of some lines, the fullest first, that a width holds; else the last.
+/// The first of `lines` (ordered longest first) that fits, or else the last.
 fn roomy(lines: &[String], width: f64) -> String {
     let whole = lines.iter().find(|line| line.chars().count() as f64 <= room(width));
     whole.or(lines.last()).cloned().unwrap_or_default()
 }
 
-/// The name of a node of a survey, as the text means that one alone.
+/// A node's name, qualified by its placement.
 #[must_use]
 pub fn full_name(fact: &SurveyFact, node: &str) -> String {
     if fact.name.is_empty() { node.to_owned() } else { format!("{}.{node}", fact.name) }

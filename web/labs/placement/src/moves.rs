@@ -1,4 +1,4 @@
-//! Who gave keys to whom in the last change.
+//! Matrices of the keys moved between nodes by the last membership change.
 
 use leptos::prelude::*;
 
@@ -7,7 +7,7 @@ use shardlab_layout::matrix::Matrix;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::matrix::{self, matrices};
 
-/// A titled matrix for each survey that has moved keys.
+/// A titled matrix for each placement that has moved keys.
 fn to_matrices(moves: Memo<Vec<view_model::Moves>>) -> Memo<Vec<(String, Matrix)>> {
     let to_matrix = |moves: &view_model::Moves| {
         let order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
@@ -18,20 +18,14 @@ fn to_matrices(moves: Memo<Vec<view_model::Moves>>) -> Memo<Vec<(String, Matrix)
 
 /// The matrices at the end of the run, shown among the results.
 #[component]
-pub fn FinalMoves(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn FinalMoves(player: Player) -> impl IntoView {
     matrices(to_matrices(player.watch_slowly(view_model::final_moves)))
 }
 
-/// The matrices at the moment.
+/// The matrices at the current time.
 #[component]
-pub fn Moves(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
-    // Moves change only when a survey does, which is far less often than the revision.
+pub fn Moves(player: Player) -> impl IntoView {
+    // Moves change only when a placement does, which is far less often than the revision.
     let surveys = super::surveys(player);
     let all =
         to_matrices(player.watch_text(move |session| surveys.with(|_| view_model::moves(session))));

@@ -1,4 +1,4 @@
-//! The interactive nodes of a survey: one mark each, or a single control if there are too many.
+//! The interactive nodes of a placement: one mark each, or a single control if there are too many.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -13,14 +13,8 @@ use crate::picture::{self, boxes, by_hue};
 use crate::plan::{Plan, hue};
 use crate::{Desk, Layout, full_name, redraw, select};
 
-/// All nodes of a survey.
 #[component]
-pub fn Nodes(
-    /// State shared by the surveys of a stage.
-    desk: Desk,
-    /// The survey to draw.
-    layout: Memo<Option<Layout>>,
-) -> impl IntoView {
+pub fn Nodes(desk: Desk, layout: Memo<Option<Layout>>) -> impl IntoView {
     let crowded = select(layout, move |fact, _| desk.is_crowded(fact));
     let count = select(layout, |_, plan| if plan.zoom > 1.0 { 0 } else { plan.marks.len() });
     let marks = Memo::new(move |_| if crowded.get() { 0 } else { count.get() });
@@ -37,7 +31,6 @@ pub fn Nodes(
     }
 }
 
-/// The attributes of a node's mark.
 #[derive(Default, PartialEq)]
 struct Mark {
     name: String,

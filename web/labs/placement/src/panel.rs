@@ -1,4 +1,4 @@
-//! A node of a survey under the glass: what it holds, what the last change brought, and its actions.
+//! The inspector for a placement node: its keys, recent movement and actions.
 
 use leptos::prelude::*;
 use web_sys::Event;
@@ -11,7 +11,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::action::{Actions, action};
 use shardlab_ui::views::row::Rows;
 
-/// The node of that name: its survey's name, the node, what was moved from and to it.
+/// Returns (placement name, node, keys gained, keys lost).
 fn find(player: Player, full: &str) -> Option<(String, HoldingFact, u64, u64)> {
     surveys(player).with(|all| {
         all.iter().find_map(|(_, fact)| {
@@ -25,19 +25,17 @@ fn find(player: Player, full: &str) -> Option<(String, HoldingFact, u64, u64)> {
     })
 }
 
-/// Whether a name is that of a node on paper, there now or not.
+/// Whether the name belongs to a placement, even if the node is currently absent.
 #[must_use]
 pub fn is_on_paper(player: Player, full: &str) -> bool {
     let survey = full.split_once('.').map_or("", |(survey, _)| survey);
     surveys(player).with_untracked(|all| all.iter().any(|(_, fact)| fact.name == survey))
 }
 
-/// One node.
 #[component]
 pub fn HoldingPanel(
-    /// The run.
     player: Player,
-    /// Its name, with that of its survey.
+    /// The qualified node name.
     name: String,
 ) -> impl IntoView {
     let (wanted, heading) = (name.clone(), name.clone());

@@ -1,4 +1,4 @@
-//! The pictures: a ring of points, a map of pieces, bars of ranges, bars of nodes.
+//! Placement diagrams: hash ring, slot map, range bars and node bars.
 
 use leptos::either::{Either, EitherOf4};
 use leptos::prelude::*;
@@ -14,12 +14,11 @@ use shardlab_layout::point::{Frame, Point, angle, short};
 use shardlab_layout::{ring, survey as sheet, unit};
 use shardlab_ui::player::fact::NodeId;
 
-/// Keys that are drawn as dots, at most; more are drawn as a density.
+/// Above this count, keys are drawn as a density plot.
 const DOTS_MAX: usize = 500;
-/// Streams that are labelled with their count.
 const LABELS_MAX: usize = 5;
 
-/// The picture of a survey without its nodes.
+/// Draws a placement's diagram without its nodes.
 pub(super) fn draw(
     desk: Desk,
     cluster: usize,
@@ -36,7 +35,6 @@ pub(super) fn draw(
     }
 }
 
-/// What a node can be dropped on, and dragged out of.
 fn ground(frame: Frame) -> impl IntoView {
     view! {
         <rect class="survey-ground" data-role="survey-ground" x=short(frame.x + 8.0) y=short(frame.y + 4.0)
@@ -44,7 +42,6 @@ fn ground(frame: Frame) -> impl IntoView {
     }
 }
 
-/// A path in the hue of a node.
 fn of_node(class: &'static str, node: NodeId, path: String, title: String) -> impl IntoView {
     view! {
         <path class=class d=path style=("--hue", hue(node))><title>{title}</title></path>
@@ -65,14 +62,14 @@ fn on_ring(
         .iter()
         .filter_map(|(position, node)| Some((*position, index_of(fact, *node)?)))
         .collect();
-    // One path a node; of very many nodes one path a hue.
+    // One path per node, or per hue if there are many nodes.
     let crowded = plan.marks.is_empty() || desk.is_crowded(fact);
     let slices = ring::slices(&points);
     let owners = if crowded { 8 } else { fact.nodes.len() };
     let mut arcs = vec![String::new(); owners];
     let mut start = slices.first().map_or(0.0, |slice| slice.start);
     for slice in &slices {
-        // In a crowd, slices that share a pixel are drawn as the last of them.
+        // With many nodes, slices that share a pixel are merged into the last one.
         if crowded && (0.0..1.0).contains(&((slice.end - start) * radius)) {
             continue;
         }
@@ -95,7 +92,7 @@ fn on_ring(
     } else {
         Vec::new()
     };
-    // By hue, first those that stayed, then those that the last change moved.
+    // One path per hue for unmoved keys, then one per hue for moved keys.
     let mut marks = vec![String::new(); 2 * ring::HUES];
     for dot in &dots {
         let at = plan.rim(dot.position, band / 2.0 + 9.0);
@@ -128,11 +125,11 @@ fn on_ring(
             on:pointerleave=move |event: PointerEvent| finger(desk, center, &event, false)
             on:wheel=move |event: WheelEvent| if !desk.small { wheel(desk, center, &event) }
         >
-            // Through the lens the picture fills its box, and fingers may part anywhere in it.
+            // A zoomed ring fills its frame, so a pinch may start anywhere in it.
             {closer.then(|| ground(frame))}
             <circle class="survey-ground" data-role="survey-ground" cx=short(center.x) cy=short(center.y)
                 r=short(radius + band + place.node_radius)></circle>
-            // Arcs too thin to be seen are at least there.
+            // A backdrop for arcs that are too thin to see.
             {(slices.len() > 4_000).then(|| view! {
                 <circle class="survey-thin" cx=short(center.x) cy=short(center.y) r=short(radius) stroke-width=short(band)></circle>
             })}
@@ -176,7 +173,6 @@ fn on_ring(
     }
 }
 
-/// Turns the lens closer or further over the place under the pointer.
 fn wheel(desk: Desk, center: Point, event: &WheelEvent) {
     if let Some(at) = pointer(event) {
         event.prevent_default();
@@ -186,7 +182,6 @@ fn wheel(desk: Desk, center: Point, event: &WheelEvent) {
     }
 }
 
-/// Follows the fingers on a ring; two of them that part turn the lens closer.
 fn finger(desk: Desk, center: Point, event: &PointerEvent, down: bool) {
     let Some(at) = pointer(event).filter(|_| event.pointer_type() == "touch") else { return };
     let apart = |fingers: &[(i32, f64, f64)]| match fingers {
@@ -210,7 +205,7 @@ fn finger(desk: Desk, center: Point, event: &PointerEvent, down: bool) {
     desk.fingers.set(fingers);
 }
 
-/// The names at the points that the lens shows, if they are few.
+/// Labels the visible tokens with their node, unless there are too many.
 fn names(fact: &SurveyFact, plan: &Plan, radius: f64) -> impl IntoView + use<> {
     let seen: Vec<_> = fact
         .points
@@ -230,7 +225,7 @@ fn names(fact: &SurveyFact, plan: &Plan, radius: f64) -> impl IntoView + use<> {
         .collect()
 }
 
-/// What the last change moved, as a chord from node to node.
+/// Draws the keys moved by the last change as chords between nodes.
 fn streams(fact: &SurveyFact, plan: &Plan, center: Point) -> impl IntoView + use<> {
     let most = fact.pairs.iter().map(|pair| pair.2).max().unwrap_or(0).max(1);
     let spot = |name: &str| {
@@ -245,7 +240,7 @@ fn streams(fact: &SurveyFact, plan: &Plan, center: Point) -> impl IntoView + use
         .into_iter()
         .enumerate()
         .filter_map(|(place, (from, to, count))| {
-            // Who has left stands in the middle: that is where its keys come from.
+            // A removed node is placed at the center.
             let (a, b) = (spot(from).unwrap_or(center), spot(to).unwrap_or(center));
             if a == b {
                 return None;
@@ -253,7 +248,7 @@ fn streams(fact: &SurveyFact, plan: &Plan, center: Point) -> impl IntoView + use
             let chord = Chord::between(a, 12.0, b, 14.0, 3.0);
             let width = 1.0 + 7.0 * f64::from(*count) / f64::from(most);
             let middle = chord.at(0.5);
-            // No count stands on the mark of a node.
+            // A label must not overlap a node.
             let is_free = || plan.marks.iter().all(|it| it.center().distance(middle) > 28.0);
             let title = format!("{} keys from {from} to {to}", unit::grouped(u64::from(*count)));
             Some(view! {
@@ -303,7 +298,7 @@ fn map(
     }
 }
 
-/// Names in the map, in the middle of every run that is wide or high enough.
+/// Labels each sufficiently large run of slots that have the same owner.
 fn runs(
     fact: &SurveyFact,
     owners: &[usize],
@@ -319,7 +314,7 @@ fn runs(
         let run = owners[at..].iter().take_while(|one| **one == owners[at]).count();
         let middle = at + run / 2;
         let (row, column) = (middle / columns, middle % columns);
-        // Only what lies in the row of the middle has room for the name.
+        // Only the part of the run in its middle row can hold the label.
         let seen = (at + run).min((row + 1) * columns) - at.max(row * columns);
         let high = height * (run as f64 / columns as f64).max(1.0);
         if high >= 12.0
@@ -378,7 +373,7 @@ fn ranges(desk: Desk, fact: &SurveyFact, bars: &[Frame], plan: &Plan) -> impl In
     Either::Right((ground(plan.frame), ranges.collect_view()))
 }
 
-/// The mark of a node: a disk at a ring, else a bar.
+/// A disk on a ring, otherwise a bar.
 pub(super) fn node(
     fact: &SurveyFact,
     plan: &Plan,
@@ -417,7 +412,6 @@ pub(super) fn node(
     })
 }
 
-/// Some of the frames in one path.
 pub(super) fn boxes(frames: &[Frame], wanted: impl Fn(usize) -> bool) -> String {
     let mut path = String::new();
     for (_, bar) in frames.iter().enumerate().filter(|(at, _)| wanted(*at)) {
@@ -428,7 +422,6 @@ pub(super) fn boxes(frames: &[Frame], wanted: impl Fn(usize) -> bool) -> String 
     path
 }
 
-/// A path for each hue, of owners that are too many for one each.
 pub(super) fn by_hue(class: &'static str, path: &dyn Fn(usize) -> String) -> impl IntoView + use<> {
     let one = |hue: usize| {
         view! { <path class=class d=path(hue) style=("--hue", format!("var(--node-{})", hue + 1))></path> }

@@ -1,4 +1,4 @@
-//! Where everything of one survey stands in its box: title, picture, marks of nodes, figures.
+//! The geometry of one placement: title, diagram, node marks and metrics.
 
 use shardlab_lab_placement::view_model::SurveyFact;
 use shardlab_layout::place::{self, Place};
@@ -7,49 +7,37 @@ use shardlab_layout::ring;
 use shardlab_layout::survey::{self as sheet, CELLS_MAX, Lens};
 use shardlab_ui::player::fact::NodeId;
 
-/// Nodes beyond this number have no marks of their own around a ring.
 pub const MARKS_MAX: usize = 64;
-/// The height of the title.
 const TITLE: f64 = 44.0;
-/// The height of the figures under the picture.
 const FIGURES: f64 = 66.0;
 
-/// The picture that fits a strategy.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Picture {
-    /// A circle of points.
     Ring(Place),
-    /// A map of pieces: its box, its columns, and that every so many-th piece is shown.
+    /// A slot map: frame, column count and sampling stride.
     Map(Frame, usize, usize),
-    /// Bars of ranges.
     Ranges(Vec<Frame>),
-    /// Nothing but the nodes.
+    /// Node bars only.
     Bars,
 }
 
-/// The plan of a survey.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    /// The whole box.
     pub frame: Frame,
-    /// The picture.
     pub picture: Picture,
-    /// The box of each node's mark.
+    /// The bounding box of each node.
     pub marks: Vec<Frame>,
-    /// Where the nodes stand if they are bars: the line under them.
+    /// The y coordinate on which node bars stand.
     pub floor: f64,
-    /// Whether there is room for words.
     pub worded: bool,
-    /// Whether there is room for a name and one figure only.
+    /// Only the name and one metric fit.
     pub terse: bool,
-    /// The middle and the radius of the ring under the lens.
+    /// Center and radius of the ring after zooming.
     pub ring: (Point, f64),
-    /// How close one looks.
     pub zoom: f64,
 }
 
 impl Plan {
-    /// The plan of a survey in a box.
     #[must_use]
     pub fn of(fact: &SurveyFact, frame: Frame, small: bool, lens: Lens) -> Self {
         let worded = !small && frame.height > 190.0 && frame.width > 120.0;
@@ -122,13 +110,12 @@ impl Plan {
         plan
     }
 
-    /// The point on the rim of the ring at a place of the circle.
+    /// The point for a hash position, `inwards` pixels inside the ring.
     #[must_use]
     pub fn rim(&self, position: u64, inwards: f64) -> Point {
         self.ring.0.polar(angle(position), self.ring.1 - inwards)
     }
 
-    /// Whether a point lies in the box, with a little to spare.
     #[must_use]
     pub fn shows(&self, point: Point) -> bool {
         let frame = self.frame;
@@ -139,13 +126,11 @@ impl Plan {
     }
 }
 
-/// The place of a node among those of a survey.
 #[must_use]
 pub fn index_of(fact: &SurveyFact, node: NodeId) -> Option<usize> {
     fact.nodes.iter().position(|holding| holding.node == node)
 }
 
-/// The hue of a node: its number in the fixed sequence.
 #[must_use]
 pub fn hue(node: NodeId) -> String {
     format!("var(--node-{})", node.0 as usize % ring::HUES + 1)

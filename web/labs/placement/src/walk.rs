@@ -1,5 +1,5 @@
-//! A walk along the keys of a survey without a mouse: arrows go from key to key, and each is told with
-//! its place, its node and its copies, and marked as if the mouse were over it.
+//! Keyboard navigation through a placement's keys. Each key is highlighted and announced with its
+//! position, owner and replicas.
 
 use leptos::prelude::*;
 use web_sys::{FocusEvent, KeyboardEvent};
@@ -13,7 +13,6 @@ use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Session;
 
-/// Keys that one walks along, at most; of more, evenly picked ones stand for all.
 const KEYS_MAX: usize = 300;
 
 /// Sampled keys in walking order: by key for range partitioning, otherwise by hash position.
@@ -27,7 +26,7 @@ fn ordered_keys(session: &Session, cluster: usize, fact: &SurveyFact) -> Vec<Dot
     keys
 }
 
-/// Where a step leads from a place in the row: to another key, or to the next key on another node.
+/// Arrows move to the adjacent key; Page Up and Page Down to the nearest key on another node.
 fn step(row: &[DotFact], from: Option<usize>, pressed: &str) -> Option<usize> {
     let last = row.len().checked_sub(1)?;
     let known =
@@ -47,16 +46,8 @@ fn step(row: &[DotFact], from: Option<usize>, pressed: &str) -> Option<usize> {
     })
 }
 
-/// A focusable area over the survey that steps through its keys.
 #[component]
-pub fn KeyWalk(
-    /// The run.
-    player: Player,
-    /// Cluster index of the survey.
-    cluster: usize,
-    /// The survey to walk through.
-    layout: Memo<Option<Layout>>,
-) -> impl IntoView {
+pub fn KeyWalk(player: Player, cluster: usize, layout: Memo<Option<Layout>>) -> impl IntoView {
     let keys = player.watch_text(move |session| {
         layout
             .read()

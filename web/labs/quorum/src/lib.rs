@@ -1,4 +1,4 @@
-//! A store without a leader: who is responsible for a key and what each of them holds, hints, and hash trees.
+//! Views of the leaderless replication lab: preference lists, hinted handoff and Merkle trees.
 
 pub mod lines;
 pub mod trees;
@@ -15,7 +15,6 @@ use shardlab_ui::player::fact::{Form, Session};
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::chart::Tables;
 
-/// What the quorum store brings to the page: it lies on a ring, too.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<quorum::Process>,
     stage: |ground| {
@@ -38,7 +37,6 @@ pub const BENCH: Bench = Bench {
     ..Bench::PLAIN
 };
 
-/// What messages of a store without a leader carry.
 const LEGEND: [(Form, &str); 5] = [
     (Form::Ask, "request"),
     (Form::Tell, "response"),
@@ -47,12 +45,9 @@ const LEGEND: [(Form, &str); 5] = [
     (Form::Block, "many copies"),
 ];
 
-/// The panel of a key's copies.
+/// Shows what each replica stores for the selected key.
 #[component]
-pub fn Copies(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Copies(player: Player) -> impl IntoView {
     let found = player.watch_text(move |session| {
         player.beat.track();
         view_model::inspected_copies(session, &player.key.read())

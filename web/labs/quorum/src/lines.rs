@@ -1,4 +1,4 @@
-//! On the ring of a quorum store: the followed key with its preference list, and hints with their homes.
+//! Ring overlay: the selected key's preference list and pending hinted handoffs.
 
 use leptos::prelude::*;
 
@@ -8,7 +8,7 @@ use shardlab_layout::point::{Point, angle, short};
 use shardlab_ui::cluster::plan::Plan;
 use shardlab_ui::player::Player;
 
-/// A hint that somebody keeps: a line from the keeper to the home, and a number.
+/// A line from the node that holds hints to their target replica.
 #[derive(Clone, Debug, PartialEq)]
 struct HintLine {
     path: String,
@@ -17,7 +17,7 @@ struct HintLine {
     said: String,
 }
 
-/// The homes of a key: a dot where the key lies, and a line to each home with its place in the list.
+/// A key's ring position, and a line to each replica as (path, label position, rank).
 #[derive(Clone, Debug, PartialEq)]
 struct Homes {
     key: String,
@@ -25,16 +25,8 @@ struct Homes {
     lines: Vec<(String, Point, usize)>,
 }
 
-/// The lines of one cluster; none if it is no quorum store.
 #[component]
-pub fn Lines(
-    /// The run.
-    player: Player,
-    /// Which cluster.
-    cluster: usize,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-) -> impl IntoView {
+pub fn Lines(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
     let pending = player.watch(move |session| {
         let with_title = |hint: HintFact| {
             let (keeper, home) = (session.name(hint.keeper), session.name(hint.home));

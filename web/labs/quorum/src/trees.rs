@@ -1,4 +1,4 @@
-//! Which nodes differ, by their hash trees: a row of leaves for each pair.
+//! Merkle tree differences: one row of leaves per pair of diverged nodes.
 
 use std::fmt::Write as _;
 
@@ -8,17 +8,12 @@ use leptos::prelude::*;
 use shardlab_lab_quorum::view_model::{self, LEAVES, TreeFact};
 use shardlab_ui::player::Player;
 
-/// More pairs than this are counted, not shown.
 const PAIRS_MAX: usize = 12;
-/// The width and the height of a leaf.
+/// Width and height.
 const LEAF: (u32, u32) = (4, 12);
 
-/// The pairs whose trees differ at this moment.
 #[component]
-pub fn Trees(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Trees(player: Player) -> impl IntoView {
     let found = player.watch_text(move |session| {
         player.beat.track();
         view_model::tree_differences(session)

@@ -1,4 +1,4 @@
-//! A form for a client of a replicated store: one operation, written into the text at this moment.
+//! A form that adds one client operation to the scenario at the current time.
 
 use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
@@ -8,21 +8,15 @@ use shardlab_ui::player::fact::Session;
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::event::EventList;
 
-/// What a client can do.
 const VERBS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
 
-/// So many lines of what was asked and heard are shown.
 const LINES_MAX: usize = 6;
 
-/// The form.
 #[component]
-pub fn Ask(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Ask(player: Player) -> impl IntoView {
     let clients = player.watch(clients);
     let picked = RwSignal::new(String::new());
-    // A client that is chosen on the stage is the one that asks.
+    // A client selected on the stage overrides the drop-down.
     let client = Memo::new(move |_| {
         let clients = clients.get();
         let chosen = player.chosen.with(|chosen| {
@@ -41,7 +35,7 @@ pub fn Ask(
     let reading = RwSignal::new(String::new());
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        // The browser refuses a field that is shown and cannot be spelled; the others are not used.
+        // The browser rejects visible fields that cannot be quoted; hidden fields are unused.
         let spelled =
             |field: RwSignal<String>| shardlab_ui::player::fact::spelled(&field.get_untracked());
         let [key, expected, value] =
@@ -92,7 +86,7 @@ pub fn Ask(
     }
 }
 
-/// The clients that there are, or the one that the first statement would bring.
+/// The existing clients, or the one that the first operation would create.
 fn clients(session: &Session) -> Vec<String> {
     let all = view_model::clients(session);
     let mut names: Vec<String> = all.iter().map(|one| session.name(one.id)).collect();

@@ -1,4 +1,4 @@
-//! Lines from clients to the replicas that they ask.
+//! Lines from clients to the replicas they send requests to.
 
 use leptos::prelude::*;
 
@@ -7,14 +7,9 @@ use shardlab_layout::chord::Chord;
 use shardlab_ui::cluster::plan::Plan;
 use shardlab_ui::player::Player;
 
-/// Whom the clients of a group ask; those that share a mark share their lines.
+/// Clients that share a mark also share their lines.
 #[component]
-pub fn Asking(
-    /// The run.
-    player: Player,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-) -> impl IntoView {
+pub fn Asking(player: Player, plan: Memo<Plan>) -> impl IntoView {
     let asked = player.watch(view_model::clients);
     let lines = Memo::new(move |_| {
         plan.with(|plan| {

@@ -1,38 +1,30 @@
-//! A cell of a log: what it shows of its entry, and what it says about it.
+//! Display data for the log grid.
 
 use shardlab_lab_raft::view_model::{CellFact, EntryKind, ReplicaFact};
 
-/// One entry as a row shows it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cell {
-    /// Its place.
     pub index: u64,
-    /// Its term.
     pub term: u32,
-    /// How far it is: ` committed`, ` applied`, ` differs`, as classes.
+    /// CSS classes, such as `committed`, `applied` and `differs`.
     pub class: String,
-    /// What its entry says.
     pub text: String,
-    /// What is to be said of it.
     pub words: String,
 }
 
-/// The row of one node between two places of the log.
+/// The visible part of a replica's log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// The node's name.
     pub name: String,
-    /// Its number.
     pub id: u32,
-    /// The snapshot reaches up to here.
+    /// The last index included in the snapshot.
     pub snapshot: u64,
-    /// Its cells.
     pub cells: Vec<Cell>,
-    /// Up to here the leader is sure that it holds the log, and what it sends next.
+    /// The leader's `matchIndex` and `nextIndex` for this replica.
     pub known: Option<(u64, u64)>,
 }
 
-/// The row of a replica from `first` on, beside what the leader holds.
+/// A replica's log from index `first`, compared with the leader's.
 #[must_use]
 pub fn row(fact: &ReplicaFact, leader: Option<&ReplicaFact>, first: u64) -> Row {
     let shown = fact.cells.iter().filter(|cell| cell.index >= first);
@@ -54,7 +46,7 @@ fn tell(fact: &ReplicaFact, leader: Option<&ReplicaFact>, cell: &CellFact) -> Ce
     let committed = cell.index <= fact.commit;
     let beside = leader.filter(|leader| leader.id != fact.id);
     let differs = beside.is_some_and(|leader| {
-        // What the leader's snapshot stands for cannot be compared any more.
+        // Entries that the leader has compacted cannot be compared.
         let same = |other: &CellFact| (other.term, other.digest) == (cell.term, cell.digest);
         let other = leader.cells.iter().find(|other| other.index == cell.index);
         cell.index > leader.snapshot && other.is_none_or(|other| !same(other))

@@ -1,4 +1,4 @@
-//! An entry of a log under the glass: what it says, how far it is, and why it is committed.
+//! The inspector for a log entry: its command, status and replication history.
 
 use leptos::prelude::*;
 
@@ -8,14 +8,11 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::views::row::Rows;
 
-/// One entry.
 #[component]
 pub fn EntryPanel(
-    /// The run.
     player: Player,
-    /// The name of the node in whose log it stands.
+    /// The node whose log holds the entry.
     name: String,
-    /// Its place.
     index: u64,
 ) -> impl IntoView {
     let replicas = replicas(player);

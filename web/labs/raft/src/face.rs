@@ -1,29 +1,20 @@
-//! The face of a replica: what its mark on the stage says.
+//! The shape and labels of a replica on the stage.
 
 use shardlab_lab_raft::view_model::{Belongs, RaftRole, ReplicaFact};
 use shardlab_layout::unit;
 use shardlab_ui::player::fact::{NodeFact, Power};
 
-/// What a replica is at a moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It is off.
     Crashed,
-    /// It stands still.
     Paused,
-    /// It leads.
     Leader,
-    /// It has lost its disk, and is not let in again yet.
+    /// Lost its disk and has not been readmitted.
     ShutOut,
-    /// It gets the log, and does not vote.
     Learner,
-    /// It is no member.
     Outside,
-    /// It follows a leader, or waits for one.
     Follower,
-    /// It asks whether it would win an election.
     PreCandidate,
-    /// It stands for election.
     Candidate,
 }
 
@@ -56,7 +47,6 @@ impl State {
         }
     }
 
-    /// Its meaning, as the stage colors it.
     pub(super) fn meaning(self) -> &'static str {
         match self {
             Self::Crashed | Self::ShutOut => "fault",
@@ -67,7 +57,6 @@ impl State {
         }
     }
 
-    /// Its sign in the badge.
     pub(super) fn sign(self) -> &'static str {
         match self {
             Self::Crashed => "×",
@@ -80,32 +69,26 @@ impl State {
     }
 }
 
-/// What a mark shows of a replica.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Face {
-    /// Its name.
     pub name: String,
-    /// What it is now.
     pub state: State,
-    /// Its term.
     pub term: u32,
-    /// Whom it voted for in this term, if that is another.
+    /// The vote in this term, unless the replica voted for itself.
     pub vote: Option<u32>,
-    /// The second line of its words.
     pub words: String,
-    /// The third: what is wrong with its machine.
     pub ails: String,
-    /// Its wait for a leader.
+    /// Start and deadline, in microseconds.
     pub wait: Option<(u64, u64)>,
-    /// Its lease.
+    /// Start and expiry, in microseconds.
     pub lease: Option<(u64, u64)>,
-    /// How far its clock is ahead.
+    /// In microseconds; positive if the clock is ahead.
     pub ahead: i64,
-    /// Whether the group does without it, though it may not know.
+    /// No longer a member, though the replica may not know it.
     pub out: bool,
 }
 
-/// The face of a replica, and of its group in the eyes of the one whose word on the members counts.
+/// Membership is taken from the configuration of `authority`.
 #[must_use]
 pub fn face(node: &NodeFact, fact: &ReplicaFact, authority: Option<&ReplicaFact>) -> Face {
     let state = State::of(node, fact);
@@ -146,8 +129,7 @@ fn words(state: State, fact: &ReplicaFact) -> String {
     }
 }
 
-/// The outline of a mark around zero, by what it is: who stands for election is a diamond, who only
-/// learns a square, everybody else is round.
+/// An SVG path around the origin: a diamond for candidates, a square for learners, else a circle.
 #[must_use]
 pub fn outline(state: State, radius: f64) -> String {
     use shardlab_layout::point::short;
@@ -167,7 +149,7 @@ pub fn outline(state: State, radius: f64) -> String {
     }
 }
 
-/// The crown of a leader, above its mark.
+/// The SVG path that marks a leader.
 #[must_use]
 pub fn crown(radius: f64) -> String {
     use shardlab_layout::point::short;
@@ -186,7 +168,6 @@ pub fn crown(radius: f64) -> String {
     )
 }
 
-/// A replica in a sentence, for those who listen.
 #[must_use]
 pub fn sentence(face: &Face, fact: &ReplicaFact, name: impl Fn(u32) -> String) -> String {
     let vote = face.vote.map_or_else(String::new, |to| format!(", voted for {}", name(to)));

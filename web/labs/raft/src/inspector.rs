@@ -1,4 +1,4 @@
-//! What the inspector shows of a replica and of an entry in its log.
+//! Inspector content for replicas and log entries.
 
 use leptos::prelude::*;
 
@@ -11,13 +11,11 @@ use shardlab_ui::player::fact::{NodeFact, Power};
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::action::{Action, action, of_links};
 
-/// The panel of a chosen entry.
 pub(super) fn entry(player: Player, chosen: &Chosen) -> Option<AnyView> {
     let Chosen::Entry(name, index) = chosen.clone() else { return None };
     Some(view! { <EntryPanel player=player name=name index=index /> }.into_any())
 }
 
-/// The role and the actions of a node that is a replica.
 pub(super) fn node(player: Player, node: &NodeFact) -> Option<NodeDetails> {
     replicas(player).with(|all| {
         let fact = all.iter().find(|fact| fact.id == node.id)?;
@@ -29,7 +27,7 @@ pub(super) fn node(player: Player, node: &NodeFact) -> Option<NodeDetails> {
     })
 }
 
-/// What can be done to a replica beside what can be done to any node.
+/// Raft-specific actions, in addition to those of every node.
 fn actions(node: &NodeFact, fact: &ReplicaFact, all: &[ReplicaFact]) -> Vec<Action> {
     let name = &node.name;
     let mut list = Vec::new();

@@ -1,4 +1,4 @@
-//! A replicated store: its nodes in a circle, who leads, what flies, and the logs below.
+//! Views of the Raft lab: replicas, messages in flight and logs.
 
 pub mod ask;
 pub mod asking;
@@ -30,7 +30,6 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{Form, Session};
 use shardlab_ui::views::word;
 
-/// What a replicated store brings to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<raft::Process>,
     stage,
@@ -80,10 +79,9 @@ pub const BENCH: Bench = Bench {
     ..Bench::PLAIN
 };
 
-/// A narrower box has shorter words.
+/// Labels are abbreviated below this width.
 const NARROW: f64 = 300.0;
 
-/// What messages of replicas carry.
 const LEGEND: [(Form, &str); 6] = [
     (Form::Ask, "request"),
     (Form::Tell, "response"),
@@ -93,12 +91,10 @@ const LEGEND: [(Form, &str); 6] = [
     (Form::Pulse, "heartbeat"),
 ];
 
-/// The replicas of the present moment.
 fn replicas(player: Player) -> Memo<Vec<ReplicaFact>> {
     player.shared(|player| player.watch(view_model::replicas))
 }
 
-/// Its groups on a stage, with their logs over them.
 fn stage(ground: Ground) -> Layers {
     let Ground { player, small, parties, .. } = ground;
     let logged = move || if small { Vec::new() } else { parties.get() };
@@ -119,17 +115,11 @@ fn stage(ground: Ground) -> Layers {
     }
 }
 
-/// One group of replicas.
 #[component]
 pub fn GroupView(
-    /// The run.
     player: Player,
-    /// The place of its cluster.
     cluster: usize,
-    /// The box it has.
-    #[prop(into)]
-    frame: Signal<Frame>,
-    /// Whether it is a miniature.
+    #[prop(into)] frame: Signal<Frame>,
     small: bool,
 ) -> impl IntoView {
     let plan = Plan::watch(player, cluster, frame, small);
@@ -169,7 +159,6 @@ pub fn GroupView(
     }
 }
 
-/// What the group is doing, in a line that fits a box of that width.
 fn state(all: &[ReplicaFact], cluster: usize, width: f64) -> String {
     let mine = || all.iter().filter(move |fact| fact.cluster as usize == cluster);
     let short = |fact: &ReplicaFact| word::short_name(&fact.name).to_owned();
@@ -202,7 +191,8 @@ fn state(all: &[ReplicaFact], cluster: usize, width: f64) -> String {
     format!("{words} · {committed} committed")
 }
 
-/// The replica whose word on the members counts: the leader of the newest term, else who knows most.
+/// The replica whose configuration is shown: the newest leader, else the one with the highest term
+/// and longest log.
 #[must_use]
 pub fn authority(all: &[ReplicaFact], cluster: usize) -> Option<&ReplicaFact> {
     let mine = all.iter().filter(|fact| fact.cluster as usize == cluster && fact.role.is_some());

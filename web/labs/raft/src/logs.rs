@@ -1,4 +1,4 @@
-//! The logs of a group, one row a node: cells by their place, term by hue and number.
+//! The log grid: one row per replica, one column per index, colored by term.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -17,15 +17,14 @@ use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::word::short_name;
 use shardlab_ui::widgets::button::Button;
 
-/// More columns than this are not shown; of longer logs one sees the end.
+/// Longer logs show only their end.
 const COLUMNS_MAX: u64 = 32;
 
-/// So many columns are shown behind the end of the leader's log.
+/// Columns shown past the end of the leader's log.
 const TAIL_MAX: u64 = 12;
-/// A group that is narrower keeps its title free: nodes are added where there is more room, or in the text.
 const ROOM_TO_ADD: f64 = 150.0;
 
-/// What the logs of a group have in common.
+/// The index range shown in every row.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Span {
     first: u64,
@@ -33,14 +32,11 @@ struct Span {
     longest: u64,
 }
 
-/// The logs of one group.
 #[component]
 pub fn Logs(
-    /// The run.
     player: Player,
-    /// The place of the cluster.
     cluster: usize,
-    /// The box of the whole group.
+    /// The frame of the whole group.
     #[prop(into)]
     frame: Signal<Frame>,
 ) -> impl IntoView {
@@ -52,10 +48,10 @@ pub fn Logs(
     let span = Memo::new(move |_| {
         replicas(player).with(|all| {
             let ends = || all.iter().filter(mine);
-            // What is in every snapshot is one block; a column of it is enough.
+            // The prefix that every replica has compacted needs only one column.
             let least = ends().map(|fact| fact.snapshot).min().unwrap_or(0);
             let longest = ends().map(|fact| fact.last).max().unwrap_or(0);
-            // A long tail that nobody else has may not push what all have out of sight.
+            // A long divergent tail must not push the shared entries out of view.
             let agreed = authority(all, cluster).map_or(longest, |fact| fact.last);
             let (first, last) = window(least, longest.min(agreed + TAIL_MAX), COLUMNS_MAX);
             Span { first, last, longest }
@@ -94,13 +90,13 @@ pub fn Logs(
             walk(&event);
         }
     };
-    // Of all cells one can be reached by Tab; arrows lead on.
+    // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
     let home = Memo::new(move |_| {
         under.get().or_else(|| ids.with(|ids| ids.first().map(|id| (*id, span.get().last))))
     });
     let place = move || parts(frame.get(), ids.with(Vec::len)).1;
     let has_room = Memo::new(move |_| place().height >= 1.0);
-    // A few columns have room for what their entries say.
+    // With few columns, cells are wide enough to show their commands.
     let column = Memo::new(move |_| {
         let span = span.get();
         let columns = (span.last + 1 - span.first) as f64;
@@ -168,7 +164,6 @@ pub fn Logs(
     }
 }
 
-/// What the cells mean, while none is looked at.
 fn key_words() -> impl IntoView {
     const KEY: [(&str, &str); 5] = [
         ("cell committed applied", "applied"),
@@ -183,7 +178,6 @@ fn key_words() -> impl IntoView {
     KEY.into_iter().map(entry).collect_view()
 }
 
-/// The log of one node.
 #[component]
 fn LogRow(
     player: Player,
@@ -306,16 +300,15 @@ fn progress_marks(matched: u64, next: u64, first: u64) -> impl IntoView {
     (line, marker)
 }
 
-/// The cell that an event is about: its node's number and its place.
+/// The node ID and log index of the event's target cell.
 fn place_of(event: &Event) -> Option<(u32, u64)> {
-    // A pointer may be on the words in a cell.
+    // The target may be a child of the cell.
     let element = event.target()?.dyn_into::<web_sys::Element>().ok()?;
     let element = element.closest("[data-index]").ok()??;
     let index = element.get_attribute("data-index")?.parse().ok()?;
     Some((element.get_attribute("data-node")?.parse().ok()?, index))
 }
 
-/// Arrows lead from cell to cell.
 fn walk(event: &KeyboardEvent) {
     let Some((_, index)) = place_of(event) else { return };
     let here = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());

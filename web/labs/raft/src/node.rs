@@ -1,4 +1,5 @@
-//! The mark of a replica: role by shape, term by hue and number, its wait as an arc, its vote as a tip.
+//! A replica on the stage. Shape shows its role, hue its term, an arc its election timer and an
+//! arrow its vote.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -15,24 +16,13 @@ use shardlab_ui::views::badge::Badge;
 use shardlab_ui::views::gauge::Gauge;
 use shardlab_ui::views::word;
 
-/// The hue of a term: its place in the fixed sequence of eight.
 #[must_use]
 pub fn hue(term: u32) -> String {
     format!("var(--node-{})", term.saturating_sub(1) % 8 + 1)
 }
 
-/// One replica.
 #[component]
-pub fn ReplicaMark(
-    /// The run.
-    player: Player,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-    /// The node's number.
-    id: u32,
-    /// Whether it is part of a miniature.
-    small: bool,
-) -> impl IntoView {
+pub fn ReplicaMark(player: Player, plan: Memo<Plan>, id: u32, small: bool) -> impl IntoView {
     let told: Memo<Option<(Face, String)>> = Memo::new(move |_| {
         player.scene.with(|scene| {
             replicas(player).with(|all| {
@@ -79,7 +69,7 @@ pub fn ReplicaMark(
             choose(event.shift_key());
         }
     };
-    // The arcs follow the clock: what is left of a wait or of a lease.
+    // Arcs show the remaining fraction of the election timeout or lease.
     let left = move |pick: fn(&Face) -> Option<(u64, u64)>| {
         let span = told.with(|told| told.as_ref().and_then(|told| pick(&told.0)));
         span.map_or(0.0, |(since, until)| {
@@ -89,7 +79,7 @@ pub fn ReplicaMark(
     };
     let wait = move || arc(radius.get() + 5.0, left(|face| face.wait));
     let lease = move || arc(radius.get() + 5.0, left(|face| face.lease));
-    // The tip on its rim points at the one it voted for in its term.
+    // The arrow points at the candidate that this replica voted for.
     let tip = move || {
         let to = told.with(|told| told.as_ref().and_then(|told| told.0.vote))?;
         let (to, _) = plan.with(|plan| plan.marks.get(&to).copied())?;

@@ -1,4 +1,4 @@
-//! Who belongs: while members change, two lines inside the round show whose majorities must agree.
+//! Outlines the old and new voter sets during joint consensus.
 
 use leptos::prelude::*;
 
@@ -10,18 +10,8 @@ use shardlab_ui::cluster::plan::Plan;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::NodeId;
 
-/// The voters of now and of before, in the leader's eyes.
 #[component]
-pub fn Outlines(
-    /// The run.
-    player: Player,
-    /// The place of the cluster.
-    cluster: usize,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-    /// Whether it is part of a miniature.
-    small: bool,
-) -> impl IntoView {
+pub fn Outlines(player: Player, cluster: usize, plan: Memo<Plan>, small: bool) -> impl IntoView {
     let members = Memo::new(move |_| {
         replicas(player).with(|all| {
             let fact = authority(all, cluster)?;

@@ -1,4 +1,4 @@
-//! The logs of a group as marks of an exported picture: they are boxes of the document, and no part of the drawing.
+//! Converts the HTML log grid to SVG for image export.
 
 use leptos::prelude::window;
 use std::fmt::Write as _;
@@ -7,10 +7,8 @@ use web_sys::{CssStyleDeclaration, DomRect, Element};
 use shardlab_layout::point::short;
 use shardlab_ui::export::boxes::{all, words};
 
-/// What becomes marks: names, numbers and cells of the rows, and the line below them.
 const BOXES: &str = ".log-row > *, .log-key, .log-key > i, .logs-told > span:not(.log-key)";
 
-/// The marks of all logs of a stage, as SVG; empty where there are none.
 pub(super) fn logs(stage: &Element) -> String {
     let origin = stage.get_bounding_client_rect();
     let mut marks = String::new();
@@ -21,12 +19,12 @@ pub(super) fn logs(stage: &Element) -> String {
             let at = one.get_bounding_client_rect();
             let in_row =
                 one.parent_element().is_some_and(|row| row.class_list().contains("log-row"));
-            // A line of what the leader knows begins at the first entry: what is in sight of it counts.
+            // The `matchIndex` line starts at the first entry, so clip it to the viewport.
             let (left, right) = match in_row && one.class_list().contains("log-known") {
                 true => (at.left().max(names), at.right().min(room.right())),
                 false => (at.left(), at.right()),
             };
-            // What is scrolled out of sight, or half under the names, is not seen.
+            // Skip elements that are scrolled out of view or under the name column.
             let name = one.class_list().contains("log-name");
             let hidden = in_row
                 && (at.bottom() > room.bottom() + 1.0
@@ -53,7 +51,7 @@ fn first(within: &Element, selector: &str) -> Option<DomRect> {
     within.query_selector(selector).ok().flatten().map(|one| one.get_bounding_client_rect())
 }
 
-/// One box: its ground and border, and its words.
+/// Appends an element's background, border and text.
 fn mark(
     marks: &mut String,
     one: &Element,
@@ -96,7 +94,7 @@ fn mark(
             short((height - line).max(1.0)),
             short(line)
         );
-        // A thick foot says that an entry is applied.
+        // A thick bottom border marks an applied entry.
         if value("border-bottom-width") != value("border-top-width") {
             let _ = write!(
                 marks,

@@ -1,4 +1,5 @@
-//! What each way to read promises, beside what was seen of it: who has seen no stale read is not safe by that.
+//! Each read mode's guarantee beside the stale reads observed. Observing none does not prove a mode
+//! safe.
 
 use leptos::prelude::*;
 
@@ -8,7 +9,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::MetricFact;
 use shardlab_ui::views::chart::Tables;
 
-/// What holds whatever happens, and whether that means no stale reads.
+/// Describes the guarantee, and whether it rules out stale reads.
 fn promise(way: ReadMode) -> (&'static str, bool) {
     match way {
         ReadMode::Log | ReadMode::Index | ReadMode::Follower => ("no stale read", true),
@@ -20,12 +21,8 @@ fn promise(way: ReadMode) -> (&'static str, bool) {
     }
 }
 
-/// A row for each store.
 #[component]
-pub fn Promises(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Promises(player: Player) -> impl IntoView {
     let ways = player.watch_text(view_model::read_modes);
     let whole = player.final_metrics();
     let row = |(name, way): &(String, ReadMode), whole: &[MetricFact]| {

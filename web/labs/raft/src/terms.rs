@@ -1,4 +1,4 @@
-//! The lane of terms: who led from when until when, on the axis of faults and operations.
+//! The timeline lane that shows each term's leader.
 
 use leptos::prelude::*;
 
@@ -10,16 +10,12 @@ use shardlab_ui::player::fact::TermFact;
 use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::word::short_name;
 
-/// The terms of one group.
 #[component]
 pub fn Terms(
-    /// The run.
     player: Player,
-    /// The place of its cluster.
     cluster: usize,
-    /// The scale of the timeline.
     scale: Memo<Scale>,
-    /// As far as the run is known.
+    /// The time up to which the run is computed, in microseconds.
     end: Memo<u64>,
 ) -> impl IntoView {
     let terms = Memo::new(move |_| {
@@ -39,7 +35,6 @@ pub fn Terms(
     }
 }
 
-/// One term as a band, with its leader and its number where there is room.
 fn band(player: Player, term: &TermFact, scale: Scale, end: u64) -> Option<impl IntoView + use<>> {
     let until = term.until.map_or(end, |until| until.0);
     let left = scale.x(term.from.0).clamp(0.0, scale.width);

@@ -8,7 +8,6 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{Form, Session};
 use shardlab_ui::views::matrix;
 
-/// What the ring brings to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<ring::Process>,
     stage: |ground| stage_with(ground, |_, _, _| ().into_any()),
@@ -33,7 +32,6 @@ fn Transfers(player: Player) -> impl IntoView {
     matrix::matrices(Memo::new(move |_| transfers.read().iter().filter_map(to_matrix).collect()))
 }
 
-/// What messages of such a store carry.
 const LEGEND: [(Form, &str); 5] = [
     (Form::Ask, "request"),
     (Form::Tell, "response"),

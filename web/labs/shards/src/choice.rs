@@ -1,4 +1,4 @@
-//! Cells of a heat map are chosen by a pointer or by keys: they can be looked at closer, and show the operations behind them.
+//! Selection of heat map cells, to zoom in or list their operations.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{Area, Map, Part};
@@ -10,10 +10,8 @@ use shardlab_ui::widgets::button::Button;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, PointerEvent};
 
-/// So many operations are listed.
 const LISTED: usize = 8;
 
-/// What is chosen of the map of a store.
 #[derive(Clone, Copy)]
 pub struct Choice {
     player: Player,
@@ -21,7 +19,7 @@ pub struct Choice {
     map: Memo<Option<Map>>,
     zoom: RwSignal<Option<Area>>,
     area: RwSignal<Option<Area>>,
-    /// The column and row at which the choice began, and those up to which it goes.
+    /// The anchor and cursor of the selection, each as column and row.
     corners: StoredValue<[[usize; 2]; 2]>,
 }
 
@@ -42,9 +40,10 @@ impl Choice {
         }
     }
 
-    /// Chooses a cell, or all up to it. It is told the last one and how many columns and rows there are.
+    /// Moves the cursor, keeping the anchor if `extend`. `cell` maps (axis, cursor, axis length) to
+    /// the new coordinate.
     fn choose(self, widens: bool, cell: &dyn Fn(usize, usize, usize) -> usize) {
-        // The map would change under the hand.
+        // Pause, or the map would change during selection.
         self.player.pause();
         let Some(map) = self.map.get_untracked() else { return };
         let ([first, last], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
@@ -88,7 +87,7 @@ impl Choice {
         event.stop_propagation();
     }
 
-    /// Shows an area alone, or everything.
+    /// `None` zooms out.
     fn look(self, area: Option<Area>) {
         self.zoom.set(area);
         self.area.set(None);

@@ -1,5 +1,4 @@
-//! A map of the shards, or of the keys of regions, over time: how much was read and written, when a shard went to another
-//! group, and where regions begin.
+//! Heat maps of load per shard or key range over time, with migrations and region boundaries.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{Area, Count, Map, Row};
@@ -12,15 +11,13 @@ use shardlab_ui::widgets::button::Button;
 
 use super::choice::{Choice, SelectionDetails, SelectionFrame};
 
-/// The map has so many columns and rows at most.
 const COLUMNS: usize = 48;
 const ROWS: usize = 32;
-/// The size of a cell, in the drawing's own measure.
+/// Width and height in SVG units.
 const CELL: (usize, usize) = (10, 12);
-/// So many shades; the first is for nothing.
+/// Includes shade 0, for empty cells.
 const SHADES: u32 = 6;
 
-/// What is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum What {
     All,
@@ -45,7 +42,7 @@ const WHATS: [(What, &str); 8] = [
 ];
 
 impl What {
-    /// How much that is. Of latencies it is the mean, of a queue the time that all spent in it.
+    /// Latency is a mean; queue is the total waiting time.
     fn of(self, it: Count) -> u64 {
         match self {
             Self::All => u64::from(it.reads) + u64::from(it.writes),
@@ -59,7 +56,6 @@ impl What {
         }
     }
 
-    /// Its unit.
     fn unit(self) -> &'static str {
         match self {
             Self::All => "operations",
@@ -82,7 +78,7 @@ fn MetricButtons(what: RwSignal<What>) -> impl IntoView {
     view! { <div class="button-row">{buttons.into_iter().collect_view()}</div> }
 }
 
-/// The maps among the results, on an axis of time.
+/// The heat maps in the results.
 #[component]
 pub(crate) fn Charts(player: Player) -> impl IntoView {
     let what = RwSignal::new(What::All);
@@ -124,7 +120,7 @@ fn charted(map: &Map, what: What) -> Heat {
     }
 }
 
-/// The maps beside the stage, with moves and the edges of regions.
+/// The interactive heat maps beside the stage.
 #[component]
 pub(crate) fn HeatPanel(player: Player) -> impl IntoView {
     let what = RwSignal::new(What::All);
@@ -179,12 +175,11 @@ fn picture(map: &Map, what: What) -> impl IntoView + use<> {
     }
 }
 
-/// Where a moment lies, from the left.
 fn across(map: &Map, at: Time) -> f64 {
     (at.0 as f64 - map.from.0 as f64) * CELL.0 as f64 / map.stretch.0 as f64
 }
 
-/// The shade of a number: each is for twice as much as the one before.
+/// A logarithmic scale: each shade doubles the previous one.
 fn shade(count: u64, most: u64) -> u32 {
     match count {
         0 => 0,
@@ -192,7 +187,7 @@ fn shade(count: u64, most: u64) -> u32 {
     }
 }
 
-/// The cells of a shade.
+/// The SVG path of all cells with one shade.
 fn cells(map: &Map, what: What, most: u64, wanted: u32) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
@@ -218,7 +213,7 @@ fn moves(map: &Map) -> String {
     path
 }
 
-/// A line for the first key of each region, as long as it is that.
+/// A line at each region's start key, for the lifetime of that boundary.
 fn edges(map: &Map, width: usize) -> String {
     let mut path = String::new();
     for edge in &map.edges {
@@ -229,7 +224,6 @@ fn edges(map: &Map, width: usize) -> String {
     path
 }
 
-/// The map in a few sentences: who has most, and what shades, columns and lines are.
 fn said(map: &Map, what: What) -> String {
     let sum = |row: &Row| what.of(row.counts.iter().copied().fold(Count::default(), Count::and));
     let all: u64 = map.rows.iter().map(sum).sum();

@@ -1,4 +1,4 @@
-//! The panel of configurations: each with its reason, and what moved by it.
+//! Lists shard configurations, newest first, with their reasons and migrations.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::fact::{MoveFact, StoreFact};
@@ -10,7 +10,6 @@ use shardlab_ui::widgets::focus::focus;
 
 use super::word;
 
-/// All configurations, the newest first.
 #[component]
 pub(crate) fn History(player: Player) -> impl IntoView {
     let stores = player.watch(view_model::stores);
@@ -79,7 +78,6 @@ fn Configuration(
     }
 }
 
-/// A move, with what can be done about it while it is under way.
 fn row(player: Player, of: &str, fact: &MoveFact) -> impl IntoView + use<> {
     let class = if word::orders(fact).is_empty() { "" } else { "waiting" };
     let back =
@@ -89,7 +87,7 @@ fn row(player: Player, of: &str, fact: &MoveFact) -> impl IntoView + use<> {
     let orders = orders.chain(back).map(|(order, label)| {
         let order = word::to_store(of, &order);
         let act = move |_| {
-            // This button is about to go.
+            // Move focus first, because this button is about to be removed.
             focus("configurations");
             player.act(&order);
         };

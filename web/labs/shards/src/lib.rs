@@ -1,5 +1,4 @@
-//! A sharded store: its groups with their shards, its machines with their replicas, and what became of every
-//! configuration.
+//! Views of the sharding lab: replica groups, machines and configuration history.
 
 pub mod choice;
 pub mod heat;
@@ -17,7 +16,6 @@ use shardlab_ui::lab::{Bench, Panel};
 use shardlab_ui::player::fact::{Form, Session};
 use shardlab_ui::player::{Chosen, Player};
 
-/// What sharded stores bring to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
@@ -62,7 +60,6 @@ pub const BENCH: Bench = Bench {
     ..Bench::PLAIN
 };
 
-/// How their shards move.
 const MOVES: Yardstick = Yardstick {
     heads: &[
         ("dark-time", "dark shard"),
@@ -76,7 +73,6 @@ const MOVES: Yardstick = Yardstick {
     ..ANSWERS
 };
 
-/// What messages of a sharded store carry.
 const LEGEND: [(Form, &str); 5] = [
     (Form::Ask, "request"),
     (Form::Tell, "response"),
@@ -134,7 +130,6 @@ fn overview(
     }
 }
 
-/// What can be done with a store as a whole.
 fn tools(player: Player, party: usize, fact: &StoreFact) -> impl IntoView + use<> {
     let add = move |_| {
         let name = player.read(|session| session.next_name(Some(party)));
@@ -255,7 +250,6 @@ fn tile(fact: &Tile, picked: Picked, small: bool) -> impl IntoView + use<> {
     })
 }
 
-/// A machine with its replicas: to be chosen, and then crashed, or cut off.
 fn machine(player: Player, fact: &MachineFact) -> impl IntoView + use<> {
     let name = fact.name.clone();
     let choose = move |event: web_sys::MouseEvent| {

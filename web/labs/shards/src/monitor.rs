@@ -1,4 +1,4 @@
-//! The panel of an operator: each gauge as it stands, its course against its threshold, and the alerts so far.
+//! The monitoring panel: gauges, their history and thresholds, and recent alerts.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::monitor::{COPIES, GAUGES, Reading, alerts};
@@ -7,10 +7,8 @@ use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 
-/// So many of the last alerts are listed.
 const LISTED: usize = 8;
 
-/// The gauges of all stores.
 #[component]
 pub(crate) fn Monitor(player: Player) -> impl IntoView {
     let clusters = player.watch_text(view_model::clusters);

@@ -1,4 +1,4 @@
-//! The machines of a sharded store in a circle, the controllers and clients within, and what flies between them.
+//! The network diagram: machines, controllers, clients and messages in flight.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -13,11 +13,10 @@ use shardlab_ui::views::word;
 use shardlab_ui::widgets::measure::size_of;
 use web_sys::{KeyboardEvent, MouseEvent};
 
-/// The size of the drawing where there is room. It is never scaled, or a finger would miss its marks.
+/// The diagram is never scaled, so that touch targets keep their size.
 const FRAME: Frame = Frame { x: 0.0, y: 0.0, width: 560.0, height: 280.0 };
 const NARROWEST: f64 = 240.0;
 
-/// The drawing of one store.
 #[component]
 pub(crate) fn Wires(player: Player, cluster: usize) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();

@@ -1,4 +1,4 @@
-//! What a sharded store is at, in the words of the page.
+//! User-visible text for the sharding lab.
 
 use std::collections::BTreeSet;
 
@@ -8,19 +8,18 @@ use shardlab_lab_shards::fact::{
 use shardlab_lab_shards::way::Way;
 use shardlab_layout::unit;
 
-/// What its shards are called: those that are ranges of keys are regions.
+/// Range-partitioned shards are called regions.
 #[must_use]
 pub fn shard(fact: &StoreFact) -> &'static str {
     let mut tiles = fact.groups.iter().flat_map(|it| &it.tiles);
     if tiles.any(|it| it.region.is_some()) { "region" } else { "shard" }
 }
 
-/// Its name, and how much there is of it.
 #[must_use]
 pub fn title(fact: &StoreFact) -> String {
     let groups = fact.groups.iter().filter(|it| it.takes_part).count();
     let tiles = fact.groups.iter().flat_map(|it| &it.tiles);
-    // One that moves has a tile at both groups.
+    // A migrating shard has a tile in both groups.
     let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
     let s = if shards == 1 { "" } else { "s" };
     let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
@@ -28,7 +27,7 @@ pub fn title(fact: &StoreFact) -> String {
     if fact.name.is_empty() { size } else { format!("{}: {size}", fact.name) }
 }
 
-/// What it is at, with the class of its ink.
+/// The CSS class and text of the status line.
 #[must_use]
 pub fn state(fact: &StoreFact) -> (&'static str, String) {
     let Some(last) = fact.configurations.first() else {
@@ -48,7 +47,6 @@ pub fn state(fact: &StoreFact) -> (&'static str, String) {
     }
 }
 
-/// Who leads a group, and how far it is.
 #[must_use]
 pub fn group(fact: &GroupFact) -> String {
     let leader = match &fact.leader {
@@ -59,7 +57,7 @@ pub fn group(fact: &GroupFact) -> String {
     format!("{leader}, configuration {}{gone}", fact.number)
 }
 
-/// What a group has to do with a shard: a class, and a sentence.
+/// The CSS class and description of a shard's state in one group.
 #[must_use]
 pub fn tile(fact: &Tile) -> (&'static str, String) {
     let other = fact.other.as_deref().unwrap_or("another group");
@@ -70,7 +68,6 @@ pub fn tile(fact: &Tile) -> (&'static str, String) {
     }
 }
 
-/// Which keys of a shard are locked, if any.
 #[must_use]
 pub fn locks(fact: &Tile) -> Option<String> {
     match fact.locked.as_slice() {
@@ -81,7 +78,7 @@ pub fn locks(fact: &Tile) -> Option<String> {
     }
 }
 
-/// The keys of a region, how large it is, and how busy.
+/// A region's key range, and its size and load.
 #[must_use]
 pub fn region(fact: &RegionFact) -> (String, String) {
     let keys = match (fact.keys.0.as_str(), fact.keys.1.as_str()) {
@@ -98,7 +95,6 @@ pub fn region(fact: &RegionFact) -> (String, String) {
     (keys, format!("{}{old}, {} {requests}/s", unit::bytes(fact.bytes as f64), fact.load))
 }
 
-/// What a move is at.
 fn phase(phase: Phase, part: u64) -> String {
     match phase {
         Phase::Waiting => "to move".to_owned(),
@@ -110,7 +106,7 @@ fn phase(phase: Phase, part: u64) -> String {
     }
 }
 
-/// Where a shard comes from or goes to, in a few signs, and what its move is at.
+/// The source or destination of a migrating shard, and the phase.
 #[must_use]
 pub fn way(fact: &Tile) -> Option<String> {
     let arrow = if fact.stand == Stand::Given { '→' } else { '←' };
@@ -120,7 +116,6 @@ pub fn way(fact: &Tile) -> Option<String> {
     (!all.is_empty()).then(|| all.join(", "))
 }
 
-/// A machine with its replicas, as it is read aloud.
 #[must_use]
 pub fn machine(fact: &MachineFact) -> String {
     let each = fact.replicas.iter().map(|it| match it.leads {
@@ -133,7 +128,6 @@ pub fn machine(fact: &MachineFact) -> String {
     }
 }
 
-/// How far a move is.
 #[must_use]
 pub fn course(fact: &MoveFact) -> String {
     let (keys, bytes) = fact.size;
@@ -153,7 +147,7 @@ pub fn course(fact: &MoveFact) -> String {
     }
 }
 
-/// How much of a copy has come, how fast it goes, and when it will be there; nothing once it is over.
+/// Phase, rate and remaining time; `None` once the migration has ended.
 #[must_use]
 pub fn progress(fact: &MoveFact) -> Option<String> {
     let part = phase(fact.phase?, fact.part);
@@ -172,25 +166,23 @@ pub fn progress(fact: &MoveFact) -> Option<String> {
     }
 }
 
-/// A statement that is for one store alone.
 #[must_use]
 pub fn to_store(name: &str, statement: &str) -> String {
     if name.is_empty() { statement.to_owned() } else { format!("{name}: {statement}") }
 }
 
-/// The name by which a text knows a group of that store.
 #[must_use]
 pub fn of_store(fact: &StoreFact, group: &str) -> String {
     if fact.name.is_empty() { group.to_owned() } else { format!("{}.{group}", fact.name) }
 }
 
-/// True if a group takes part, and is not the last one that does.
+/// The last active group cannot leave.
 #[must_use]
 pub fn may_leave(fact: &StoreFact, group: &GroupFact) -> bool {
     group.takes_part && fact.groups.iter().any(|it| it.takes_part && it.name != group.name)
 }
 
-/// The statement that puts a limit on copies or takes it off, and what stands on its button.
+/// The statement that toggles the migration rate limit, and its button label.
 #[must_use]
 pub fn throttle(fact: &StoreFact) -> (String, &'static str) {
     let (rate, label) = match fact.limit {
@@ -200,7 +192,7 @@ pub fn throttle(fact: &StoreFact) -> (String, &'static str) {
     (to_store(&fact.name, &format!("throttle-moves {rate}")), label)
 }
 
-/// What can be done about a move now: the word of each order, and what stands on its button.
+/// The currently available commands, as (keyword, button label).
 #[must_use]
 pub fn orders(fact: &MoveFact) -> &'static [(&'static str, &'static str)] {
     match fact.state {
@@ -219,13 +211,13 @@ pub fn waits(fact: &MoveFact) -> String {
     }
 }
 
-/// The longest time for which somebody could not have a key because its shard moved.
+/// The longest time that a completed migration made a key unavailable, in microseconds.
 fn darkest(fact: &StoreFact) -> Option<u64> {
     let moves = fact.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
     moves.map(|it| it.dark.max(it.waits.1).0).max()
 }
 
-/// Which of several stores was dark for the shortest time, and why; nothing if they move shards in the same way.
+/// Explains which store had the shortest unavailability; `None` if all use the same strategy.
 #[must_use]
 pub fn best(stores: &[StoreFact]) -> Option<String> {
     let mut times: Vec<(u64, &StoreFact)> = Vec::new();

@@ -1,4 +1,4 @@
-//! The answer to a query as a table. Of a long one only the rows in sight are there.
+//! A virtualized table of query results: only visible rows are rendered.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -8,13 +8,11 @@ use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use web_sys::KeyboardEvent;
 
-/// So many rows are in sight, and so high each is.
 const SIGHT: usize = 9;
 const ROW: usize = 24;
-/// Browsers lay nothing out that is much higher; beyond it a pixel scrolls further.
+/// Browsers limit element height. Beyond this, each pixel scrolls further.
 const HEIGHT_MAX: usize = 8_000_000;
 
-/// A virtualized table of the statement's result.
 #[component]
 pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementFact>>) -> impl IntoView {
     let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
@@ -45,13 +43,13 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementFact>>
         let range = (viewport.scroll_height() - viewport.client_height() - 1).max(1);
         scroll_fraction.set((f64::from(viewport.scroll_top()) / f64::from(range)).min(1.0));
     };
-    // The keys that scroll would move the run, too.
+    // Scrolling keys are also playback shortcuts.
     let keep = move |event: KeyboardEvent| {
         let key = event.key();
         if matches!(&*key, "Home" | "End" | "ArrowLeft" | "ArrowRight" | " ") {
             event.stop_propagation();
         }
-        // A browser would glide there, over millions of pixels and while the rows change: nothing says that it arrives.
+        // Jump directly: smooth scrolling over millions of pixels may stop short while rows change.
         if let ("Home" | "End", Some(it)) = (&*key, viewport.get_untracked()) {
             event.prevent_default();
             it.set_scroll_top(if key == "End" { it.scroll_height() } else { 0 });

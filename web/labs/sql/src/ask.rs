@@ -1,5 +1,5 @@
-//! A field for a statement: who runs it adds a line to the text, at the present moment. All gateways are asked, so that their
-//! answers can be compared. It takes the schema of another database, too, as its tools write it.
+//! The SQL editor. Running a statement adds it to the scenario at the current time and sends it to
+//! every gateway, so that results can be compared. Schema dumps from other databases are imported.
 
 use leptos::either::EitherOf3;
 use leptos::html;
@@ -14,14 +14,14 @@ use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
 use super::rehearsal::{self, Long};
 
-/// Who asks from the page: each has a session.
+/// The interactive clients, each with its own SQL session.
 pub const PEOPLE: [&str; 3] = ["you", "second", "third"];
-/// A statement needs some time before the end of a run, in microseconds; a run that has less becomes longer.
+/// A run with less time left is extended so that the statement can finish.
 const ROOM: u64 = 1_000_000;
 const LONGER: u64 = 10_000_000;
 
-/// Whether a statement would hold the page: it is begun on a copy of the shards to find that out. A schema is taken whole or not
-/// at all, so what the copy refuses of one is an error.
+/// Dry-runs the SQL on a copy of the shards to see whether it would block the page. Schema imports
+/// are all-or-nothing, so a failure in one is returned as an error.
 fn is_long(player: Player, it: &Long) -> Result<bool, String> {
     PATIENCE.begin();
     let refused =
@@ -35,13 +35,13 @@ fn is_long(player: Player, it: &Long) -> Result<bool, String> {
     }
 }
 
-/// A statement for the first table that has rows; none while no table has any.
+/// A sample query on the first non-empty table.
 fn example(fact: &SqlFact) -> Option<String> {
     let table = fact.tables.iter().find(|table| table.rows.iter().any(|rows| *rows > 0))?;
     Some(format!("select * from {} limit 5", table.name))
 }
 
-/// Lets somebody run SQL at the present moment.
+/// Runs SQL as `client` at the current time.
 pub fn run(player: Player, person: &str, text: &str) {
     let (now, end) = player.read(|session| (session.goal().0, session.end().0));
     if now + ROOM > end {
@@ -50,12 +50,10 @@ pub fn run(player: Player, person: &str, text: &str) {
     player.act_at(now + 1, &order::written(person, text));
 }
 
-/// How long a text is to a browser.
 fn units(text: &str) -> u32 {
     text.encode_utf16().count() as u32
 }
 
-/// The text of a field before its caret, and behind it.
 fn halves(area: &HtmlTextAreaElement) -> (String, String) {
     let (mut text, mut left) =
         (area.value(), area.selection_start().ok().flatten().unwrap_or(0) as usize);
@@ -68,7 +66,6 @@ fn halves(area: &HtmlTextAreaElement) -> (String, String) {
     (text, behind)
 }
 
-/// Puts a text into the field.
 pub fn write(area: NodeRef<html::Textarea>, text: &str) {
     if let Some(area) = area.get_untracked() {
         area.set_value(text);
@@ -76,7 +73,6 @@ pub fn write(area: NodeRef<html::Textarea>, text: &str) {
     }
 }
 
-/// The field with its button.
 #[component]
 pub(crate) fn QueryForm(
     player: Player,
@@ -89,7 +85,8 @@ pub(crate) fn QueryForm(
     let person = RwSignal::new(PEOPLE[0].to_owned());
     let long = RwSignal::new(None::<Long>);
     let add = move |Long { person, text, statements }: Long| {
-        // This one has been tried, and where all else has run, nothing is left to ask about.
+        // This statement was dry-run, so if the rest of the run is complete, no confirmation is
+        // needed.
         let is_known = player.read(Session::is_complete);
         run(player, &person, &text);
         if is_known {
@@ -112,7 +109,7 @@ pub(crate) fn QueryForm(
         long.set(None);
         left.set(Vec::new());
         offers.set(Vec::new());
-        // The schema of another database becomes one of ours.
+        // Translate a foreign schema to our dialect.
         if order::is_foreign(&text) {
             let adopted = order::adopt(&text);
             left.set(adopted.left.iter().map(Left::shown).collect());
@@ -121,7 +118,7 @@ pub(crate) fn QueryForm(
         match order::checked(&text) {
             Ok(statements) => {
                 wrong.set(None);
-                // The answer comes below the field.
+                // The result appears below the editor.
                 area.scroll_into_view();
                 let it = Long { person, text, statements };
                 match is_long(player, &it) {

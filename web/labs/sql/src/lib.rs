@@ -1,5 +1,5 @@
-//! SQL over shards: where rows lie, a field for a statement, and what became of the last ones: the answer, the plan with
-//! what each step moved, and the time of each shard.
+//! Views of the distributed SQL lab: data distribution, editor, results, plans and per-shard
+//! timing.
 
 pub mod answer;
 pub mod ask;
@@ -17,7 +17,6 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Session;
 use wasm_bindgen::JsCast;
 
-/// What sharded SQL brings to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
@@ -49,7 +48,7 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
 #[component]
 fn Halted(player: Player) -> impl IntoView {
     let decide = move |is_wanted: bool| {
-        // The button goes, and the keyboard stays near.
+        // The button is about to be removed; keep keyboard focus nearby.
         let stage = document().get_element_by_id("stage");
         let _ = stage.map(|it| it.unchecked_into::<web_sys::HtmlElement>().focus());
         if is_wanted {
@@ -75,7 +74,6 @@ fn Halted(player: Player) -> impl IntoView {
     }
 }
 
-/// Its name, what is off, and where rows lie.
 fn head(player: Player, cluster: usize, fact: &SqlFact) -> impl IntoView + use<> {
     let count = match fact.shards.len() / fact.replicas.max(1) as usize {
         1 => "1 shard".to_owned(),

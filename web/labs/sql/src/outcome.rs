@@ -1,4 +1,4 @@
-//! What became of statements: a list of the last ones, and of one of them all that is known.
+//! Recent statements and their execution details.
 
 use leptos::either::Either;
 use leptos::html;
@@ -14,7 +14,6 @@ use super::answer::ResultTable;
 use super::ask;
 use super::plan::{CostTable, Plans};
 
-/// So many of the last statements are listed while the run plays.
 const LISTED: usize = 8;
 
 /// The recent statements, and the details of the selected or newest one.
@@ -164,13 +163,12 @@ fn straggler(shards: &[LaneFact]) -> Option<String> {
     (took(slowest) >= 2 * next).then(words)
 }
 
-/// What a shard or a step did, in words.
 fn share(share: &Share) -> String {
     let (rows, bytes) = (unit::count(share.rows as f64), unit::bytes(share.bytes as f64));
     format!("{} read, {rows} moved ({bytes})", unit::rows(share.work))
 }
 
-/// A lane for each shard, as long as it took.
+/// A latency bar for each shard.
 fn lanes(shards: &[LaneFact]) -> impl IntoView + use<> {
     let longest = shards.iter().filter_map(|lane| lane.share).map(|it| it.took.0).max();
     let longest = longest.unwrap_or(0).max(1);
@@ -196,7 +194,7 @@ fn lanes(shards: &[LaneFact]) -> impl IntoView + use<> {
             view! { <li class=class><b>{lane.name.clone()}</b><i><i style:width=width></i></i><span>{said}</span></li> },
         )
     };
-    // Names of several nodes need more room.
+    // Labels that list several nodes need a wider column.
     let letters = shards.iter().map(|lane| lane.name.len()).max().unwrap_or(0);
     let name_width = (letters > 3).then(|| format!("{}ch", letters + 1));
     view! { <ul class="sql-lanes" style=("--names", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(lane).collect_view()}</ul> }

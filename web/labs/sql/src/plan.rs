@@ -1,4 +1,4 @@
-//! A plan as a tree, with what was expected of each step and what came; and two runs of a query side by side.
+//! Query plan trees with estimated and actual rows, and comparison of two executions.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -118,7 +118,7 @@ fn plan_rows(
         let force = line.rejected.filter(|_| fact.is_repeatable).map(|word| {
             let text = format!("set join_strategy = {word};\n{}", fact.text);
             let force = move |event: MouseEvent| {
-                // This button goes with its plan.
+                // Move focus first, because this button is removed with its plan.
                 let button = event.target().map(JsCast::unchecked_into::<Element>);
                 if let Some(sheet) = button.and_then(|it| it.closest(".sheet").ok()?) {
                     let _ = sheet.unchecked_into::<HtmlElement>().focus();
@@ -151,14 +151,13 @@ fn plan_rows(
     fact.plan.iter().map(line).collect_view()
 }
 
-/// What a shard made of a step.
 fn part(it: &Share) -> impl IntoView + use<> {
     let (read, gave, took) =
         (unit::rows(it.work), unit::grouped(it.rows), unit::time(it.took.0 as f64));
     view! { <li>{format!("n{} read {read} and gave {gave}, in {took}", it.at + 1)}</li> }
 }
 
-/// What queries cost before and after; what is a tenth less, or more, is marked.
+/// Query costs before and after. Changes of more than 10% are highlighted.
 #[component]
 pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>) -> impl IntoView {
     let row = |costs: &CostComparison| {

@@ -13,21 +13,17 @@ use shardlab_ui::player::fact::Session;
 use shardlab_worker::Worker;
 use shardlab_worker::rehearsal::{Outcome, RehearsalJob, RehearsalResponse, Statement};
 
-/// A statement that takes long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Long {
-    /// Whose it is.
     pub person: String,
-    /// Its text.
     pub text: String,
-    /// How many statements that has.
+    /// The number of statements in `text`.
     pub statements: usize,
 }
 
 const NOT_RUN: &str = "This statement takes long, and it could not be tried in a worker.";
 const BLOCKS_PAGE: &str = "In the run on this page, it holds the page";
 
-/// Describes the outcome, if the response has one.
 fn describe(response: RehearsalResponse) -> Option<String> {
     let time = unit::time(response.elapsed_ms * 1000.0);
     let cost = format!("{time} and {} rows", unit::count(response.rows as f64));
@@ -76,8 +72,8 @@ fn progress(response: Option<&RehearsalResponse>) -> impl IntoView + use<> {
     })
 }
 
-/// Starts a dry run of `long`, or else of the statement before which the run has halted.
-/// `decide` receives whether the user wants the statement in the page's run.
+/// Starts a dry run of `slow`, or else of the statement before which the run has halted. `decide`
+/// receives whether the user wants the statement in the page's run.
 pub fn panel(player: Player, long: Option<&Long>, decide: Callback<bool>) -> impl IntoView + use<> {
     let worker = Worker::default();
     let latest = RwSignal::new(None);

@@ -1,4 +1,4 @@
-//! Where rows lie: the nodes, and for each table a bar on each shard.
+//! Data distribution: node status and each table's rows per shard.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -11,11 +11,9 @@ use shardlab_ui::views::word::short_name;
 
 use super::ask;
 
-/// How high the highest bar is, and how wide each is with its gap.
 const HIGH: u64 = 16;
 const WIDE: usize = 44;
 
-/// The gateway and its shards: whoever chooses one can turn it off.
 pub fn nodes(player: Player, fact: &SqlFact) -> impl IntoView + use<> {
     let one = |name: &str, is_on: bool, doing: &str| {
         let class = match (is_on, doing.is_empty()) {
@@ -23,7 +21,7 @@ pub fn nodes(player: Player, fact: &SqlFact) -> impl IntoView + use<> {
             (true, true) => "rest",
             (true, false) => "good",
         };
-        // The name of the party stands above.
+        // The heading already shows the cluster name.
         let short = short_name(name);
         let said = match (is_on, doing.is_empty()) {
             (false, _) => format!("{short} is off"),
@@ -48,7 +46,6 @@ pub fn nodes(player: Player, fact: &SqlFact) -> impl IntoView + use<> {
     }
 }
 
-/// The tables.
 pub fn tables(player: Player, cluster: usize, fact: &SqlFact) -> impl IntoView + use<> {
     if fact.tables.is_empty() {
         return Either::Left(view! { <p class="quiet">"There is no table yet."</p> });

@@ -1,4 +1,4 @@
-//! The drawing of an LSM: the memtable, the log, and the levels with their runs, tables and compactions.
+//! The LSM tree diagram: memtable, WAL, levels and compactions.
 
 use leptos::prelude::*;
 use shardlab_lab_storage::fact::{LevelFact, LsmFact};
@@ -6,15 +6,13 @@ use shardlab_lab_storage::fact::{LevelFact, LsmFact};
 use super::word::{bytes, of};
 use super::{ALL, LEFT, WIDTH, bar};
 
-/// What the colors mean: a class and its word.
+/// Pairs of CSS class and label.
 pub const KEY: &[(&str, &str)] =
     &[("memory", "in memory"), ("table", "a table of a sorted run"), ("merging", "being merged")];
 
-/// How high a line is, and a run of many.
 const LINE: u32 = 26;
 const RUN: u32 = 8;
 
-/// The drawing.
 pub fn drawing(fact: &LsmFact, log: u64) -> impl IntoView + use<> {
     let mut at = 2;
     let mut next = |high: u32| {
@@ -28,7 +26,7 @@ pub fn drawing(fact: &LsmFact, log: u64) -> impl IntoView + use<> {
         bar(next(LINE), "log", (log, memtable.1 * 2), "table", bytes(log)),
         bar(next(LINE), "cache", fact.cache, "memory", full(fact.cache)),
     ];
-    // A line without work stays, so that nothing jumps.
+    // Idle rows stay visible to keep the layout stable.
     let flush = fact.flush.unwrap_or((0, 1));
     let said = fact.flush.map_or_else(String::new, |all| format!("writes {}", bytes(all.1)));
     lines.push(bar(next(LINE), "flush", flush, "merging", said));
@@ -50,7 +48,7 @@ pub fn drawing(fact: &LsmFact, log: u64) -> impl IntoView + use<> {
     }
 }
 
-/// A level: each run is a line of tables, as wide as they are large.
+/// One row per sorted run, with table widths proportional to their size.
 fn level(at: u32, number: usize, fact: &LevelFact) -> impl IntoView + use<> {
     let (size, bound) = fact.bytes;
     let longest = fact.runs.iter().map(|run| run.iter().map(|table| table.0).sum()).max();

@@ -1,5 +1,4 @@
-//! Storage engines: each as a sheet with what it has in memory and on the disk, and what it costs beside what the
-//! literature expects.
+//! Views of the storage lab: engine structure, and measured versus expected amplification.
 
 pub mod levels;
 pub mod pages;
@@ -14,7 +13,6 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Session;
 use shardlab_ui::views::chart::Tables;
 
-/// What storage engines bring to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
@@ -72,7 +70,7 @@ fn cost_rows(fact: &EngineFact) -> impl IntoView + use<> {
     rows.collect_view()
 }
 
-/// A line of a drawing: its name, how full something is, and that in words.
+/// A labelled bar filled to `part / total`.
 pub(crate) fn bar(
     at: u32,
     name: &str,
@@ -89,9 +87,6 @@ pub(crate) fn bar(
     }
 }
 
-/// Where the bars of a drawing begin, how wide they are, and how wide all is.
 pub(crate) const LEFT: u32 = 62;
-/// How wide a full bar is.
 pub(crate) const WIDTH: u32 = 220;
-/// How wide a drawing is.
 pub(crate) const ALL: u32 = 400;

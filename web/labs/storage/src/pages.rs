@@ -1,4 +1,4 @@
-//! The drawing of a B-tree: the log, the cache, and the pages from the top down, each as high as it is full.
+//! The B-tree diagram: WAL, cache, and the fill factor of pages on each level.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use shardlab_lab_storage::fact::{BtreeFact, PageState};
 use super::word::bytes;
 use super::{ALL, LEFT, WIDTH, bar};
 
-/// What the colors mean: a class and its word.
+/// Pairs of CSS class and label.
 pub const KEY: &[(&str, &str)] = &[
     ("table", "a page on the disk"),
     ("memory", "in memory, too"),
@@ -16,11 +16,9 @@ pub const KEY: &[(&str, &str)] = &[
 ];
 
 const LINE: u32 = 26;
-/// How high a level of pages is, and how many bars it has at most: more pages share one.
 const LEVEL: u32 = 34;
 const BARS: usize = 110;
 
-/// The drawing.
 pub fn drawing(fact: &BtreeFact, log: u64) -> impl IntoView + use<> {
     let (here, room) = fact.cache;
     let checkpoint = fact.checkpoint.unwrap_or((0, 1));
@@ -67,7 +65,8 @@ fn class(state: PageState) -> &'static str {
     }
 }
 
-/// The bars of the pages that are there: of pages that share a bar the state counts that most of them have.
+/// The SVG path of the bars in `state`. A bar that covers several pages takes their most common
+/// state.
 fn bars(pages: &[(u32, PageState)], state: PageState, top: u32) -> String {
     let count = pages.len().clamp(1, BARS);
     let wide = f64::from(WIDTH) / count as f64;

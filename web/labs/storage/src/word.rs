@@ -1,16 +1,14 @@
-//! What a storage engine is at, and what it costs, in the words of the page.
+//! User-visible text for the storage lab.
 
 use shardlab_lab_storage::fact::EngineFact;
 use shardlab_layout::unit;
 
-/// Which amplification there is, and what each means.
 pub const COSTS: [(&str, &str); 3] = [
     ("of writes", "Bytes that went to the disk for each byte that was written"),
     ("of reads", "Blocks or pages that a read looked into"),
     ("of space", "Bytes on the disk for each byte that is still of use"),
 ];
 
-/// The name of an engine with its kind.
 #[must_use]
 pub fn title(fact: &EngineFact) -> String {
     match fact.name.as_str() {
@@ -19,7 +17,7 @@ pub fn title(fact: &EngineFact) -> String {
     }
 }
 
-/// What it is at, with the class of its ink.
+/// The CSS class and text of the status line.
 #[must_use]
 pub fn state(fact: &EngineFact) -> (&'static str, String) {
     match (fact.is_up, fact.stalled) {
@@ -30,7 +28,7 @@ pub fn state(fact: &EngineFact) -> (&'static str, String) {
     }
 }
 
-/// An amplification as it was measured, and as one would expect it.
+/// The measured and expected values for an entry of `AMPLIFICATIONS`.
 #[must_use]
 pub fn cost(fact: &EngineFact, at: usize) -> (String, String) {
     let times = |millionths: i64| format!("{} ×", unit::digits(millionths as f64 / 1e6));
@@ -47,13 +45,11 @@ pub fn cost(fact: &EngineFact, at: usize) -> (String, String) {
     (measured, expected)
 }
 
-/// So much of so much as a part of a width.
 #[must_use]
 pub fn of(part: u64, all: u64, width: u32) -> u32 {
     (part.min(all) * u64::from(width) / all.max(1)) as u32
 }
 
-/// A number of bytes.
 #[must_use]
 pub fn bytes(count: u64) -> String {
     unit::bytes(count as f64)

@@ -1,5 +1,4 @@
-//! The drawing of a database: a lane for each session with its transactions, and one for each row with its versions, step
-//! by step from left to right.
+//! The transaction timeline: one lane per session and one per row's version chain.
 
 use std::fmt::Write as _;
 
@@ -10,13 +9,11 @@ use shardlab_lab_transactions::message::Came;
 use shardlab_lab_transactions::step::Step;
 use shardlab_layout::unit;
 
-/// How wide a step is, how high a lane, how much room the names have, and the values from before the first step.
 const STEP: u32 = 34;
 const FIRST: u32 = 32;
 const LANE: u32 = 30;
 const NAMES: u32 = 64;
 
-/// Where a step stands.
 fn x(step: u32) -> u32 {
     NAMES + FIRST + step * STEP
 }
@@ -26,7 +23,6 @@ fn y(lane: usize) -> u32 {
     lane as u32 * LANE + LANE / 2
 }
 
-/// The drawing.
 pub fn chart(fact: &DatabaseFact) -> impl IntoView + use<> {
     let (sessions, now) = (fact.sessions.len(), fact.steps.len() as u32);
     let (width, height) = (x(now.max(4)), (sessions + fact.rows.len()) as u32 * LANE);
@@ -60,7 +56,6 @@ pub(crate) fn Diagram(label: &'static str, children: Children) -> impl IntoView 
     view! { <div class="versions" tabindex="0" role="group" aria-label=label>{children()}</div> }
 }
 
-/// The color of a session.
 pub(super) fn hue(session: usize) -> String {
     format!("var(--node-{})", session % 8 + 1)
 }
@@ -73,7 +68,6 @@ fn fate(fate: Fate) -> &'static str {
     }
 }
 
-/// A transaction from its first step to its end.
 fn span_view(span: &SpanFact, now: u32) -> impl IntoView + use<> {
     let (from, until) = (x(span.from), x(span.until.unwrap_or(now.saturating_sub(1))));
     let class = format!("span {}", fate(span.fate));
@@ -82,7 +76,7 @@ fn span_view(span: &SpanFact, now: u32) -> impl IntoView + use<> {
     }
 }
 
-/// The versions of a row: what is committed above, what is not below it.
+/// Uncommitted versions are drawn slightly below committed ones.
 fn chain(fact: &DatabaseFact, row: &ChainFact, lane: usize, now: u32) -> impl IntoView + use<> {
     let end = |until: Option<u32>| until.map_or(x(now) - STEP / 2, x);
     let versions = row.versions.iter().map(|version| {
@@ -98,7 +92,7 @@ fn chain(fact: &DatabaseFact, row: &ChainFact, lane: usize, now: u32) -> impl In
     versions.collect_view()
 }
 
-/// From where to where a version is drawn, and how.
+/// The start x, end x and CSS class of a version.
 fn place(version: &VersionFact, end: impl Fn(Option<u32>) -> u32) -> (u32, u32, &'static str) {
     match (version.by, version.settled) {
         (None, _) => (NAMES, end(version.until), "kept"),
@@ -109,7 +103,7 @@ fn place(version: &VersionFact, end: impl Fn(Option<u32>) -> u32) -> (u32, u32, 
     }
 }
 
-/// A step: its sign in the lane of its session, a line to each version that it read or wrote, and how long it waited.
+/// Draws a step's symbol, its lock wait, and a line to each version it read or wrote.
 fn mark(fact: &DatabaseFact, step: &StepFact, at: u32, now: u32) -> impl IntoView + use<> {
     let (left, lane) = (x(at), y(step.session));
     let sign = match (&step.came, &step.step) {

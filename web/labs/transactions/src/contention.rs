@@ -1,4 +1,4 @@
-//! Sliders from one contended row to a zipf over many. Each edits the text, for all databases at once.
+//! Sliders for row count and Zipf skew. Each edits the scenario for all databases.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::view_model;
@@ -7,7 +7,6 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Edit;
 use web_sys::Event;
 
-/// What a slider offers, and what it does to the text.
 struct Scale {
     word: &'static str,
     stops: &'static [u32],
@@ -33,7 +32,7 @@ fn exponent(thousandths: u32) -> String {
     unit::digits(f64::from(thousandths) / 1e3)
 }
 
-/// A slider for each of both that the text names.
+/// A slider is shown only if the scenario sets its option.
 #[component]
 pub(crate) fn Sliders(player: Player) -> impl IntoView {
     let rows = player.watch_text(|session| session.option("database", "rows"));

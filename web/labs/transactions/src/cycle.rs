@@ -1,4 +1,4 @@
-//! Graphs of transactions: their dependencies with the cycle of an anomaly lit, and the waits of each deadlock.
+//! Dependency graphs with anomaly cycles highlighted, and wait-for graphs of deadlocks.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::explain::{Witness, dependencies, witnesses};
@@ -10,11 +10,10 @@ use shardlab_layout::unit;
 use super::chart::{self, Diagram};
 use super::word;
 
-/// How wide a transaction is drawn, and how far it is to the next one.
 const NODE: usize = 64;
 const PITCH: usize = 140;
 
-/// An arrow between two transactions, by their places in the drawing.
+/// `from` and `to` index the graph's nodes.
 struct Edge {
     from: usize,
     to: usize,
@@ -22,7 +21,8 @@ struct Edge {
     is_lit: bool,
 }
 
-/// Each dependency in a sentence, with the two statements and versions that make it. A derived one opens into its premises.
+/// Explains each dependency with the statements and versions that witness it. Derived dependencies
+/// expand to their premises.
 fn explained(fact: &DatabaseFact, links: &[Link]) -> AnyView {
     let lines = links.iter().map(|link| {
         let end = |(at, value): Witness| {
@@ -43,7 +43,6 @@ fn explained(fact: &DatabaseFact, links: &[Link]) -> AnyView {
     view! { <ul>{lines.collect_view()}</ul> }.into_any()
 }
 
-/// One anomaly.
 fn finding(fact: &DatabaseFact, finding: &Finding) -> impl IntoView + use<> {
     view! {
         <details class="finding" data-role="finding">
@@ -126,7 +125,7 @@ fn dependency_graph(fact: &DatabaseFact, links: &[(Link, bool)]) -> impl IntoVie
     graph("Dependencies", &nodes, &edges)
 }
 
-/// Transactions in a row, by name and session. An edge that does not lead to the next one gets a lane of its own below them.
+/// Draws (name, session) nodes in a row. Edges that do not lead to the next node are routed below.
 fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl IntoView + use<> {
     let middle = |at: usize| at * PITCH + NODE / 2 + 1;
     let boxes = nodes.iter().enumerate().map(|(at, (name, session))| {

@@ -1,5 +1,5 @@
-//! All levels of all products in one table: Hermitage's anomalies, or sessions that somebody pastes. Each cell is a run and a
-//! link to it. One level is computed in each frame.
+//! Runs the Hermitage tests, or pasted sessions, at every isolation level of every product. Each
+//! cell links to its run.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -16,7 +16,7 @@ use shardlab_ui::views::chart::Tables;
 
 use super::{orders, word};
 
-/// What is played if nothing is pasted.
+/// Used when nothing is pasted.
 const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite x = 11 | write x = 12\ncommit       | commit";
 
 #[derive(Clone)]
@@ -29,9 +29,8 @@ struct Cell {
 
 #[derive(Default)]
 struct Table {
-    /// The pasted sessions; nothing for Hermitage.
+    /// The pasted sessions; `None` for Hermitage.
     pasted: Option<String>,
-    /// The cells of the levels that are computed.
     rows: Vec<Vec<Cell>>,
     problem: String,
 }
@@ -44,7 +43,7 @@ fn played(labs: Registry, text: &str) -> Option<DatabaseFact> {
 }
 
 impl Table {
-    /// Computes the next level; nothing if there is none, or it does not run.
+    /// Computes the next level's row; `None` when finished or on failure.
     fn advance(&mut self, labs: Registry) -> Option<()> {
         let (_, level, _) = *LEVELS.get(self.rows.len())?;
         let href = |text: &str| format!("#{}", link_of(text));
@@ -90,7 +89,6 @@ fn compute_rows(labs: Registry, table: RwSignal<Table>) {
     }
 }
 
-/// The field, the two buttons and the table.
 #[component]
 pub(crate) fn Levels(labs: Registry) -> impl IntoView {
     let (shown, area) = (RwSignal::new(Table::default()), NodeRef::<html::Textarea>::new());

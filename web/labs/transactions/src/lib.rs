@@ -1,5 +1,4 @@
-//! Databases and their sessions: each as a sheet with its transactions over the versions of its rows, and all of them side
-//! by side.
+//! Views of the transactions lab: timelines, version chains and isolation level comparisons.
 
 pub mod chart;
 pub mod contention;
@@ -17,7 +16,6 @@ use shardlab_ui::lab::Bench;
 use shardlab_ui::player::fact::Session;
 use shardlab_ui::player::{Chosen, Player};
 
-/// What databases bring to the page.
 pub const BENCH: Bench = Bench {
     parties: Session::of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
@@ -69,7 +67,7 @@ fn overview(player: Player, fact: &DatabaseFact, small: bool) -> impl IntoView +
     }
 }
 
-/// The machines that hold a database, each with its part and how far it has come with their log.
+/// The database's replicas, with their Raft role and applied index.
 fn machines(player: Player, all: &[MachineFact]) -> impl IntoView + use<> {
     let one = |machine: &MachineFact| {
         let (class, part) = match machine.role {

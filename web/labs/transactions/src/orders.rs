@@ -1,5 +1,4 @@
-//! All orders in which the steps of the sessions can come: which anomaly, who is refused, how often. They are run a few at
-//! a time between frames, once somebody asks.
+//! Explores the interleavings of the sessions' steps, a few per frame, and tallies their outcomes.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::outcome::{Outcome, Tally};
@@ -9,34 +8,30 @@ use shardlab_ui::player::fact::{Interleavings, Session};
 use shardlab_ui::player::{PATIENCE, Player, link_of};
 use shardlab_ui::views::chart::Tables;
 
-/// So many orders are run at most; if there are more, so many are drawn by chance.
+/// Above this count, interleavings are sampled at random.
 const MOST: u64 = 1_000;
-/// Milliseconds of a frame for them.
 const SLICE_MS: f64 = 8.0;
 
-/// What is known of the orders of a text.
 #[derive(Default)]
 struct Found {
-    /// The text that they are of.
+    /// The scenario being explored.
     text: String,
-    /// How many were run, are to be run, and are there.
     run: u64,
     most: u64,
     total: u64,
-    /// What became of them in each database, by its name.
+    /// Outcome counts by database title.
     databases: Vec<(String, Tally)>,
-    /// The link to each order, and the ink of its outcome in each database.
+    /// Each interleaving's link, and its outcome's CSS class in each database.
     map: Vec<(String, Vec<&'static str>)>,
 }
 
 impl Found {
-    /// Runs the next order.
     fn next(&mut self, labs: Registry, all: &Interleavings) {
         let (text, mut inks) = (all.text(self.run, self.most < self.total), Vec::new());
         let mut session = Session::open_for(labs, &text, &PATIENCE);
         session.seek(session.end());
         while !session.compute(10_000) {}
-        // The text has something beside its database that takes long, and the stage says so.
+        // Another cluster in the scenario is too slow to run; the stage already reports that.
         if session.halted().is_some() {
             return self.most = self.run;
         }
@@ -72,7 +67,6 @@ fn explore(labs: Registry, text: String, all: Interleavings, results: RwSignal<F
     }
 }
 
-/// A button that runs the interleavings, and a table of their outcomes.
 #[component]
 pub(crate) fn Orders(player: Player) -> impl IntoView {
     let labs = player.labs.engines;
@@ -114,7 +108,7 @@ pub(crate) fn Orders(player: Player) -> impl IntoView {
     }
 }
 
-/// What became of them, each with a link to the first order of its kind.
+/// One row per outcome, linked to the first interleaving that produced it.
 fn lines(labs: Registry, found: &Found) -> impl IntoView + use<> {
     let all = Interleavings::of(labs, &found.text);
     let each = found.databases.iter().enumerate().map(|(at, (name, tally))| {
@@ -135,7 +129,6 @@ fn lines(labs: Registry, found: &Found) -> impl IntoView + use<> {
     each.collect_view()
 }
 
-/// The class of an outcome's ink.
 pub(super) fn ink(outcome: &Outcome) -> &'static str {
     match (outcome.is_plain(), outcome.anomalies.is_empty()) {
         (true, _) => "good",
@@ -144,7 +137,7 @@ pub(super) fn ink(outcome: &Outcome) -> &'static str {
     }
 }
 
-/// A cell for each order in one database. It is folded, so that the keyboard can pass it.
+/// One cell per interleaving. Collapsed, so that keyboard users can skip the links.
 fn map(found: &Found, database: usize) -> impl IntoView + use<> {
     let cells = (1_u32..).zip(&found.map).map(|(number, (href, classes))| {
         let class = classes.get(database).copied().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! One interleaving in all databases side by side: what each step came to.
+//! The result of each step of one interleaving, in all databases side by side.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -10,10 +10,9 @@ use shardlab_ui::views::chart::Tables;
 
 use super::word;
 
-/// Of so many rows a read says which version it took.
+/// The number of rows for which a read shows the version it saw.
 const SOURCES_MAX: usize = 4;
 
-/// The table of all steps so far.
 #[component]
 pub(crate) fn StepTable(player: Player) -> impl IntoView {
     let all = player.watch(view_model::databases);
@@ -54,7 +53,7 @@ fn head(fact: &DatabaseFact) -> String {
     if fact.name.is_empty() { level.to_owned() } else { fact.name.clone() }
 }
 
-/// One step: whoever chooses what came of it goes to that moment.
+/// Clicking a result seeks to that step.
 fn row(player: Player, all: &[DatabaseFact], line: &LineFact) -> impl IntoView + use<> {
     let cells = line.cells.iter().zip(all).map(|(place, fact)| {
         let Some(place) = *place else { return Either::Left(view! { <td></td> }) };

@@ -1,4 +1,4 @@
-//! What a step came to, and what the judge found, in the words of the page.
+//! User-visible text for step results and checker verdicts.
 
 use shardlab_lab_transactions::fact::{DatabaseFact, StepFact};
 use shardlab_lab_transactions::message::{Came, Row, Trouble};
@@ -6,7 +6,6 @@ use shardlab_lab_transactions::step::{Rows, Step};
 use shardlab_lab_transactions::verdict::Finding;
 use shardlab_lab_transactions::{Dependence, Link};
 
-/// The name of a database with its rules.
 #[must_use]
 pub fn title(fact: &DatabaseFact) -> String {
     let (book, level) = fact.rules;
@@ -16,7 +15,7 @@ pub fn title(fact: &DatabaseFact) -> String {
     }
 }
 
-/// What the judge says of a database so far, with the class of its ink.
+/// The CSS class and text of the checker's current verdict.
 #[must_use]
 pub fn verdict(fact: &DatabaseFact) -> (&'static str, String) {
     let found: Vec<String> = fact.findings.iter().map(Finding::text).collect();
@@ -33,7 +32,7 @@ pub fn verdict(fact: &DatabaseFact) -> (&'static str, String) {
     }
 }
 
-/// Who had to wait in a database so far, and who was refused.
+/// Lists the sessions that have blocked or been rejected.
 #[must_use]
 pub fn price(fact: &DatabaseFact) -> String {
     let who = |pick: fn(&StepFact) -> bool, did: &str| {
@@ -55,7 +54,7 @@ pub fn price(fact: &DatabaseFact) -> String {
     told.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-/// What a step came to, with the class of its ink.
+/// The CSS class and text of a step's result.
 #[must_use]
 pub fn came(fact: &StepFact) -> (&'static str, String) {
     let (class, text) = match &fact.came {
@@ -77,7 +76,7 @@ pub fn came(fact: &StepFact) -> (&'static str, String) {
     }
 }
 
-/// The rows that were read. Of one row that was asked for its value is enough.
+/// A point read shows only the value.
 fn answered(rows: &[Row], step: &Step) -> String {
     match (rows, step) {
         ([], _) => "no row".to_owned(),
@@ -111,7 +110,7 @@ fn trouble(why: &Trouble) -> String {
     }
 }
 
-/// Why one transaction comes before another.
+/// Explains why one transaction precedes another.
 #[must_use]
 pub fn link(fact: &DatabaseFact, link: &Link) -> String {
     let name = |at: u32| fact.transactions.get(at as usize).map_or("?", |it| it.name.as_str());

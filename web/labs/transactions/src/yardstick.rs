@@ -1,10 +1,9 @@
-//! What databases are compared by.
+//! The metrics and summary used to compare databases.
 
 use shardlab_layout::answer::row;
 use shardlab_layout::beside::{self, Figure};
 use shardlab_layout::yardstick::{ANSWERS, Curve, Yardstick};
 
-/// How many transactions they commit.
 pub(super) const COMMITS: Yardstick = Yardstick {
     heads: &[
         ("throughput", "commits"),
@@ -23,7 +22,8 @@ pub(super) const COMMITS: Yardstick = Yardstick {
     ..ANSWERS
 };
 
-/// Who commits the most, whose tries are for nothing, and who loses updates.
+/// Names the highest throughput without lost updates, the highest abort rate, and any database that
+/// lost updates.
 fn of_commits(heads: &[Figure], names: &[String]) -> String {
     let cells = |word: &str| names.iter().zip(beside::cells(heads, word)).collect::<Vec<_>>();
     let lost = cells("drift");

@@ -1,4 +1,4 @@
-//! The band of arcs: what stretch of the circle belongs to whom, and the points that divide it.
+//! Draws the ownership arcs and token ticks of a hash ring.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -10,16 +10,8 @@ use crate::player::{Chosen, Player};
 use shardlab_layout::point::short;
 use shardlab_layout::ring;
 
-/// The band of a ring.
 #[component]
-pub fn Arcs(
-    /// The run.
-    player: Player,
-    /// Which cluster.
-    cluster: usize,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-) -> impl IntoView {
+pub fn Arcs(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
     let crowded = Memo::new(move |_| plan.with(|plan| plan.storage.len() > NODES_MAX));
     let names = Memo::new(move |_| {
         if crowded.get() {
@@ -98,13 +90,13 @@ pub fn Arcs(
     }
 }
 
-/// The number, the name and the power of each node of a cluster.
+/// The ID, name and power state of each node in a cluster.
 fn names(scene: &Snapshot, cluster: usize) -> Vec<(u32, String, Power)> {
     let mine = scene.nodes.iter().filter(|node| node.cluster as usize == cluster);
     mine.map(|node| (node.id.0, node.name.clone(), node.power)).collect()
 }
 
-/// The arcs of very many nodes, a path for each hue.
+/// One path per hue, for rings too large for one path per node.
 fn crowd(paths: &[String; ring::HUES]) -> impl IntoView + use<> {
     let arc = |(hue, path): (usize, &String)| {
         view! { <path class="arc dense" d=path.clone() style=("--hue", format!("var(--node-{})", hue + 1))></path> }

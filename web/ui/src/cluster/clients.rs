@@ -1,4 +1,4 @@
-//! What stands in the middle of a ring: clients that ask, and the controller that keeps the map.
+//! Draws the clients and the controller inside the ring.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -10,16 +10,8 @@ use crate::player::{Chosen, Player};
 use crate::views::word;
 use shardlab_layout::point::{Point, short};
 
-/// The marks inside the ring.
 #[component]
-pub fn Inside(
-    /// The run.
-    player: Player,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-    /// Whether it is part of a miniature.
-    small: bool,
-) -> impl IntoView {
+pub fn Inside(player: Player, plan: Memo<Plan>, small: bool) -> impl IntoView {
     let crowd = Memo::new(move |_| {
         plan.with(|plan| plan.crowd.as_ref().map(|crowd| (crowd.0[0], crowd.0.len())))
     });
@@ -37,7 +29,7 @@ pub fn Inside(
     }
 }
 
-/// A client, a crowd of clients, or a controller.
+/// A controller, a client, or a group of `count` clients.
 #[component]
 fn InnerMark(
     player: Player,

@@ -1,5 +1,5 @@
-//! Very many nodes: a bar each around the ring, as long as its node is full, in a path for each meaning. They are one
-//! stop of the keyboard; arrows lead from node to node.
+//! Compact drawing of a large ring: one radial load bar per node, batched into one path per status.
+//! The ring is a single tab stop; arrow keys move between nodes.
 
 use leptos::prelude::*;
 use std::f64::consts::TAU;
@@ -14,24 +14,15 @@ use crate::widgets::keys::walk;
 use shardlab_layout::point::short;
 use shardlab_layout::{ring, survey};
 
-/// More nodes than this have no marks of their own.
+/// Larger clusters are drawn as bars.
 pub const NODES_MAX: usize = 150;
-/// Bars are as long as one of so many steps, so that a key more does not draw all of them again.
+/// Bar lengths are quantized so that one more key does not trigger a redraw.
 const STEPS: u64 = 24;
-/// What a bar can mean, as the stage colors it.
 const MEANINGS: [&str; 5] = ["good", "rest", "waiting", "moved", "fault"];
 
-/// The nodes of a crowded ring.
 #[component]
-pub fn Crowd(
-    /// The run.
-    player: Player,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-    /// Whether it is part of a miniature.
-    small: bool,
-) -> impl IntoView {
-    // What is read, not watched, may lag a little.
+pub fn Crowd(player: Player, plan: Memo<Plan>, small: bool) -> impl IntoView {
+    // Throttled: load bars may lag slightly.
     let bars = Memo::new(move |_| {
         player.beat.track();
         let ids = plan.with(|plan| plan.storage.clone());
@@ -155,12 +146,12 @@ pub fn Crowd(
     }
 }
 
-/// A node of the snapshot; they stand there by their numbers.
+/// Snapshot nodes are indexed by ID.
 fn node(scene: &Snapshot, id: u32) -> Option<&NodeFact> {
     scene.nodes.get(id as usize).filter(|node| node.id.0 == id)
 }
 
-/// As far as the longest bar goes from the middle.
+/// Distance from the center to the tip of the longest bar.
 fn reach(plan: &Plan) -> f64 {
     let spot = plan.place.nodes.first();
     spot.map_or(plan.place.radius, |spot| {
@@ -168,7 +159,7 @@ fn reach(plan: &Plan) -> f64 {
     })
 }
 
-/// The bars of some nodes in one path. Where something is wrong the bar is whole, so that it is seen.
+/// Nodes in an abnormal state get a full-length bar so that they stand out.
 fn path(plan: &Plan, bars: &[(&str, u64)], wanted: impl Fn(usize) -> bool) -> String {
     let start = plan.place.radius + plan.place.band / 2.0 + 3.0;
     let room = (reach(plan) - start).max(4.0);

@@ -1,4 +1,4 @@
-//! Cuts in the network: a broken line between any two nodes that cannot hear each other.
+//! Draws network partitions as broken lines between disconnected nodes.
 
 use leptos::prelude::*;
 
@@ -7,17 +7,10 @@ use crate::player::Player;
 use shardlab_layout::chord::Chord;
 use shardlab_layout::point::short;
 
-/// More broken pairs than this are not drawn one by one.
 const PAIRS_MAX: usize = 60;
 
-/// The cuts that concern one cluster.
 #[component]
-pub fn Cuts(
-    /// The run.
-    player: Player,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-) -> impl IntoView {
+pub fn Cuts(player: Player, plan: Memo<Plan>) -> impl IntoView {
     let pairs = Memo::new(move |_| {
         player.scene.with(|scene| {
             plan.with(|plan| {

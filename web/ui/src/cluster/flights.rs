@@ -1,4 +1,4 @@
-//! Messages on their way: a mark each, moving at the run's own time, formed by what it carries.
+//! Draws in-flight messages as SVG marks that move with simulated time.
 
 use std::collections::BTreeSet;
 
@@ -13,19 +13,15 @@ use crate::views::word;
 use shardlab_layout::chord::{Chord, flight_radius, progress};
 use shardlab_layout::point::short;
 
-/// More flights than this are painted on the canvas below instead of being marks of their own.
+/// Above this count, messages are painted on the canvas instead.
 pub const MARKS_MAX: usize = 160;
 
-/// The flights of one cluster.
 #[component]
 pub fn Flights(
-    /// The run.
     player: Player,
-    /// Where everything stands.
     plan: Memo<Plan>,
-    /// Whether it is part of a miniature.
     small: bool,
-    /// Whether no canvas lies below, which would show the messages of a rush.
+    /// There is no canvas underneath, so marks are drawn in throttled mode too.
     #[prop(optional)]
     bare: bool,
 ) -> impl IntoView {
@@ -61,10 +57,8 @@ fn key(flight: &FlightFact) -> (u32, u32, u32, u64, u64) {
     (flight.seq, flight.from.0, flight.to.0, flight.left.0, flight.due.0)
 }
 
-/// The radius of nodes that leaves messages their full size.
 const ROOMY: f64 = 22.0;
 
-/// One message.
 #[component]
 fn FlightMark(player: Player, plan: Memo<Plan>, flight: FlightFact, small: bool) -> impl IntoView {
     let seq = flight.seq;
@@ -77,7 +71,7 @@ fn FlightMark(player: Player, plan: Memo<Plan>, flight: FlightFact, small: bool)
         })
     });
     let form = flight.form;
-    // Where nodes are small, so are messages: they would hide the names otherwise.
+    // Shrink messages along with the nodes so that they do not cover the names.
     let radius = move || {
         let scale = plan.with(|plan| (plan.place.node_radius / ROOMY).clamp(0.6, 1.0));
         flight_radius(u64::from(flight.bytes)) * scale

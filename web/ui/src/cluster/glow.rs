@@ -1,5 +1,5 @@
-//! Persistence: messages leave a fading trace on a canvas under the marks, as on an oscilloscope, so
-//! that traffic too fast to follow is still seen. Crowds of flights are painted here too.
+//! Fading message trails on a canvas under the SVG, which keep traffic visible when it is too fast
+//! or too dense for individual marks.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -12,18 +12,8 @@ use crate::player::fact::{Form, NodeId, PathFact, Session};
 use shardlab_layout::chord::{Chord, progress};
 use shardlab_layout::point::{Frame, Point, short};
 
-/// The canvas of one cluster.
 #[component]
-pub fn Glow(
-    /// The run.
-    player: Player,
-    /// Which cluster.
-    cluster: usize,
-    /// The box it has.
-    frame: Memo<Frame>,
-    /// Whether it is part of a miniature.
-    small: bool,
-) -> impl IntoView {
+pub fn Glow(player: Player, cluster: usize, frame: Memo<Frame>, small: bool) -> impl IntoView {
     let plan = Plan::watch(player, cluster, frame, small);
     let node = NodeRef::<html::Canvas>::new();
     let painter = StoredValue::new_local(None::<Painter>);
@@ -48,7 +38,7 @@ pub fn Glow(
         let (left, top, _) = bounds.get();
         let rushed = player.rushed.get();
         let strokes = traffic.with(|Traffic { now, paths, arrived }| {
-            // In a crowd whole chords would cover each other.
+            // Use dots in dense traffic, where lines would overlap.
             let dot = paths.len() > MARKS_MAX || rushed;
             plan.with_untracked(|plan| {
                 let stroke = |from: NodeId, to: NodeId, form: Form, way: Option<f64>| {
@@ -71,7 +61,7 @@ pub fn Glow(
         });
         painter.try_update_value(|painter| {
             if let Some(painter) = painter {
-                // After a leap in time nothing is left of what was.
+                // Trails would be stale after a seek.
                 let clear =
                     !player.playing.get_untracked() || player.reduced_motion.get_untracked();
                 painter.paint(&strokes, small, clear);
@@ -89,12 +79,12 @@ pub fn Glow(
     }
 }
 
-/// What all canvases of a run paint in a frame.
+/// Per-frame message data shared by all canvases of a run.
 #[derive(PartialEq)]
 struct Traffic {
     now: u64,
     paths: Vec<PathFact>,
-    /// Messages that came and went between two frames are seen too: as a whole chord, once.
+    /// Deliveries since the last frame, drawn once at full length so that fast messages still show.
     arrived: Vec<(NodeId, NodeId, Form)>,
 }
 
@@ -107,7 +97,7 @@ impl Traffic {
             player.rushed.track();
             let (mut arrived, seen) = arrivals(player, last.get_value());
             last.set_value(seen);
-            // Many on one link are one line.
+            // One line per link.
             arrived.sort_by_key(|it| (it.0, it.1));
             arrived.dedup_by_key(|it| (it.0, it.1));
             Self { now, paths: player.read(Session::paths), arrived }
@@ -115,11 +105,10 @@ impl Traffic {
     }
 }
 
-/// Events looked through for arrivals in one frame, at most.
 const EVENTS_MAX: u32 = 160;
 
-/// The messages that arrived since the event numbered `since`, as pairs of node numbers with
-/// their forms, and the number up to which was looked. After a leap in time there is nothing to show.
+/// Returns the deliveries since event `since` and the sequence number to resume from. Empty while
+/// paused or after a backward seek.
 fn arrivals(player: Player, since: u32) -> (Vec<(NodeId, NodeId, Form)>, u32) {
     player.read(|session| {
         let end = session.seq_after(session.now());

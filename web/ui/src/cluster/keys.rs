@@ -1,4 +1,4 @@
-//! Keys as fine marks inside the ring: each stands where it hashes to, in the hue of who holds it.
+//! Draws a sample of keys as ticks at their hash positions, colored by owner.
 
 use leptos::prelude::*;
 
@@ -7,19 +7,10 @@ use crate::player::Player;
 use shardlab_layout::point::{angle, short};
 use shardlab_layout::ring;
 
-/// How many keys are shown of each cluster, at most.
 const KEYS_MAX: usize = 360;
 
-/// A sample of the keys of a cluster.
 #[component]
-pub fn Keys(
-    /// The run.
-    player: Player,
-    /// Which cluster.
-    cluster: usize,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-) -> impl IntoView {
+pub fn Keys(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
     let keys = Memo::new(move |_| {
         player.beat.track();
         player.read(|session| {
@@ -75,12 +66,11 @@ pub fn Keys(
     }
 }
 
-/// Where a key stands within the part of the table that its owner has.
+/// For strategies without tokens: maps a key's hash into its owner's slices.
 fn within(plan: &Plan, owner: usize, position: u64) -> f64 {
     ring::along(&plan.slices, owner, angle(position) / std::f64::consts::TAU)
 }
 
-/// The share of the ring that one owner has, for words.
 #[must_use]
 pub fn share(plan: &Plan, owner: usize) -> f64 {
     ring::share(&plan.slices, owner)

@@ -22,16 +22,16 @@ use plan::{LOW, Plan};
 use shardlab_layout::point::{Frame, Point, short};
 use shardlab_layout::unit;
 
-/// How wide a letter of a title is.
+/// Approximate width of a title character, in pixels.
 const LETTER: f64 = 8.0;
 
-/// The figures of such a store that have a course.
+/// Metrics that ring-based labs plot over time.
 pub const COURSES: [&str; 5] = ["latency", "throughput", "failed", "unavailable", "moved-bytes"];
 
-/// What another tenant draws on the ring of one of its parties, between the keys and the nodes.
+/// A lab-specific drawing, layered between the keys and the nodes.
 pub type Over = fn(Player, usize, Memo<Plan>) -> AnyView;
 
-/// Its parties on a stage, whose nodes stand on a circle of places.
+/// Draws each of a lab's clusters as a ring.
 #[must_use]
 pub fn stage_with(ground: Ground, over: Over) -> Layers {
     let Ground { player, small, parties, .. } = ground;
@@ -47,7 +47,6 @@ pub fn stage_with(ground: Ground, over: Over) -> Layers {
     }
 }
 
-/// The glow of what flies between the nodes of its parties.
 pub fn glows(ground: Ground) -> impl IntoView {
     let Ground { player, small, parties, .. } = ground;
     view! {
@@ -57,18 +56,14 @@ pub fn glows(ground: Ground) -> impl IntoView {
     }
 }
 
-/// One cluster: its title, its ring, its nodes, what flies between them.
 #[component]
 pub fn RingView(
-    /// The run.
     player: Player,
-    /// Which cluster.
     cluster: usize,
-    /// The box it has.
     frame: Memo<Frame>,
-    /// Whether it is a miniature.
+    /// Draws a non-interactive thumbnail.
     small: bool,
-    /// What else is drawn on it, unless it is small.
+    /// Omitted in thumbnails.
     over: Over,
 ) -> impl IntoView {
     let plan = Plan::watch(player, cluster, frame, small);
@@ -94,7 +89,7 @@ pub fn RingView(
             let copies = if replicas > 1 { format!(", {replicas} copies") } else { String::new() };
             let named = !name.is_empty() && name != strategy;
             let kind = if named { format!("{name} · {strategy}") } else { strategy.clone() };
-            // What it does stands behind it, and needs the room.
+            // Reserve space for the activity label.
             let room = (frame.get().width / LETTER) as usize;
             let room = room.saturating_sub(doing.map_or(0, |doing| doing.len() + 2));
             let fits = |words: &String| words.len() <= room;
@@ -114,7 +109,7 @@ pub fn RingView(
         tell(moved, "moved", "moved");
         tell(unavailable, "waiting", if narrow.get() { "away" } else { "unavailable" });
         tell(lost, "fault", "lost");
-        // Of little room what has gone wrong takes all.
+        // Drop the total first when space is short.
         if narrow.get() && parts.len() > 2 {
             parts.remove(0);
             parts[0].1 = parts[0].1.replace(" · ", "");
@@ -163,7 +158,7 @@ pub fn RingView(
     }
 }
 
-/// The place of a pointer in the drawing.
+/// The pointer position relative to the stage's SVG.
 #[must_use]
 pub fn pointer(event: &MouseEvent) -> Option<Point> {
     let drawing =

@@ -1,4 +1,4 @@
-//! A storage node: its disk, its load, its state as a sign and a word, and a place to click.
+//! Draws a selectable storage node with its load and status.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -13,18 +13,8 @@ use shardlab_layout::point::{Point, short};
 use shardlab_layout::ring;
 use shardlab_layout::unit;
 
-/// One storage node.
 #[component]
-pub fn NodeMark(
-    /// The run.
-    player: Player,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-    /// The node's number.
-    id: u32,
-    /// Whether it is part of a miniature.
-    small: bool,
-) -> impl IntoView {
+pub fn NodeMark(player: Player, plan: Memo<Plan>, id: u32, small: bool) -> impl IntoView {
     let fact = player.see(move |scene| scene.nodes.iter().find(|node| node.id.0 == id).cloned());
     let fullest = player.see(move |scene| {
         let cluster = scene.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);

@@ -1,4 +1,4 @@
-//! Where everything of one cluster stands: the facts of its shape, turned into places.
+//! Computes the screen layout of a cluster from its topology.
 
 use std::collections::BTreeMap;
 
@@ -11,30 +11,28 @@ use shardlab_layout::place::{self, Place};
 use shardlab_layout::point::{Frame, Point, angle};
 use shardlab_layout::ring::{self, Slice};
 
-/// The shape of a cluster on the stage. It changes when nodes come or go, not when they work.
+/// Depends only on topology and frame size, so ordinary traffic does not recompute it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    /// Places of the ring and of its storage nodes, in the order of `storage`.
+    /// Node positions are in the order of `storage`.
     pub place: Place,
-    /// Storage nodes or replicas by number.
+    /// IDs of storage nodes or replicas.
     pub storage: Vec<u32>,
-    /// Clients and controllers by number, and where they stand.
+    /// Clients and controllers with a mark of their own.
     pub inside: Vec<(u32, Point)>,
-    /// Clients that share one mark because there are many, and where it stands.
+    /// Clients collapsed into one mark.
     pub crowd: Option<(Vec<u32>, Point)>,
-    /// Who owns which stretch of the circle; owners are indices into `storage`.
+    /// Owners are indices into `storage`.
     pub slices: Vec<Slice>,
-    /// The positions of the points, by owner.
+    /// Token positions per owner.
     pub points: Vec<Vec<u64>>,
-    /// Whether it is a group of replicas, in a circle without a map.
     pub grouped: bool,
-    /// Where pieces of a table begin, as positions on the circle.
+    /// Ring positions at which partitions start.
     pub cuts: Vec<u64>,
-    /// The middle and the radius of the mark of every node, by number.
+    /// Center and radius of each node's mark, by node ID.
     pub marks: BTreeMap<u32, (Point, f64)>,
 }
 
-/// What the shape depends on.
 #[derive(Clone, Debug, PartialEq)]
 struct Shape {
     storage: Vec<u32>,
@@ -46,15 +44,13 @@ struct Shape {
     grouped: bool,
 }
 
-/// The height of a title of two lines.
 const TITLE: f64 = 46.0;
-/// In a box of less height a title has one line.
+/// Shorter frames get a one-line title.
 pub const LOW: f64 = 140.0;
-/// Clients beyond this number share one mark.
+/// More clients than this share one mark.
 const CLIENTS_MAX: usize = 3;
 
 impl Plan {
-    /// The plan of a cluster within a frame, following both.
     pub fn watch(
         player: Player,
         cluster: usize,
@@ -73,7 +69,7 @@ impl Plan {
             let holders = mine(Role::Storage).chain(mine(Role::Replica));
             let storage: Vec<u32> = holders.map(|node| node.id.0).collect();
             let fact = scene.clusters.get(cluster);
-            // Who holds nothing yet has no place among the nodes either.
+            // Tokens of nodes that are not in `storage` are skipped.
             let places: BTreeMap<u32, usize> = storage.iter().copied().zip(0..).collect();
             let place = |node: u32| places.get(&node).copied();
             let points: Vec<(u64, usize)> = fact.map_or_else(Vec::new, |fact| {
@@ -101,7 +97,7 @@ impl Plan {
             (true, false) => ring::piece_slices(&shape.pieces),
             _ => ring::slices(&shape.points),
         };
-        // Where a table is cut; on a circle of points the points themselves are the cuts.
+        // On a token ring, the tokens already mark the boundaries.
         let whole =
             |angle: f64| (angle / std::f64::consts::TAU * 18_446_744_073_709_551_616.0) as u64;
         let cuts = if shape.pieces.is_empty() || !shape.points.is_empty() {
@@ -162,14 +158,14 @@ impl Plan {
         Self { place, storage, inside, crowd, slices, points, grouped, cuts, marks }
     }
 
-    /// The hue of a node: its place in the fixed sequence.
+    /// One-based palette index; 0 for a node that is not in `storage`.
     #[must_use]
     pub fn hue(&self, id: u32) -> usize {
         self.storage.iter().position(|one| *one == id).map_or(0, |place| place % ring::HUES + 1)
     }
 }
 
-/// Where nodes with a single point want to stand: at that point.
+/// Places each single-token node at its token.
 fn middles(shape: &Shape) -> Vec<f64> {
     let even = ring::evenly(shape.storage.len());
     (0..shape.storage.len())

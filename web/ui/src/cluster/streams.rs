@@ -1,4 +1,4 @@
-//! Data that moves between nodes, as a ribbon whose width is its rate.
+//! Draws data transfers between nodes as ribbons whose width shows the rate.
 
 use std::collections::BTreeSet;
 
@@ -11,16 +11,8 @@ use shardlab_layout::chord::{Chord, stream_width};
 use shardlab_layout::point::short;
 use shardlab_layout::unit;
 
-/// The streams of one cluster.
 #[component]
-pub fn Streams(
-    /// The run.
-    player: Player,
-    /// Where everything stands.
-    plan: Memo<Plan>,
-    /// Whether it is part of a miniature.
-    small: bool,
-) -> impl IntoView {
+pub fn Streams(player: Player, plan: Memo<Plan>, small: bool) -> impl IntoView {
     let pairs = Memo::new(move |_| {
         player.scene.with(|scene| {
             plan.with(|plan| {
@@ -45,7 +37,6 @@ pub fn Streams(
     }
 }
 
-/// One stream.
 #[component]
 fn StreamMark(player: Player, plan: Memo<Plan>, pair: (u32, u32), small: bool) -> impl IntoView {
     let fact = player.see(move |scene| {
@@ -103,7 +94,7 @@ fn StreamMark(player: Player, plan: Memo<Plan>, pair: (u32, u32), small: bool) -
             player.choose(thing(), event.shift_key());
         }
     };
-    // The dashes stand where the run's own clock puts them, and stand still with it.
+    // Animate from simulated time, so that the dashes stop when playback does.
     let shift = move || short(-((player.clock.get() % 4_000_000) as f64 / 1e6) * 48.0);
     view! {
         <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().0, names.get().1) role=(!small).then_some("button")

@@ -1,4 +1,4 @@
-//! Boxes of the document that stand over a drawing, as marks of its picture: the legend, and what tenants need for theirs.
+//! Converts HTML overlays, such as the legend, to SVG for export.
 
 use leptos::prelude::window;
 use wasm_bindgen::JsCast;
@@ -6,7 +6,7 @@ use web_sys::Element;
 
 use shardlab_layout::point::short;
 
-/// The entries of a legend as SVG, laid out as on the screen, from that height on.
+/// Reproduces the legend's on-screen layout, starting at y = `top`.
 pub(super) fn legend(legend: &Element, top: f64) -> String {
     let entry = |item: &Element, left: f64| {
         let (at, shape) = (item.get_bounding_client_rect(), item.query_selector("path").ok()??);
@@ -30,14 +30,13 @@ pub(super) fn legend(legend: &Element, top: f64) -> String {
     shown.filter_map(|item| entry(&item, left)).collect()
 }
 
-/// The elements of a kind within another.
 #[must_use]
 pub fn all(within: &Element, selector: &str) -> Vec<Element> {
     let Ok(found) = within.query_selector_all(selector) else { return Vec::new() };
     (0..found.length()).filter_map(|at| found.get(at)?.dyn_into().ok()).collect()
 }
 
-/// The words of a box and of what is in it, one behind the other, as SVG takes them.
+/// The text of all child nodes, joined by spaces and XML-escaped.
 #[must_use]
 pub fn words(one: &Element) -> String {
     let children = one.child_nodes();

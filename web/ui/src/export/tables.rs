@@ -1,4 +1,4 @@
-//! Tables of the document, bars among them, as lines of cells and as a picture.
+//! Exports HTML tables, including bar tables, as rows of cells or as SVG.
 
 use std::fmt::Write as _;
 use wasm_bindgen::JsCast;
@@ -7,13 +7,12 @@ use web_sys::{Element, HtmlElement};
 use super::boxes::all;
 use super::{Around, Picture};
 
-/// How wide a letter is and how high a line; a bar has room of so many letters.
 const LETTER: usize = 8;
 const LINE: usize = 20;
 const BAR: usize = 30;
 const ROWS: &str = "caption, tr";
 
-/// The captions and rows of all tables within an element, as they read.
+/// The displayed captions and rows of all tables under `root`.
 #[must_use]
 pub fn lines(within: &Element) -> Vec<Vec<String>> {
     let text = |it: &Element| {
@@ -30,7 +29,7 @@ pub fn lines(within: &Element) -> Vec<Vec<String>> {
     all(within, ROWS).iter().map(cells).collect()
 }
 
-/// The bars within an element as numbers, a line each: times in seconds, shares as parts of one. Nothing if there are none.
+/// One row per bar, with times in seconds and ratios as fractions. `None` if there are no bars.
 #[must_use]
 pub fn numbers(within: &Element) -> Option<Vec<Vec<String>>> {
     let head = ["figure", "cluster", "value", "shown", "least – median – most over seeds"];
@@ -70,7 +69,6 @@ impl Picture {
         Self { text, width: width as f64, height: height as f64 }
     }
 
-    /// That of all tables within an element.
     #[must_use]
     pub fn of_tables(within: &Element, around: Around<'_>) -> Self {
         let lines = lines(within);
@@ -92,7 +90,7 @@ impl Picture {
             }
             if let parts @ [_, ..] = &all(row, ".bar-room > *")[..] {
                 for part in parts {
-                    // Its place is a share of its room.
+                    // Offset and width are percentages of the cell.
                     let [left, long] = ["left", "width"].map(|side| {
                         let share =
                             part.unchecked_ref::<HtmlElement>().style().get_property_value(side);
@@ -125,7 +123,7 @@ impl Picture {
         Self::on_paper(&(marks + "</a>"), (right + 2) * LETTER, y + 3 * LINE)
     }
 
-    /// The same above a link in small print, for a picture in which nothing can be clicked.
+    /// Prints the URL below the image, for formats without hyperlinks.
     #[must_use]
     pub fn above(&self, link: &str) -> Self {
         let (width, mut y) = (self.width as usize, self.height as usize);

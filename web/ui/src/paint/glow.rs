@@ -1,26 +1,21 @@
-//! Fading traces of messages: new ones bright, old ones gone within half a second.
+//! Paints message trails that fade within half a second.
 
 use leptos::prelude::window;
 use wasm_bindgen::JsCast;
 use web_sys::{CanvasRenderingContext2d, HtmlCanvasElement};
 
-/// A message at one instant.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Stroke {
-    /// Where it set out.
     pub start: (f64, f64),
-    /// Where it is.
     pub at: (f64, f64),
-    /// What it carries: `data`, `ask`, `tell` or `rule`.
+    /// Color class: `data`, `ask`, `tell` or `rule`.
     pub form: &'static str,
-    /// Whether it is drawn as a dot alone, because it is one of very many.
+    /// Draws only a dot, for dense traffic.
     pub dot: bool,
 }
 
-/// The side of a message that is no mark of its own.
 const DOT: f64 = 4.0;
 
-/// A canvas that forgets slowly.
 pub struct Painter {
     context: CanvasRenderingContext2d,
     canvas: HtmlCanvasElement,
@@ -32,11 +27,10 @@ pub struct Painter {
     dots: usize,
 }
 
-/// How long a trace is seen, in milliseconds.
 const MEMORY_MS: f64 = 420.0;
 
 impl Painter {
-    /// A painter for a square canvas with the given side; nothing if the browser has no canvas.
+    /// Sizes a square canvas. Returns `None` if there is no 2D context.
     #[must_use]
     pub fn new(canvas: &HtmlCanvasElement, side: f64) -> Option<Self> {
         let ratio = window().device_pixel_ratio().clamp(1.0, 2.0);
@@ -61,7 +55,7 @@ impl Painter {
         })
     }
 
-    /// Fades what was, or forgets it at once, and draws what is.
+    /// Fades or clears the previous frame, then draws `strokes`.
     pub fn paint(&mut self, strokes: &[Stroke], small: bool, forget: bool) {
         if strokes.is_empty() && self.blank {
             return;
@@ -96,7 +90,7 @@ impl Painter {
                 context.line_to(stroke.at.0, stroke.at.1);
             }
             context.stroke();
-            // A thousand squares are painted sooner than a path of a thousand dots, and draw their own trace.
+            // Many rectangles paint faster than one path of circles.
             context.set_global_alpha(0.95);
             for stroke in strokes.iter().filter(|stroke| stroke.form == form && stroke.dot) {
                 context.fill_rect(stroke.at.0 - DOT / 2.0, stroke.at.1 - DOT / 2.0, DOT, DOT);
@@ -107,7 +101,7 @@ impl Painter {
         self.tell(dots);
     }
 
-    /// Says on the canvas how many messages it shows as dots, for who cannot count them.
+    /// Exposes the count as a `data-painted` attribute.
     fn tell(&mut self, dots: usize) {
         if dots != self.dots {
             self.dots = dots;
@@ -115,7 +109,7 @@ impl Painter {
         }
     }
 
-    /// Reads the tokens once a second, so that a change of theme is followed.
+    /// Rereads the CSS colors once a second to follow theme changes.
     fn learn_colors(&mut self, now: f64) {
         if now - self.colored_at < 1000.0 {
             return;
@@ -128,7 +122,7 @@ impl Painter {
     }
 }
 
-/// The color behind a token. Tokens are registered as colors, so the browser has resolved them.
+/// The custom properties are registered as colors, so the browser has already resolved them.
 fn resolve(style: &web_sys::CssStyleDeclaration, name: &str) -> String {
     style.get_property_value(name).unwrap_or_default().trim().to_owned()
 }

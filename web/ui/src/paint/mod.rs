@@ -1,3 +1,3 @@
-//! Painters on canvas, for what is too fast or too crowded to be marks one can point at.
+//! Canvas rendering for content too fast or too dense for interactive SVG.
 
 pub mod glow;

@@ -1,27 +1,24 @@
-//! What a hand has chosen on the stage, and how an address writes it.
+//! The user's selection and its URL encoding.
 
 use leptos::prelude::*;
 
 use super::Player;
 
-/// A thing that can be chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Chosen {
-    /// A node, by name.
     Node(String),
-    /// The way from one node to another, by their names.
+    /// Source and destination node names.
     Link(String, String),
-    /// An entry in a node's log, by the node's name and the entry's place.
+    /// Node name and log index.
     Entry(String, u64),
-    /// A message in flight, by the event that sent it.
+    /// An in-flight message, by the sequence number of its send event.
     Flight(u32),
-    /// An event of the trace.
+    /// A trace event, by sequence number.
     Event(u32),
 }
 
 impl Chosen {
-    /// As an address writes it: `n3`, `n1~n2`, `n1@7` for an entry, `!12` for a flight, `.12` for an
-    /// event.
+    /// URL form: `n3` (node), `n1~n2` (link), `n1@7` (log entry), `!12` (message) or `.12` (event).
     #[must_use]
     pub fn write(&self) -> String {
         match self {
@@ -33,7 +30,6 @@ impl Chosen {
         }
     }
 
-    /// What [`Self::write`] wrote.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         if let Some(seq) = text.strip_prefix('!') {
@@ -53,8 +49,7 @@ impl Chosen {
 }
 
 impl Player {
-    /// Chooses one thing, or a second beside the first with `beside`; choosing a chosen thing again
-    /// lets it go.
+    /// Toggles `item`. With `extend`, the first selected item is kept for comparison.
     pub fn choose(self, thing: Chosen, beside: bool) {
         self.chosen.update(|chosen| {
             if let Some(place) = chosen.iter().position(|one| *one == thing) {
@@ -68,14 +63,12 @@ impl Player {
         });
     }
 
-    /// Lets everything go.
     pub fn let_go(self) {
         if !self.chosen.with_untracked(Vec::is_empty) {
             self.chosen.set(Vec::new());
         }
     }
 
-    /// Whether a thing is chosen.
     #[must_use]
     pub fn is_chosen(self, thing: &Chosen) -> bool {
         self.chosen.with(|chosen| chosen.contains(thing))

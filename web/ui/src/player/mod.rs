@@ -1,7 +1,7 @@
-//! The one place that owns a running session; every view borrows it from here.
+//! Owns the session and exposes it to views as signals.
 //!
-//! Two pulses wake the views. `revision` moves when something happened; `clock` moves every frame.
-//! What is costly and may lag a little (lanes, verdicts, metrics) follows a third, slower one.
+//! Views track the slowest signal that suffices: `clock` changes every frame, `revision` when
+//! events occur, and `throttled_revision` and `run_revision` a few times a second.
 
 pub mod chosen;
 pub mod pace;
@@ -21,7 +21,7 @@ use crate::lab::Labs;
 use crate::widgets::media::{REDUCED_MOTION, use_media_query};
 use fact::{Edit, Lanes, Patience, Progress, Snapshot, Time};
 
-/// How long the page waits for what cannot be done in slices.
+/// Limits how long work that cannot be time-sliced may block the page.
 pub static PATIENCE: Patience = Patience::new(|_| run::wall() as u32);
 
 /// Owned, serializable data derived from a session. Views read view models and never a live machine.
@@ -29,48 +29,43 @@ pub trait ViewModel: Serialize + PartialEq + Send + Sync + 'static {}
 
 impl<T: Serialize + PartialEq + Send + Sync + 'static> ViewModel for T {}
 
-/// The handle of a session. It is a few numbers and copied freely.
+/// A cheap, copyable handle to a session and its playback state.
 #[derive(Clone, Copy)]
 pub struct Player {
     session: StoredValue<Session, LocalStorage>,
-    /// The registered labs.
     pub labs: &'static Labs,
-    /// Moves when something happened.
+    /// Changes when the simulated state does.
     pub revision: RwSignal<u64>,
-    /// The present moment, in microseconds.
+    /// Current simulated time, in microseconds.
     pub clock: RwSignal<u64>,
-    /// Moves a few times a second while the known part of the run grows.
+    /// Changes a few times a second while the run is simulated ahead.
     pub slow: RwSignal<u64>,
-    /// Follows `revision` a few times a second while time runs: for what is read, not watched.
+    /// Follows `revision` a few times a second during playback; for text and tables.
     pub beat: RwSignal<u64>,
-    /// The text of the run.
+    /// Scenario source.
     pub text: RwSignal<String>,
-    /// Whether time runs.
     pub playing: RwSignal<bool>,
-    /// Whether more happens than an eye can follow. Then `revision` moves only with the beat, and messages are painted
-    /// on the canvas instead of being marks.
+    /// Set when there are too many events to animate individually. `revision` is then rate-limited
+    /// and messages are painted on the canvas.
     pub rushed: RwSignal<bool>,
-    /// The place in [`pace::SPEEDS`].
+    /// Index into `SPEEDS`.
     pub speed: RwSignal<usize>,
-    /// The event at which the run is to stop.
     pub until: RwSignal<Option<run::Awaited>>,
-    /// Words that no event said up to the end.
+    /// A "run until" query that had not matched by the end of the run.
     pub missed: RwSignal<Option<String>>,
-    /// What is chosen: nothing, one thing, or two to compare.
+    /// At most two items.
     pub chosen: RwSignal<Vec<Chosen>>,
-    /// What the stage shows.
     pub sight: RwSignal<StageMode>,
-    /// The facts of the present moment, shared by all views.
+    /// State at the current time.
     pub scene: Memo<Snapshot>,
-    /// The marks of the timeline as far as the run is known, shared by all views.
+    /// Timeline marks for the part of the run simulated so far.
     pub lanes: Memo<Lanes>,
-    /// How far it is with the keys that are placed before the run goes.
+    /// Progress of initial key placement or of a long seek.
     pub preparing: RwSignal<Option<Progress>>,
-    /// The moment before which the run waits, as what is due then would hold the page.
+    /// Time of an event before which the run halts because it would block the page.
     pub halted: RwSignal<Option<Time>>,
-    /// The key that is looked for, if one is.
     pub key: RwSignal<String>,
-    /// Whether the verdicts may be seen: a story does not begin with how it ends.
+    /// Unset at first, so that a narrated scenario does not give away its outcome.
     pub revealed: RwSignal<bool>,
     /// Whether the animation frame loop has work.
     animating: RwSignal<bool>,
@@ -79,21 +74,21 @@ pub struct Player {
     shared: StoredValue<Shared, LocalStorage>,
 }
 
-/// The facts that the views of tenants share, one signal of each type.
+/// Memos shared between views, one per type.
 struct Shared {
-    /// They live as long as the player, not as long as the view that asked first.
+    /// Ties the memos to the player's lifetime rather than to the first view that uses them.
     owner: Owner,
     facts: Vec<Box<dyn Any>>,
 }
 
 impl Player {
-    /// Opens a text. Whatever is wrong with it, there is a run.
+    /// Opens a scenario. Even an invalid scenario yields a session.
     #[must_use]
     pub fn open(labs: &'static Labs, text: &str) -> Self {
         Self::of(labs, Session::open_for(labs.engines, text, &PATIENCE))
     }
 
-    /// Opens another text with the files of this one.
+    /// Opens another scenario with this session's files.
     #[must_use]
     pub fn beside(self, text: &str) -> Self {
         Self::of(self.labs, self.read(|session| session.beside(text)))
@@ -146,7 +141,7 @@ impl Player {
         player
     }
 
-    /// The one fact of its type that all views share; `make` is called for the first view that asks.
+    /// Returns the shared memo of type `T`, calling `make` on first use.
     pub fn shared<T: Send + Sync + 'static>(self, make: fn(Self) -> Memo<T>) -> Memo<T> {
         let find = |shared: &Shared| shared.facts.iter().find_map(|it| it.downcast_ref().copied());
         self.shared.with_value(find).unwrap_or_else(|| {
@@ -156,13 +151,13 @@ impl Player {
         })
     }
 
-    /// Everything measured, as far as the run is known.
+    /// Metrics over the part of the run simulated so far.
     #[must_use]
     pub fn final_metrics(self) -> Memo<Vec<fact::MetricFact>> {
         self.shared(|player| player.watch_slowly(Session::final_metrics))
     }
 
-    /// Follows the beat, but not while time runs and the reader is out of sight: nobody reads figures that run by there.
+    /// Tracks `throttled_revision`, except while the view is off screen during playback.
     pub fn track_beat(self, seen: Memo<bool>) {
         self.text.track();
         if seen.get() || !self.playing.get() {
@@ -170,7 +165,8 @@ impl Player {
         }
     }
 
-    /// The moment for marks that move with time. In a rush they move with their facts, which would be stale otherwise.
+    /// The time at which to draw moving marks. In throttled mode it updates with `revision`, to
+    /// stay consistent with the snapshot.
     #[must_use]
     pub fn scene_time(self) -> u64 {
         if self.rushed.get() {
@@ -181,12 +177,12 @@ impl Player {
         self.clock.get_untracked()
     }
 
-    /// Reads a fact once.
+    /// Reads the session without tracking.
     pub fn read<T>(self, fact: impl FnOnce(&Session) -> T) -> T {
         self.session.with_value(fact)
     }
 
-    /// A fact that follows the session and wakes its readers only when it differs.
+    /// Memoizes a query of the current state.
     pub fn watch<T: ViewModel>(
         self,
         fact: impl Fn(&Session) -> T + Send + Sync + 'static,
@@ -198,7 +194,7 @@ impl Player {
         })
     }
 
-    /// A fact about the whole run as far as it is known, that may lag a fifth of a second.
+    /// Memoizes a query of the whole run; may lag by about 200 ms.
     pub fn watch_slowly<T: ViewModel>(
         self,
         fact: impl Fn(&Session) -> T + Send + Sync + 'static,
@@ -210,7 +206,6 @@ impl Player {
         })
     }
 
-    /// A fact taken from the shared snapshot.
     pub fn see<T: PartialEq + Send + Sync + 'static>(
         self,
         fact: impl Fn(&Snapshot) -> T + Send + Sync + 'static,
@@ -219,21 +214,20 @@ impl Player {
         Memo::new(move |_| self.scene.with(|scene| fact(scene)))
     }
 
-    /// Changes the session, then wakes the views once.
+    /// Mutates the session, then notifies views once.
     pub fn change<T>(self, change: impl FnOnce(&mut Session) -> T) -> T {
         let mut answer = None;
         self.session.update_value(|session| answer = Some(change(session)));
         self.wake();
-        // The closure above always runs: the session lives as long as its player.
+        // The closure always runs, because the session lives as long as the player.
         answer.expect("the session is alive")
     }
 
-    /// Changes the session in a way that the present moment does not show.
+    /// For mutations that do not affect the state at the current time.
     pub fn quietly(self, change: impl FnOnce(&mut Session)) {
         self.session.update_value(change);
     }
 
-    /// Tells the pulses what the session says.
     pub(crate) fn wake(self) {
         let (revision, now) =
             self.session.with_value(|session| (session.revision(), session.now().0));
@@ -248,22 +242,20 @@ impl Player {
         if self.beat.get_untracked() != revision && is_read {
             self.beat.set(revision);
         }
-        // What took long may be done by now, whoever has done it: a step of time as well as a look ahead.
+        // Either a step or look-ahead may have finished the pending work.
         self.tell_progress();
     }
 
-    /// Tells the views of the whole run that it has changed.
     pub(crate) fn wake_slowly(self) {
         self.slow.update(|count| *count += 1);
     }
 
-    /// After the text has changed: every view reads it again.
     fn follow_text(self) {
         let text = self.read(|session| session.text().to_owned());
         crate::shell::keep_text(&text);
         if self.text.get_untracked() != text {
             self.text.set(text);
-            // Also in a rush, no view has facts of the old text beside the new one.
+            // Bypass throttling, so that no view mixes the new text with old state.
             self.revision.set(self.read(Session::revision));
         }
         self.tell_progress();
@@ -271,20 +263,20 @@ impl Player {
         self.nudge();
     }
 
-    /// Puts another text in place of the one that runs; the moment stays.
+    /// Replaces the scenario, keeping the current time.
     pub fn edit(self, text: &str) {
         crate::shell::keep_text(text);
         self.change(|session| session.edit(text));
         self.follow_text();
     }
 
-    /// Changes the text in a way that is no statement at a moment.
+    /// Applies a structured edit to the scenario.
     pub fn rewrite(self, edit: &Edit<'_>) {
         self.change(|session| session.rewrite(edit));
         self.follow_text();
     }
 
-    /// Adds a statement at the present moment. A run that had come to its end goes on, to show what comes of it.
+    /// Adds a statement at the current time. A finished run resumes to show the effect.
     pub fn act(self, statement: &str) {
         let was_over = self.read(|session| session.now() >= session.end());
         self.change(|session| session.act(statement));
@@ -294,37 +286,33 @@ impl Player {
         }
     }
 
-    /// Adds a statement at some moment.
     pub fn act_at(self, micros: u64, statement: &str) {
         self.change(|session| session.act_at(Time(micros), statement));
         self.follow_text();
     }
 
-    /// Takes out of the text what it has planned for later.
     pub fn take_over(self) {
         self.change(Session::take_over);
         self.follow_text();
     }
 
-    /// Gives up what takes long.
+    /// Cancels the long-running work in progress.
     pub fn cancel(self) {
         self.change(Session::cancel);
         self.follow_text();
     }
 
-    /// Goes on with what holds the page.
+    /// Continues past a halt, even though that blocks the page.
     pub fn insist(self) {
         self.change(Session::insist);
         self.nudge();
     }
 
-    /// Takes the last change of the text back.
     pub fn undo(self) {
         self.change(Session::undo);
         self.follow_text();
     }
 
-    /// Makes the change again that was taken back.
     pub fn redo(self) {
         self.change(Session::redo);
         self.follow_text();
@@ -332,7 +320,7 @@ impl Player {
 }
 
 impl Player {
-    /// True while somebody is told a story whose verdicts would give its end away.
+    /// Whether a narrated scenario's verdicts are hidden to avoid spoilers.
     pub fn keeps_quiet(self) -> bool {
         let is_story = || self.lanes.with(|lanes| !lanes.captions.is_empty());
         self.withholds() && is_story()
@@ -342,7 +330,7 @@ impl Player {
         !self.revealed.get() && self.sight.get() != StageMode::Results
     }
 
-    /// When the next verdict is decided that nobody has been shown: this one and later ones are not told yet.
+    /// Verdicts decided at or after this time are not shown yet.
     pub fn untold(self) -> Memo<Option<Time>> {
         Memo::new(move |_| {
             let now = Time(self.withholds().then(|| self.clock.get())?);
@@ -351,7 +339,7 @@ impl Player {
         })
     }
 
-    /// A fact that depends on the text alone.
+    /// Memoizes a query that depends only on the scenario text.
     pub fn watch_text<T: ViewModel>(
         self,
         fact: impl Fn(&Session) -> T + Send + Sync + 'static,
@@ -363,29 +351,28 @@ impl Player {
         })
     }
 
-    /// Keeps the run as it is as a branch, and goes on from there.
+    /// Saves the current run as a branch.
     pub fn fork(self) {
         self.change(Session::fork);
         self.wake_slowly();
     }
 
-    /// Opens a kept branch; what was open is kept in its place.
+    /// Swaps the current run with a saved branch.
     pub fn switch(self, branch: u32) {
         self.change(|session| session.switch(branch));
         self.follow_text();
     }
 }
 
-/// The link of a text.
 #[must_use]
 pub fn link_of(text: &str) -> String {
     shardlab_runtime::session::link_of(text)
 }
 
-/// The text of a link; of one that is not whole, what can be saved and a sentence about it.
+/// Decodes the scenario in a share link.
 ///
 /// # Errors
-/// When the link is damaged or from a newer version.
+/// If the link is damaged or from a newer version, returns the recoverable text and a message.
 pub fn text_of(link: &str) -> Result<String, (String, String)> {
     shardlab_runtime::session::text_of(link)
 }

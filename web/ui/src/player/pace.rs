@@ -1,15 +1,15 @@
-//! How fast time runs: from a thousandth to a thousandfold, and the pace a run suggests by itself.
+//! Playback speeds and the threshold for throttled rendering.
 
-/// The speeds one can choose, in run seconds a second.
+/// Simulated seconds per wall-clock second.
 pub const SPEEDS: [f64; 19] = [
     0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0,
     200.0, 500.0, 1000.0,
 ];
 
-/// The place of real time in [`SPEEDS`].
+/// Index of 1× in `SPEEDS`.
 pub const NORMAL: usize = 9;
 
-/// A speed in words: `1/50×`, `1×`, `200×`.
+/// Formats a speed: `1/50×`, `1×`, `200×`.
 #[must_use]
 pub fn words(place: usize) -> String {
     let speed = SPEEDS[place.min(SPEEDS.len() - 1)];
@@ -20,7 +20,7 @@ pub fn words(place: usize) -> String {
     }
 }
 
-/// The place of the speed that plays a run of `micros` in about `seconds`.
+/// Index of the speed that plays `micros` of simulated time in about `seconds`.
 #[must_use]
 pub fn for_length(micros: u64, seconds: f64) -> usize {
     let wanted = micros as f64 / 1e6 / seconds;
@@ -31,13 +31,13 @@ pub fn for_length(micros: u64, seconds: f64) -> usize {
         .map_or(NORMAL, |(place, _)| place)
 }
 
-/// How many times the one is the other, whichever is greater.
+/// The larger value divided by the smaller.
 fn apart(one: f64, other: f64) -> f64 {
     (one / other).max(other / one)
 }
 
-/// Whether a run that plays so many events a second on so many nodes is too much to be watched mark by mark. A rush
-/// ends at half the rate at which it begins, so that the stage does not flicker between both.
+/// `rate` is in events per wall-clock second. Throttling ends at half the rate at which it starts;
+/// the hysteresis prevents flicker.
 #[must_use]
 pub fn is_rush(was: bool, rate: f64, nodes: usize) -> bool {
     const CROWD: usize = 150;

@@ -1,4 +1,4 @@
-//! The movement of time: frames while it plays, slices that look ahead while it stands, and steps.
+//! Playback: the animation frame loop, time-sliced look-ahead, seeking and stepping.
 
 use leptos::prelude::*;
 use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
@@ -8,43 +8,38 @@ use std::cell::Cell;
 use super::{Player, StageMode, fact, pace};
 use fact::{Span, Time};
 
-/// The longest stretch of wall time that one frame makes up for, in milliseconds.
+/// Caps the wall-clock time that one frame catches up on.
 const FRAME_MS_MAX: f64 = 100.0;
-/// How long a frame may look ahead, in milliseconds.
+/// Per-frame budget for simulating ahead of the playhead.
 const AHEAD_MS: f64 = 5.0;
-/// The same while time stands: nothing moves that a late frame would spoil.
+/// Larger, because a late frame is not noticeable while paused.
 const PAUSED_MS: f64 = 12.0;
-/// The same while nothing can be shown before it is done.
+/// Applies while nothing can be shown until the work finishes.
 const UNDERWAY_MS: f64 = 24.0;
-/// After so many milliseconds a frame is late.
 const LATE_MS: f64 = 25.0;
-/// How long a frame may move a run on, in milliseconds, and in how many steps it does.
+/// Per-frame budget for advancing the playhead, checked after each step.
 const RUN_MS: f64 = 24.0;
 const STEPS: u64 = 8;
-/// Events of one slice of looking ahead.
 const SLICE: u32 = 100;
-/// How often the views of the whole run are woken while it grows, in milliseconds.
+/// Interval between `run_revision` updates.
 const SLOW_MS: f64 = 220.0;
-/// How far apart the steps are for who wishes for less motion, in milliseconds.
 const STEP_MS: f64 = 500.0;
-/// How often what is read, not watched, follows a playing run, in milliseconds.
+/// Interval between `throttled_revision` updates during playback.
 const BEAT_MS: f64 = 120.0;
 
 thread_local! {
-    /// The frame in which a run has last looked ahead.
+    /// Timestamp of the last frame in which any player looked ahead.
     static AHEAD: Cell<f64> = const { Cell::new(0.0) };
 }
 
-/// An event that somebody waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Awaited {
-    /// Words of its line.
+    /// Terms that must all occur in the event's line.
     words: String,
-    /// Whether they are its kind.
+    /// The query must also equal the event's kind.
     is_kind: bool,
 }
 
-/// Where the frames stand.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Motion {
     last: Option<f64>,
@@ -53,26 +48,23 @@ pub struct Motion {
     left_over: f64,
     beat_at: f64,
     beat_seq: u32,
-    /// Time has just begun to run, and no beat has come since.
+    /// No refresh has happened since playback started.
     starts: bool,
-    /// When what is read was last renewed in a rush.
     read_at: f64,
-    /// Its time is that of another run.
+    /// Another player drives the clock.
     follows: bool,
-    /// How many milliseconds less it looks ahead, because frames were late.
+    /// Subtracted from the look-ahead budget after late frames.
     spared: f64,
     held: f64,
 }
 
-/// Wall-clock time in milliseconds.
 #[must_use]
 pub fn wall() -> f64 {
     window().performance().map_or(0.0, |performance| performance.now())
 }
 
 impl Player {
-    /// Starts asking for frames, if nobody does already. It stops by itself when there is nothing
-    /// to do, and is nudged when there is something.
+    /// Starts the frame loop if it is idle. The loop stops itself when it runs out of work.
     pub fn nudge(self) {
         self.motion.update_value(|motion| motion.ahead = false);
         if self.animating.try_get_untracked() == Some(false) {
@@ -81,8 +73,8 @@ impl Player {
         }
     }
 
-    /// Whether it is time for a beat: at once while time stands, else a few times a second. Each beat decides
-    /// whether there is a rush.
+    /// Whether a refresh is due: always while paused, otherwise every `REFRESH_MS`. Each refresh
+    /// also re-evaluates `throttled`.
     pub(crate) fn may_beat(self) -> bool {
         let now = wall();
         let Some(motion) = self.motion.try_get_value() else { return false };
@@ -92,7 +84,7 @@ impl Player {
         }
         let (seq, nodes) =
             self.read(|session| (session.seq_after(session.now()), session.node_count()));
-        // At first nothing has happened to go by, but what is about to happen may be known.
+        // There is no history at the start, so estimate the rate from look-ahead.
         let (events, millis) = if motion.starts {
             let span = Span((BEAT_MS * 1000.0 * pace::SPEEDS[self.speed.get_untracked()]) as u64);
             (self.read(|session| session.seq_after(session.now() + span)) - seq, BEAT_MS)
@@ -111,7 +103,8 @@ impl Player {
         true
     }
 
-    /// Whether what is read is due in a rush: now and then, between two beats, as both in one frame would be too much for it.
+    /// Whether text views are due in throttled mode. They update between stage refreshes, because
+    /// both would not fit in one frame.
     pub(crate) fn is_offbeat(self) -> bool {
         let (now, Some(motion)) = (wall(), self.motion.try_get_value()) else { return false };
         let is_due = now - motion.read_at > 2.5 * BEAT_MS && now - motion.beat_at > BEAT_MS / 3.0;
@@ -137,7 +130,7 @@ impl Player {
         let playing = self.playing.get_untracked() && !motion.follows;
         let still = self.reduced_motion.get_untracked();
         motion.held += since;
-        // Who wishes for less motion sees the run in steps, half a second apart.
+        // With reduced motion, advance in discrete steps.
         if playing && (!still || motion.held >= STEP_MS) {
             let micros =
                 motion.held * 1000.0 * pace::SPEEDS[self.speed.get_untracked()] + motion.left_over;
@@ -147,11 +140,11 @@ impl Player {
         } else if !playing {
             motion.held = 0.0;
         }
-        // Who looks at the results waits for the answer, not for frames.
+        // In the results view, finishing the run matters more than frame rate.
         let watched = self.sight.get_untracked() != StageMode::Results;
         let late = since > LATE_MS && watched && self.rushed.get_untracked();
         motion.spared = (motion.spared + if late { 2.0 } else { -0.05 }).clamp(0.0, AHEAD_MS - 1.0);
-        // Of all runs on the page, one looks ahead in each frame.
+        // Only one player on the page looks ahead per frame.
         if !motion.ahead && AHEAD.replace(at) < at {
             let moves = self.playing.get_untracked();
             motion.ahead =
@@ -175,8 +168,8 @@ impl Player {
         }
     }
 
-    /// Lets the known part of the run grow for a few milliseconds; true when all of it is known.
-    /// The present moment is mostly as it was, so only the views of the whole run are woken, and slowly.
+    /// Simulates ahead for about `millis`; returns true once the whole run is computed. Usually
+    /// leaves the current state, and so its views, untouched.
     fn look_ahead(self, millis: f64) -> bool {
         let underway = self.read(Session::is_underway);
         let end = wall() + if underway { UNDERWAY_MS } else { millis };
@@ -187,7 +180,7 @@ impl Player {
             }
         });
         if underway || self.read(Session::halted) != self.halted.get_untracked() {
-            // A crowd takes as long to be drawn as to be worked out, so that is another task.
+            // Render in a separate task: drawing a large cluster costs as much as computing it.
             let wake = move || {
                 if self.motion.try_get_value().is_some() {
                     self.wake();
@@ -198,7 +191,6 @@ impl Player {
         done
     }
 
-    /// Says how far it is with what comes before the run, or before the moment that was asked for.
     pub(super) fn tell_progress(self) {
         let preparing = self.read(|session| session.preparing().or_else(|| session.working()));
         if self.preparing.get_untracked() != preparing {
@@ -210,8 +202,8 @@ impl Player {
         }
     }
 
-    /// Moves on by a span, or as far as a frame has time for: a run that is too heavy for its speed goes slower, and
-    /// the page still hears. Stops at the end or at what was waited for.
+    /// Advances by `micros` or until the frame budget is spent, so a heavy run slows down instead
+    /// of blocking the page. Pauses at the end, a halt or the breakpoint.
     fn run_on(self, micros: u64) {
         let before = self.clock.get_untracked();
         let limit = wall() + RUN_MS;
@@ -244,7 +236,7 @@ impl Player {
         }
     }
 
-    /// The first event after `from` and not after `to` whose line holds all the words.
+    /// Time and sequence number of the first matching event in `(from, to]`.
     fn find(self, Awaited { words, is_kind }: &Awaited, from: u64, to: u64) -> Option<(u64, u32)> {
         let wanted: Vec<String> =
             words.to_ascii_lowercase().split_whitespace().map(str::to_owned).collect();
@@ -269,7 +261,7 @@ impl Player {
         })
     }
 
-    /// Lets time run; from the start again when it stands at the end.
+    /// Starts playback, rewinding first if the run has ended.
     pub fn play(self) {
         if self.read(|session| session.now() >= session.end()) {
             self.seek(0);
@@ -279,26 +271,23 @@ impl Player {
         self.nudge();
     }
 
-    /// Lets time run, unless it follows another run or is on its way to a moment.
     pub fn play_on(self) {
         if !self.motion.get_value().follows && !self.read(Session::is_underway) {
             self.play();
         }
     }
 
-    /// Stops time.
     pub fn pause(self) {
         self.playing.set(false);
-        // What follows a few times a second is brought up to the moment at which time stands.
+        // Bring throttled views up to date.
         self.wake();
     }
 
-    /// Plays or pauses.
     pub fn toggle(self) {
         if self.playing.get_untracked() { self.pause() } else { self.play() }
     }
 
-    /// Goes to a moment, held within the run.
+    /// Clamps to the end of the run.
     pub fn seek(self, micros: u64) {
         self.change(|session| {
             let end = session.end();
@@ -307,7 +296,7 @@ impl Player {
         self.nudge();
     }
 
-    /// Goes to the moment at which another run stands, the cheaper way.
+    /// Synchronizes with `leader`, advancing rather than seeking where possible.
     pub fn follow(self, leader: Self) {
         let (micros, playing) = (leader.clock.get(), leader.playing.get());
         self.halted.track();
@@ -333,17 +322,15 @@ impl Player {
         }
     }
 
-    /// One event further.
     pub fn step_event(self) {
         self.step(Session::step_event);
     }
 
-    /// To the next message that arrives or leaves.
+    /// Steps to the next send or delivery.
     pub fn step_message(self) {
         self.step(Session::step_message);
     }
 
-    /// One event back.
     pub fn step_back(self) {
         self.step(Session::step_back);
     }
@@ -356,7 +343,8 @@ impl Player {
         self.nudge();
     }
 
-    /// Runs until an event whose line holds all the words, or to the end. A word among `kinds` must be the kind of the event.
+    /// Plays until an event's line contains every term of `query`. A query listed in `kinds` must
+    /// equal the event's kind.
     pub fn run_until(self, words: &str, kinds: &[&str]) {
         let words = words.trim();
         if words.is_empty() {
@@ -366,7 +354,6 @@ impl Player {
         self.play();
     }
 
-    /// Changes the speed by some places.
     pub fn faster(self, places: isize) {
         let next =
             self.speed.get_untracked().saturating_add_signed(places).min(pace::SPEEDS.len() - 1);

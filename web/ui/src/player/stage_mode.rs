@@ -1,23 +1,20 @@
-//! What the stage shows of a run, and how an address writes it.
+//! The stage's display mode and its URL encoding.
 
 use shardlab_runtime::session::Session;
 
-/// A way to look at a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StageMode {
-    /// The nodes where they stand.
     #[default]
     Nodes,
-    /// The messages between them over time.
+    /// Space-time diagram.
     Messages,
-    /// What the clients saw.
+    /// Client operation history.
     History,
-    /// What was measured, as charts.
+    /// Metrics and charts.
     Results,
 }
 
 impl StageMode {
-    /// As an address writes it.
     #[must_use]
     pub fn write(self) -> &'static str {
         match self {
@@ -28,20 +25,18 @@ impl StageMode {
         }
     }
 
-    /// What [`Self::write`] wrote; nothing for any other word.
     #[must_use]
     pub fn read(word: &str) -> Option<Self> {
         let all = [Self::Nodes, Self::Messages, Self::History, Self::Results];
         all.into_iter().find(|mode| mode.write() == word)
     }
 
-    /// This, or the nodes again if it is shown already.
+    /// Returns `self`, or `Nodes` if `self` is already shown.
     #[must_use]
     pub fn or_back(self, now: Self) -> Self {
         if self == now { Self::Nodes } else { self }
     }
 
-    /// How a run is shown that nobody has asked to see otherwise: as results if it compares things.
     #[must_use]
     pub fn of(session: &Session) -> Self {
         if session.compares() { Self::Results } else { Self::Nodes }

@@ -1,4 +1,4 @@
-//! The actions of a thing: each is a statement, added to the text at the present moment.
+//! Buttons that add a statement to the scenario at the current time.
 
 use leptos::prelude::*;
 
@@ -7,24 +7,18 @@ use crate::player::{Chosen, Player};
 use crate::widgets::button::Button;
 use crate::widgets::focus::focus;
 
-/// One action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Action {
-    /// The word on the button.
     pub label: String,
-    /// Its glyph.
     pub icon: &'static str,
-    /// The statement it adds.
     pub statement: String,
 }
 
-/// An action by its words.
 #[must_use]
 pub fn action(label: &str, icon: &'static str, statement: String) -> Action {
     Action { label: label.to_owned(), icon, statement }
 }
 
-/// What can be done to a node in its state.
 #[must_use]
 pub fn of_node(node: &NodeFact) -> Vec<Action> {
     let name = &node.name;
@@ -52,7 +46,6 @@ pub fn of_node(node: &NodeFact) -> Vec<Action> {
     list
 }
 
-/// What can be done to the links of a node.
 #[must_use]
 pub fn of_links(node: &NodeFact) -> [Action; 2] {
     let name = &node.name;
@@ -66,15 +59,8 @@ pub fn of_links(node: &NodeFact) -> [Action; 2] {
     ]
 }
 
-/// A row of actions.
 #[component]
-pub fn Actions(
-    /// The run.
-    player: Player,
-    /// What can be done.
-    #[prop(into)]
-    actions: Signal<Vec<Action>>,
-) -> impl IntoView {
+pub fn Actions(player: Player, #[prop(into)] actions: Signal<Vec<Action>>) -> impl IntoView {
     view! {
         <div class="button-row actions" role="group" aria-label="Actions">
             {move || {
@@ -101,13 +87,13 @@ pub fn Actions(
     }
 }
 
-/// Buttons that let a node fall just before a moment, and just behind it.
+/// Buttons that crash a node 1 µs before or after `micros`.
 pub fn kills(player: Player, node: &str, micros: u64, what: &str) -> impl IntoView + use<> {
     let one = |when: &str, micros: u64| {
         let name = node.to_owned();
         let kill = move |()| {
             player.act_at(micros, &format!("crash {name}"));
-            // The events behind it have other numbers now, so another one would be chosen.
+            // The crash renumbers later events, so select the node instead of the event.
             focus("stage");
             player.choose(Chosen::Node(name.clone()), false);
         };

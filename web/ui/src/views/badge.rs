@@ -1,14 +1,12 @@
-//! The sign at a node's shoulder that says what it does by shape: it stands beside the name, never on it.
+//! A status symbol at a node's upper right, clear of its name.
 
 use leptos::prelude::*;
 use shardlab_layout::point::short;
 
-/// A sign at a node of some radius; an empty sign is none.
 #[component]
 pub fn Badge(
-    /// The radius of the node.
     radius: Memo<f64>,
-    /// What it shows.
+    /// An empty string hides the badge.
     #[prop(into)]
     sign: Signal<&'static str>,
 ) -> impl IntoView {

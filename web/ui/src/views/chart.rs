@@ -1,5 +1,4 @@
-//! A chart with its axes, names at its lines, a cursor for mouse and keys that reads it, and the ways to take it along;
-//! and a field of squares, row by row over time.
+//! Line charts and heat maps, with a mouse and keyboard cursor and an export menu.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -16,16 +15,14 @@ use shardlab_layout::chart::{Axis, Plot, apart, cloud, field, path};
 use shardlab_layout::point::short;
 use shardlab_layout::unit;
 
-/// Room left of a chart for amounts, right of it for names, above it and under it.
 const LEFT: f64 = 58.0;
 const RIGHT: f64 = 92.0;
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 34.0;
-/// How far the names of lines stand apart, and how wide a letter is.
 const NAME_GAP: f64 = 15.0;
 const LETTER: f64 = 6.6;
 
-/// Which colors there are; behind them they come again, with dashes.
+/// Further series reuse the colors with dashed lines.
 const COLORS: usize = 8;
 
 fn line_class(color: usize) -> String {
@@ -33,7 +30,8 @@ fn line_class(color: usize) -> String {
     format!("chart-line hue-{}{dashed}", color % COLORS + 1)
 }
 
-/// A name that fits beside a chart. Of `limping, seed 2` the last word tells it from `limping`.
+/// Truncates a name to fit the margin, keeping the last word that distinguishes `limping, seed 2`
+/// from `limping`.
 fn named(name: &str) -> String {
     let (cut, room) = (shardlab_layout::history::cut, ((RIGHT - 20.0) / LETTER) as usize);
     match name.split_once(", ").zip(name.rsplit(' ').next()) {
@@ -44,7 +42,7 @@ fn named(name: &str) -> String {
     }
 }
 
-/// The ways to take a chart along.
+/// Menu for CSV, SVG and PNG export.
 #[component]
 fn Along(
     #[prop(into)] title: Signal<String>,
@@ -64,15 +62,15 @@ fn Along(
                 Around { title: &title, foot: &foot, link: &link },
             ));
         };
-        // What stands above a chart is its legend.
+        // The preceding element holds the legend.
         let legend = drawing.previous_element_sibling()?.text_content()?;
         Picture::of(&chart, Around { title: &title, foot: &foot, link: &link }, (0.0, &legend))
     };
     let lines = move |()| {
         let mut lines = table.run(());
-        // A mark is for the eye; its word stays.
+        // Strip the best and worst symbols.
         lines.iter_mut().flatten().for_each(|cell| cell.retain(|sign| !['★', '▼'].contains(&sign)));
-        // What it shows and the run that it is of, in columns of their own.
+        // Append the title and the share link as extra columns.
         let width = lines.iter().map(Vec::len).max().unwrap_or(0);
         for (at, line) in lines.iter_mut().enumerate() {
             line.resize(width, String::new());
@@ -99,15 +97,9 @@ fn Along(
     }
 }
 
-/// Tables under a title, with the ways to take them along.
+/// Wraps tables with a title and an export menu.
 #[component]
-pub fn Tables(
-    /// What they show.
-    #[prop(into)]
-    title: Signal<String>,
-    /// The tables.
-    children: Children,
-) -> impl IntoView {
+pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let table = move |()| {
         node.get_untracked().map_or_else(Vec::new, |it| {
@@ -120,30 +112,27 @@ pub fn Tables(
     }
 }
 
-/// Where an event is over an element, in pixels from its left edge and its top.
 fn over(event: &MouseEvent) -> Option<(f64, f64)> {
     let target = event.current_target()?.dyn_into::<Element>().ok()?;
     let bounds = target.get_bounding_client_rect();
     Some((f64::from(event.client_x()) - bounds.left(), f64::from(event.client_y()) - bounds.top()))
 }
 
-/// The frame of a chart: its title, what the cursor reads, the drawing under a cursor, and the ways to take it along.
+/// The common parts of a chart: title, readout, cursor handling and export menu.
 #[component]
 fn Framed(
     #[prop(into)] title: Signal<String>,
-    /// What stands at the cursor; without one, what there is to see.
+    /// Values at the cursor, or the legend if there is no cursor.
     #[prop(into)]
     read: Signal<String>,
     node: NodeRef<html::Div>,
-    /// How high the drawing is.
-    #[prop(into)]
-    height: Signal<f64>,
-    /// Where the cursor is, as a pixel from the left and the top.
+    #[prop(into)] height: Signal<f64>,
+    /// In pixels from the top left corner.
     cursor: RwSignal<Option<(f64, f64)>>,
-    /// The first and the last pixel that the cursor may stand on.
+    /// The cursor's horizontal range, in pixels.
     #[prop(into)]
     reach: Signal<(f64, f64)>,
-    /// What a click or Enter at a pixel does.
+    /// Called with the x pixel on click or Enter.
     #[prop(into)]
     on_pick: Callback<f64>,
     #[prop(into)] table: Callback<(), Vec<Vec<String>>>,
@@ -206,15 +195,11 @@ fn Framed(
     }
 }
 
-/// Lines over an axis.
 #[component]
 pub fn Chart(
-    /// The run that it is of.
     player: Player,
-    /// What it shows.
-    #[prop(into)]
-    plot: Signal<Plot>,
-    /// Whether it runs over the time of the run: the present moment is marked, and a click goes there.
+    #[prop(into)] plot: Signal<Plot>,
+    /// The x axis is simulated time: marks the current time and seeks on click.
     #[prop(optional)]
     timed: bool,
 ) -> impl IntoView {
@@ -258,13 +243,11 @@ pub fn Chart(
     }
 }
 
-/// A line from top to bottom.
 fn line_at(class: &'static str, x: f64, height: f64) -> impl IntoView {
     let x = short(x);
     view! { <line class=class x1=x.clone() x2=x y1=short(TOP) y2=short(height - BOTTOM)></line> }
 }
 
-/// The amounts under an axis that runs to the right.
 fn feet(across: Axis, height: f64, told: &dyn Fn(f64) -> String) -> impl IntoView + use<> {
     let ticks = across.ticks(74.0);
     let foot = |value: f64| {
@@ -273,7 +256,7 @@ fn feet(across: Axis, height: f64, told: &dyn Fn(f64) -> String) -> impl IntoVie
     ticks.into_iter().map(foot).collect_view()
 }
 
-/// All that stands still in a chart.
+/// The parts of a chart that depend on neither the clock nor the cursor.
 fn drawn(plot: &Plot, (across, up): (Axis, Axis)) -> impl IntoView + use<> {
     let (left, right) = (across.from, across.to);
     let shades = plot.shades.iter().map(|(from, to)| {
@@ -282,7 +265,7 @@ fn drawn(plot: &Plot, (across, up): (Axis, Axis)) -> impl IntoView + use<> {
     });
     let bands = plot.bands.iter().map(|band| {
         let (y, end) = (up.at(band.high), up.at(band.low));
-        // What is expected of one line among others has edges of its color.
+        // A band that applies to one series is outlined in that series' color.
         let line = plot.lines.iter().find(|line| band.of.as_ref() == Some(&line.name));
         let edges = [y, end].into_iter().filter(|edge| (up.to + 1.0..up.from - 1.0).contains(edge));
         let edges = edges.filter_map(|edge| {
@@ -311,7 +294,7 @@ fn drawn(plot: &Plot, (across, up): (Axis, Axis)) -> impl IntoView + use<> {
         };
         view! { <path class=format!("{}{more}", line_class(line.color)) d=path(&line.points, across, up)></path> }
     });
-    // The names of lines stand at the edge, those of points beside them.
+    // Lines are labeled in the margin, scatter points in place.
     let ends = plot.ends(across, up);
     let names = if dots {
         let widths =
@@ -343,56 +326,40 @@ fn drawn(plot: &Plot, (across, up): (Axis, Axis)) -> impl IntoView + use<> {
     }
 }
 
-/// How amounts become shades and words.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Scale {
-    /// What is counted, as people read it.
     pub unit: &'static str,
-    /// Amounts are sums of a stretch, and told by the second.
+    /// Displays bucket totals as rates.
     pub rate: bool,
-    /// Amounts lie far apart: a paler shade is for half.
+    /// Each lighter shade stands for half the value.
     pub wide: bool,
 }
 
-/// Rows of squares over time, the darker the more.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Heat {
-    /// What one learns from them.
     pub title: &'static str,
-    /// What they count.
     pub scale: Scale,
-    /// Their names.
     pub names: Vec<String>,
-    /// How much each has, stretch by stretch.
+    /// One value per time bucket.
     pub rows: Vec<Vec<u64>>,
-    /// How long a stretch is, in microseconds.
     pub stretch: f64,
-    /// When the last one ends.
+    /// End of the last bucket, in microseconds.
     pub end: f64,
 }
 
 impl Heat {
-    /// An amount of a stretch in words.
     fn told(&self, amount: u64) -> String {
         let by_second = if self.scale.rate { 1e6 / self.stretch.max(1.0) } else { 1.0 };
         unit::amount(amount as f64 * by_second, self.scale.unit)
     }
 
-    /// The most that any stretch has.
     fn most(&self) -> u64 {
         self.rows.iter().flatten().max().copied().unwrap_or(0)
     }
 }
 
-/// Who was busy when.
 #[component]
-pub fn HeatMap(
-    /// The run that it is of.
-    player: Player,
-    /// The rows.
-    #[prop(into)]
-    heat: Signal<Heat>,
-) -> impl IntoView {
+pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<Heat>) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = size_of(node);
     let cursor = RwSignal::new(None::<(f64, f64)>);
@@ -458,7 +425,7 @@ pub fn HeatMap(
             let paths = field(&rows, columns, size, heat.scale.wide);
             let place = format!("translate({} {})", short(across.from), short(TOP));
             let path = |(at, path): (usize, String)| view! { <path class=format!("heat-{}", at + 1) d=path></path> };
-            // Of rows too low for a name every so many has one.
+            // Skip labels when rows are shorter than the text.
             let every = (12.0 / tall).ceil() as usize;
             let names = heat.names.iter().enumerate().step_by(every.max(1)).map(|(at, name)| {
                 let y = TOP + (at as f64 + 0.5) * tall;

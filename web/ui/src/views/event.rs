@@ -1,4 +1,4 @@
-//! Events as lines, and the chain of causes behind one: the answer to "why?".
+//! Trace event lists and causal chains.
 
 use leptos::prelude::*;
 
@@ -6,7 +6,7 @@ use crate::player::fact::{EventFact, Lane};
 use crate::player::{Chosen, Player};
 use shardlab_layout::unit;
 
-/// The class and the sign of a lane.
+/// CSS class and symbol of the event's lane.
 #[must_use]
 pub fn lane(event: &EventFact) -> (&'static str, &'static str) {
     match event.lane {
@@ -17,14 +17,9 @@ pub fn lane(event: &EventFact) -> (&'static str, &'static str) {
     }
 }
 
-/// One event as a line that can be chosen; choosing it goes to its moment.
+/// Clicking the line selects the event and seeks to it.
 #[component]
-pub fn EventLine(
-    /// The run.
-    player: Player,
-    /// The event.
-    event: EventFact,
-) -> impl IntoView {
+pub fn EventLine(player: Player, event: EventFact) -> impl IntoView {
     let (class, sign) = lane(&event);
     let (seq, at) = (event.seq, event.at.0);
     let go = move |_| {
@@ -45,20 +40,13 @@ pub fn EventLine(
     }
 }
 
-/// What tells a row from others: after an edit another event may have the number of an old one.
+/// Includes the content, because an edit can give a sequence number to a different event.
 fn row(event: &EventFact) -> (u32, u64, String, String) {
     (event.seq, event.at.0, event.place.clone(), event.text.clone())
 }
 
-/// Events one under the other.
 #[component]
-pub fn EventList(
-    /// The run.
-    player: Player,
-    /// The events.
-    #[prop(into)]
-    events: Signal<Vec<EventFact>>,
-) -> impl IntoView {
+pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventFact>>) -> impl IntoView {
     view! {
         <ol class="events">
             <For each=move || events.get() key=row let:event>
@@ -68,7 +56,7 @@ pub fn EventList(
     }
 }
 
-/// What happens again and again on one node stands once, as the last of it, which led on.
+/// Collapses consecutive identical events on a node into the last one, with a count.
 fn gathered(chain: Vec<EventFact>) -> Vec<EventFact> {
     let mut lines: Vec<(EventFact, usize)> = Vec::new();
     for event in chain {
@@ -86,14 +74,9 @@ fn gathered(chain: Vec<EventFact>) -> Vec<EventFact> {
     lines.into_iter().map(told).collect()
 }
 
-/// The causes of an event, the first cause first.
+/// The causal chain of an event, root cause first.
 #[component]
-pub fn Why(
-    /// The run.
-    player: Player,
-    /// The event asked about.
-    seq: u32,
-) -> impl IntoView {
+pub fn Why(player: Player, seq: u32) -> impl IntoView {
     let chain = player.watch_slowly(move |session| session.why(seq));
     let took = move || {
         chain.with(|chain| match chain.as_slice() {

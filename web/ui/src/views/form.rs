@@ -1,11 +1,11 @@
-//! The glyph of a message, the same on every stage and in the legend.
+//! Message glyphs, shared by the stage and the legend.
 
 use crate::player::fact::Form;
 use shardlab_layout::point::short;
 
-/// The outline of a flight around zero: an arrowhead asks, an open dot tells, a square carries data, a
-/// diamond rules; a triangle stands for election, a tick is a vote, two squares are a snapshot, and
-/// what only keeps up or confirms is a small dot.
+/// An SVG path centered on the origin: arrowhead for a request, circle for a reply, square for
+/// data, diamond for control, triangle for a vote request, tick or dash for a vote, double square
+/// for a snapshot, and dot for a heartbeat or acknowledgement.
 #[must_use]
 pub fn shape(form: Form, radius: f64) -> String {
     let r = short(radius);

@@ -1,4 +1,4 @@
-//! The capacity of a node whose work costs time: how busy it has been, and the messages that wait for it.
+//! Node utilization and queue depth.
 
 use leptos::prelude::*;
 use std::fmt::Write as _;
@@ -6,16 +6,9 @@ use std::fmt::Write as _;
 use crate::player::Player;
 use shardlab_layout::point::short;
 
-/// A bar under the name of a node, and beside the node a stack with one more line for each doubling of its queue.
+/// A utilization bar, and a stack with one line per doubling of the queue.
 #[component]
-pub fn Gauge(
-    /// The run.
-    player: Player,
-    /// The node's number.
-    id: u32,
-    /// The radius of its mark.
-    radius: Memo<f64>,
-) -> impl IntoView {
+pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     let load = player.see(move |scene| {
         let node = scene.nodes.get(id as usize)?;
         Some((node.busy / 10_000, node.queue?.checked_ilog2().map_or(0, |log| log.min(7) + 1)))

@@ -1,4 +1,4 @@
-//! Who gave keys to whom: a square for each pair of nodes.
+//! Tables of keys moved between each pair of nodes.
 
 use leptos::prelude::*;
 
@@ -7,10 +7,9 @@ use crate::widgets::focus::focusable;
 use shardlab_layout::matrix::Matrix;
 use shardlab_layout::unit;
 
-/// So many rows and columns have room.
 const MOST: usize = 12;
 
-/// The matrix of a party whose nodes have this order, with its title; nothing if no key has moved.
+/// Returns `None` if no key has moved.
 #[must_use]
 pub fn of(
     party: &str,
@@ -22,7 +21,6 @@ pub fn of(
         .then(|| (format!("{whose} from a row to a column"), Matrix::of(pairs, order, MOST)))
 }
 
-/// Some of them, each as a table.
 pub fn matrices(all: Memo<Vec<(String, Matrix)>>) -> impl IntoView {
     move || all.with(|all| all.iter().map(|(title, matrix)| table(title, matrix)).collect_view())
 }

@@ -1,6 +1,6 @@
-//! Views: a fact of the session, laid out by pure geometry, drawn as marks.
+//! Shared components that render view models.
 //!
-//! A view never computes protocol truth. Every mark says by shape or word what its color says.
+//! Views never derive protocol state themselves, and never convey information by color alone.
 
 pub mod action;
 pub mod badge;

@@ -1,14 +1,9 @@
-//! Rows of a word and a value, as the inspector shows facts.
+//! Label and value rows for the inspector.
 
 use leptos::prelude::*;
 
-/// A list of labels and values that follows its signal.
 #[component]
-pub fn Rows(
-    /// The labels and values.
-    #[prop(into)]
-    rows: Signal<Vec<(String, String)>>,
-) -> impl IntoView {
+pub fn Rows(#[prop(into)] rows: Signal<Vec<(String, String)>>) -> impl IntoView {
     view! {
         <dl class="rows">
             {move || rows.get().into_iter().map(|row| view! { <div><dt>{row.0}</dt><dd>{row.1}</dd></div> }).collect_view()}

@@ -1,8 +1,8 @@
-//! The order of the rows of a table, and the heads of columns that change it.
+//! Sortable table columns.
 
 use leptos::prelude::*;
 
-/// The column by which rows are sorted, and whether the largest comes first. At first they are as they were given.
+/// The sort column and whether the order is descending. Initially unsorted.
 #[derive(Clone, Copy)]
 pub struct Sort(RwSignal<Option<(usize, bool)>>);
 
@@ -13,7 +13,7 @@ impl Default for Sort {
 }
 
 impl Sort {
-    /// The places of so many rows in that order; `value` is given a column and a row.
+    /// `value` takes a column index and a row index.
     pub fn rows(self, count: usize, value: &dyn Fn(usize, usize) -> f64) -> Vec<usize> {
         let mut places: Vec<usize> = (0..count).collect();
         if let Some((column, down)) = self.0.get() {
@@ -25,7 +25,6 @@ impl Sort {
         places
     }
 
-    /// The head of a column, with a button that sorts by it.
     pub fn head(self, at: usize, name: &str, words: AnyView) -> impl IntoView + use<> {
         let down = move || self.0.get().filter(|by| by.0 == at).map(|by| by.1);
         let told = move || down().map(|down| if down { "descending" } else { "ascending" });

@@ -1,9 +1,8 @@
-//! Facts in plain words: what a node is doing, what a message carries.
+//! Labels and descriptions of nodes and messages.
 
 use crate::player::fact::{FlightFact, NodeFact, Power, Role, Standing};
 use shardlab_layout::unit;
 
-/// What a node is doing, in one or two words.
 #[must_use]
 pub fn doing(node: &NodeFact) -> &'static str {
     match (node.power, node.standing, node.role) {
@@ -19,13 +18,11 @@ pub fn doing(node: &NodeFact) -> &'static str {
     }
 }
 
-/// Whether a node runs and serves its keys.
 #[must_use]
 pub fn serves(node: &NodeFact) -> bool {
     node.power == Power::Up && node.standing == Standing::Serving
 }
 
-/// The meaning of what it is doing: `good`, `waiting`, `fault`, `moved` or `rest`.
 #[must_use]
 pub fn meaning(node: &NodeFact) -> &'static str {
     match (node.power, node.standing) {
@@ -37,7 +34,7 @@ pub fn meaning(node: &NodeFact) -> &'static str {
     }
 }
 
-/// The sign in a node's badge, so that nobody needs the color.
+/// Conveys the status without relying on color.
 #[must_use]
 pub fn sign(node: &NodeFact) -> &'static str {
     match (node.power, node.standing) {
@@ -52,17 +49,17 @@ pub fn sign(node: &NodeFact) -> &'static str {
     }
 }
 
-/// What is wrong with its machine, to go on with behind other words; empty if nothing is.
+/// The node's active faults, each preceded by a comma.
 #[must_use]
 pub fn ails(node: &NodeFact) -> String {
     node.ails.iter().flat_map(|ail| [", ", ail]).collect()
 }
 
-/// A node in a sentence, for those who listen.
+/// A description for screen readers and tooltips.
 #[must_use]
 pub fn sentence(node: &NodeFact) -> String {
     let told = match node.role {
-        // Machines with groups hold neither by themselves.
+        // A node that hosts replica groups has no keys or ownership of its own.
         Role::Storage if node.keys == 0 && node.share == 0 => {
             format!("{}, {}", node.name, doing(node))
         }
@@ -85,13 +82,12 @@ pub fn sentence(node: &NodeFact) -> String {
     told + &ails(node) + &load.unwrap_or_default()
 }
 
-/// The short name that fits into a node's mark: `n3` for `a.n3`.
+/// Strips the cluster prefix: `a.n3` becomes `n3`.
 #[must_use]
 pub fn short_name(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
 }
 
-/// A flight in a sentence.
 #[must_use]
 pub fn flight(flight: &FlightFact, from: &str, to: &str) -> String {
     format!("{} from {from} to {to}, {}", flight.text, unit::bytes(f64::from(flight.bytes)))

@@ -1,42 +1,31 @@
-//! A button with a glyph, a word, and the key that does the same.
+//! A button with an optional icon and shortcut hint.
 
 use leptos::prelude::*;
 
 use super::icon::Icon;
 
-/// A button. Without a visible word it still says its label to those who cannot see the glyph.
 #[component]
 pub fn Button(
-    /// What it does, as a verb.
-    #[prop(into)]
-    label: Signal<String>,
-    /// The glyph before the word.
-    #[prop(into, optional)]
-    icon: Option<Signal<String>>,
-    /// Whether only the glyph shows.
+    #[prop(into)] label: Signal<String>,
+    #[prop(into, optional)] icon: Option<Signal<String>>,
+    /// Shows only the icon; the label remains available to screen readers.
     #[prop(optional)]
     bare: bool,
-    /// More classes: `main`, `plain`, `small`.
+    /// Extra CSS classes: `main`, `plain`, `small`.
     #[prop(into, optional)]
     class: String,
-    /// The key that does the same.
+    /// Keyboard shortcut to advertise; the caller binds it.
     #[prop(into, optional)]
     key: String,
-    /// A name for tests and styles.
+    /// The `data-role` attribute, for tests and styles.
     #[prop(into, optional)]
     role_name: String,
-    /// What a link to it names.
-    #[prop(optional)]
-    id: Option<&'static str>,
-    /// Whether it can be pressed.
-    #[prop(into, optional)]
-    disabled: Signal<bool>,
-    /// Whether it is held down, for buttons that stay so.
+    #[prop(optional)] id: Option<&'static str>,
+    #[prop(into, optional)] disabled: Signal<bool>,
+    /// State of a toggle button.
     #[prop(into, optional)]
     pressed: Option<Signal<bool>>,
-    /// What happens.
-    #[prop(into)]
-    on_press: Callback<()>,
+    #[prop(into)] on_press: Callback<()>,
 ) -> impl IntoView {
     let hint = key.clone();
     let title =

@@ -1,4 +1,4 @@
-//! Where the keyboard is.
+//! Keyboard focus.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -12,7 +12,6 @@ pub fn focusable(element: web_sys::Element) {
     let _ = element.set_attribute("tabindex", "0");
 }
 
-/// Brings it to the element with that id, if there is one.
 pub fn focus(id: &str) {
     if let Some(element) = document().get_element_by_id(id) {
         let _ = element.unchecked_into::<web_sys::HtmlElement>().focus();

@@ -1,24 +1,20 @@
-//! A section with a heading that folds away, and remembers that it is folded.
+//! A collapsible section whose state persists in local storage.
 
 use leptos::prelude::*;
 
 use super::store::use_stored;
 
-/// A heading and what stands under it.
 #[component]
 pub fn Fold(
-    /// The name it is remembered under.
+    /// Local storage key.
     name: &'static str,
-    /// The heading.
-    #[prop(into)]
-    title: Signal<String>,
-    /// A few words on the right of the heading.
+    #[prop(into)] title: Signal<String>,
+    /// Shown to the right of the title.
     #[prop(into, optional)]
     note: Signal<String>,
-    /// Whether it begins open for somebody who never touched it.
+    /// Applies when no state is stored.
     #[prop(default = true)]
     open: bool,
-    /// What folds.
     children: ChildrenFn,
 ) -> impl IntoView {
     let (state, set_state) = use_stored(&format!("fold.{name}"));

@@ -1,8 +1,7 @@
-//! The glyphs: one drawing for one idea, on a grid of sixteen.
+//! Icons on a 16 × 16 grid. Unknown names draw nothing.
 
 use leptos::prelude::*;
 
-/// The drawings by name; an unknown name draws nothing.
 fn strokes(name: &str) -> &'static str {
     match name {
         "back" => "M10 3L5 8l5 5",
@@ -47,7 +46,6 @@ fn strokes(name: &str) -> &'static str {
     }
 }
 
-/// The filled drawings.
 fn solids(name: &str) -> &'static str {
     match name {
         "play" => "M4 2.600v10.800L13 8z",
@@ -59,13 +57,9 @@ fn solids(name: &str) -> &'static str {
     }
 }
 
-/// A glyph that stands beside words or in a labelled button.
+/// Hidden from screen readers; the caller provides the label.
 #[component]
-pub fn Icon(
-    /// Its name.
-    #[prop(into)]
-    name: Signal<String>,
-) -> impl IntoView {
+pub fn Icon(#[prop(into)] name: Signal<String>) -> impl IntoView {
     view! {
         <svg class="icon-drawing" viewBox="0 0 16 16" aria-hidden="true">
             <path d=move || strokes(&name.get())></path>
@@ -74,7 +68,6 @@ pub fn Icon(
     }
 }
 
-/// The name of the house, with its mark.
 #[component]
 pub fn Wordmark() -> impl IntoView {
     view! {

@@ -1,16 +1,14 @@
-//! The panel that lists every key; it stands beside the work, not over it.
+//! The non-modal shortcut panel, and keyboard navigation in lists.
 
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;
 
 use super::icon::Icon;
 
-/// A list of keys and what they do, shown while `open`.
 #[component]
 pub fn KeyHelp(
-    /// Whether it shows.
     open: RwSignal<bool>,
-    /// The keys and what each does.
+    /// Shortcuts and their descriptions.
     keys: Vec<(&'static str, &'static str)>,
 ) -> impl IntoView {
     view! {
@@ -45,8 +43,8 @@ pub fn KeyHelp(
     }
 }
 
-/// Where a key leads among `count` things that are one stop of the keyboard: arrows to the next and the one before,
-/// by pages a tenth of them. Then the event is done with.
+/// Maps a navigation key to an index below `count` and consumes the event. Page keys move by a
+/// tenth.
 pub fn walk(event: &KeyboardEvent, at: Option<usize>, count: usize) -> Option<usize> {
     let (last, page) = (count.checked_sub(1)?, (count / 10).max(1));
     let on = |by: usize| at.map_or(0, |at| (at + by).min(last));

@@ -1,16 +1,11 @@
-//! The voice: a live region that tells the run at a pace one can follow.
+//! An ARIA live region that narrates the run.
 
 use leptos::prelude::*;
 use std::time::Duration;
 
-/// A region read aloud. At most one sentence every two seconds; what came between is summed up by
-/// the newest.
+/// Throttles announcements over two seconds, keeping only the latest.
 #[component]
-pub fn LiveRegion(
-    /// The newest thing that happened, in a sentence.
-    #[prop(into)]
-    said: Signal<String>,
-) -> impl IntoView {
+pub fn LiveRegion(#[prop(into)] said: Signal<String>) -> impl IntoView {
     let heard = RwSignal::new(String::new());
     let waiting = StoredValue::new(false);
     Effect::new(move || {

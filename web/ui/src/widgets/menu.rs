@@ -1,4 +1,4 @@
-//! A button that opens a short list of actions, and closes on Escape or when focus leaves.
+//! A dropdown menu that closes on Escape or loss of focus.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -7,19 +7,13 @@ use web_sys::{FocusEvent, KeyboardEvent};
 
 use super::icon::Icon;
 
-/// A button with a list under it.
 #[component]
 pub fn Menu(
-    /// What the list is for.
-    #[prop(into)]
-    label: String,
-    /// The glyph on the button.
-    #[prop(into)]
-    icon: String,
-    /// Whether the word shows beside the glyph.
+    #[prop(into)] label: String,
+    #[prop(into)] icon: String,
+    /// Shows the label next to the icon.
     #[prop(optional)]
     worded: bool,
-    /// The buttons in the list.
     children: ChildrenFn,
 ) -> impl IntoView {
     let open = RwSignal::new(false);

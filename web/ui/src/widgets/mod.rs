@@ -1,4 +1,4 @@
-//! Widgets: buttons, editor, scrubber and the rest; they know no engine and no geometry.
+//! General-purpose UI controls.
 
 pub mod button;
 pub mod editor;

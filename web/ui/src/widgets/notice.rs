@@ -1,44 +1,33 @@
-//! A line that says what went wrong or well, and what can be done; never a window in the way.
+//! Non-modal status messages.
 
 use leptos::prelude::*;
 
 use super::icon::Icon;
 
-/// The tone of a notice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tone {
-    /// Something to know.
     #[default]
     Plain,
-    /// Something went well.
     Good,
-    /// Something is wrong.
     Fault,
 }
 
-/// What a notice says.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notice {
-    /// How it says it.
     pub tone: Tone,
-    /// The words.
     pub words: String,
 }
 
 impl Notice {
-    /// A notice of the given tone.
     #[must_use]
     pub fn new(tone: Tone, words: impl Into<String>) -> Self {
         Self { tone, words: words.into() }
     }
 }
 
-/// The place where the last notice stands until it is closed.
+/// Shows the latest notice until it is dismissed.
 #[component]
-pub fn NoticeBar(
-    /// What it says, if anything.
-    notice: RwSignal<Option<Notice>>,
-) -> impl IntoView {
+pub fn NoticeBar(notice: RwSignal<Option<Notice>>) -> impl IntoView {
     view! {
         <div class="notice-place" role="status" data-role="notice">
             {move || {

@@ -1,41 +1,33 @@
-//! The playhead: a slider over the lanes that follows mouse, finger and keys.
+//! The timeline slider, for mouse, touch and keyboard.
 
 use leptos::html;
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{KeyboardEvent, PointerEvent};
 
-/// A wish of the hand on the scrubber.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scrub {
-    /// Go to this share of what is shown.
+    /// Seeks to a fraction of the visible range.
     To(f64),
-    /// Go on by this share of what is shown; negative is back.
+    /// Moves by a signed fraction of the visible range.
     By(f64),
-    /// Go to the very start.
     Start,
-    /// Go to the very end.
     End,
-    /// The hand has let go.
     Done,
 }
 
-/// A slider over whatever is drawn inside it.
 #[component]
 pub fn Scrubber(
-    /// Where the playhead stands, as a share of the width; outside 0 to 1 it is not shown.
+    /// Playhead position as a fraction of the width; hidden outside `0..=1`.
     #[prop(into)]
     share: Signal<f64>,
-    /// The moment in words, for those who listen.
+    /// The formatted time, for screen readers.
     #[prop(into)]
     said: Signal<String>,
-    /// The moment, the first and the last, in milliseconds, for those who listen.
+    /// Current and end time in milliseconds, for screen readers.
     #[prop(into)]
     values: Signal<(f64, f64)>,
-    /// What to do.
-    #[prop(into)]
-    on_scrub: Callback<Scrub>,
-    /// The lanes.
+    #[prop(into)] on_scrub: Callback<Scrub>,
     children: Children,
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
@@ -115,7 +107,7 @@ pub fn Scrubber(
     }
 }
 
-/// A number that is not negative, with three decimals.
+/// Clamps negative values to zero.
 fn millis(value: f64) -> String {
     let parts = (value.max(0.0) * 1000.0).round() as u64;
     format!("{}.{:03}", parts / 1000, parts % 1000)

@@ -1,4 +1,4 @@
-//! A border between two panels that can be dragged, moved with arrows, and is remembered.
+//! Resizable panels whose widths persist in local storage.
 
 use leptos::ev;
 use leptos::html;
@@ -11,7 +11,6 @@ use super::store::use_stored;
 /// The width of a resizable panel.
 #[derive(Clone, Copy)]
 pub struct PanelWidth {
-    /// The current width.
     pub pixels: Memo<f64>,
     limits: (f64, f64),
     store: WriteSignal<String>,
@@ -37,14 +36,12 @@ impl PanelWidth {
     }
 }
 
-/// The border of a panel that stands on the `side` given; dragging it changes `width`.
+/// A splitter that resizes a panel by dragging or with the arrow keys.
 #[component]
 pub fn Border(
-    /// What it resizes, in words.
     label: &'static str,
-    /// The width it changes.
     width: PanelWidth,
-    /// Whether the panel stands on the right of the border.
+    /// The panel is to the right of the splitter.
     #[prop(optional)]
     right: bool,
 ) -> impl IntoView {

@@ -1,4 +1,4 @@
-//! Tabs: one of several panels shows; arrows move between their names.
+//! Tabs with arrow-key navigation.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -7,11 +7,9 @@ use web_sys::KeyboardEvent;
 /// A row of tabs. The panels themselves belong to the caller and carry the id `panel-<name>`.
 #[component]
 pub fn Tabs(
-    /// What the row chooses between, in words.
     label: &'static str,
-    /// The names and words of the tabs.
+    /// Name and label of each tab.
     tabs: Vec<(&'static str, &'static str)>,
-    /// The chosen one.
     chosen: RwSignal<&'static str>,
 ) -> impl IntoView {
     let names: Vec<&'static str> = tabs.iter().map(|tab| tab.0).collect();
@@ -60,7 +58,7 @@ pub fn Tabs(
     }
 }
 
-/// A tab at the foot of the screen has its panel below that: it comes up, or nothing would seem to happen.
+/// The panel of a tab near the bottom of the viewport would otherwise open off screen.
 fn make_room(name: &str) -> Option<()> {
     let top =
         document().get_element_by_id(&format!("tab-{name}"))?.get_bounding_client_rect().top();

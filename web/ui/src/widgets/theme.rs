@@ -1,4 +1,4 @@
-//! The switch between light, dark and what the system wishes.
+//! The color theme switch.
 
 use leptos::prelude::*;
 

@@ -1,4 +1,4 @@
-//! Transfers with audits, clocks and Raft groups, under Calvin and in escrow: what they cost, and a crash at each of their steps.
+//! Cost and crash recovery of audits, clocks, Raft groups, Calvin and escrow.
 
 use shardlab_base::Time;
 use shardlab_lab_commit::{Process, fact};
@@ -10,12 +10,14 @@ use crate::transfers::{one, wrong};
 
 const NOTHING: [String; 0] = [];
 
-/// Over groups each write is a round of consensus: two message delays and a sync, and an append to each follower with its answer.
-/// The messages between groups stay those of Gray and Lamport, with a confirmation by each shard.
+/// With replication each write is a consensus round: two message delays, a sync and one append per
+/// follower. Messages between groups still match Gray and Lamport's count, plus one acknowledgment
+/// per shard.
 #[test]
 fn over_groups_parallel_commits_save_one_round_of_consensus() {
     for (n, replicas) in [(2, 3), (5, 3), (3, 5)] {
-        // Delays and rounds until the client knows; messages between groups, rounds that something waits for, and all rounds.
+        // Columns: message delays and consensus rounds until the response, inter-group messages,
+        // forced rounds, total rounds.
         for (protocol, delays, rounds, messages, forced, all) in [
             ("two-phase", 4, 2, 4 * n, 2 * n + 1, Some(2 * n + 2)),
             ("two-phase, at-client", 2, 1, 4 * n, 2 * n + 1, Some(2 * n)),
@@ -45,8 +47,8 @@ fn over_groups_parallel_commits_save_one_round_of_consensus() {
     }
 }
 
-/// Lets each node fall at each moment at which it does something for a transfer and the audits beside it. Afterwards another
-/// transfer and another audit must succeed; a replica need not come back for that.
+/// Crashes each node at each of its events during a transfer with concurrent audits. A later
+/// transfer and audit must succeed, even if a replica stays down.
 fn crash_everywhere(how: &str, laws: &str) {
     let day = |faults: &str| {
         let audits = "at 31ms audit\nat 35ms audit\nat 2s pay 1 from 1 to 2\nat 2300ms audit";
@@ -123,7 +125,8 @@ fn a_commit_waits_twice_the_bound_and_an_oracle_costs_two_round_trips() {
     assert_eq!(latency("percolator"), hybrid + 4);
 }
 
-/// n1 answers an audit and falls. The auditor's clock is ahead, so by its own clock n1 would vote below that read.
+/// n1 serves an audit and crashes. The auditor's clock is ahead, so n1's own clock would put its
+/// vote below that read.
 #[test]
 fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
     let text = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
@@ -138,8 +141,9 @@ fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
     assert_eq!(wrong(text), NOTHING);
 }
 
-/// Both shards promise, by clocks that are far apart, and the coordinator falls for good. Each shard finds the commit's timestamp
-/// for itself, also after a crash. The audit reads between both clocks, so it has either all of the transfer or nothing.
+/// Both shards prepare with widely skewed clocks, and the coordinator stays down. Each derives the
+/// commit timestamp itself, even after a crash. An audit between the two clock values must see all
+/// of the transfer or none.
 #[test]
 fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
     for (ahead, falls) in [("n1", ""), ("n2", ""), ("n1", "n1"), ("n1", "n2"), ("n2", "n1")] {
@@ -169,7 +173,8 @@ fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
     }
 }
 
-/// n1 is cut off, and its clock is slow: it believes that it leads while its group commits a transfer. The auditor hears only n1.
+/// n1 is partitioned and has a slow clock, so it still acts as leader while its group commits a
+/// transfer. The auditor hears only from n1.
 #[test]
 fn a_deposed_leader_answers_no_audit() {
     let text = "transfers 2 shards, 2 accounts, two-phase, 3 replicas
@@ -183,7 +188,7 @@ fn a_deposed_leader_answers_no_audit() {
     assert_eq!(wrong(text), NOTHING);
 }
 
-/// The oracle answers each request twice, and some answers take long.
+/// The oracle's replies are duplicated, and some are delayed.
 #[test]
 fn a_late_copy_of_the_first_timestamp_is_not_that_of_the_commit() {
     let text = "transfers 2 shards, 200 accounts, 16 clients, 4 auditors, percolator, snapshot-reads, until 2s
@@ -193,7 +198,7 @@ fn a_late_copy_of_the_first_timestamp_is_not_that_of_the_commit() {
     assert_eq!(wrong(text), NOTHING);
 }
 
-/// The second transfer waits for account 1 and will empty account 3, which is not locked meanwhile.
+/// The second transfer waits for account 1 and will drain account 3, which is unlocked meanwhile.
 #[test]
 fn under_calvin_nobody_overtakes_a_transfer_that_waits() {
     let text = "transfers 2 shards, 4 accounts, calvin
@@ -206,7 +211,7 @@ fn under_calvin_nobody_overtakes_a_transfer_that_waits() {
     assert_eq!(wrong(text), NOTHING);
 }
 
-/// The sequencer falls before the first place is on its disk, and gives that to another transfer.
+/// The sequencer crashes before sequence number 1 is durable, then reassigns it.
 #[test]
 fn an_audit_gets_no_place_that_a_crash_can_take_back() {
     let text = "transfers 3 shards, 3 accounts, calvin, snapshot-reads
@@ -222,7 +227,7 @@ fn an_audit_gets_no_place_that_a_crash_can_take_back() {
     assert_eq!(wrong(text), NOTHING);
 }
 
-/// n1 falls while it writes a grant down, and then pays out its whole share.
+/// n1 crashes while logging a grant, then spends its entire share.
 #[test]
 fn a_grant_is_told_only_once_it_is_on_the_disk() {
     let text = "transfers 2 shards, 3 accounts, escrow, timeout 20ms
@@ -237,7 +242,7 @@ fn a_grant_is_told_only_once_it_is_on_the_disk() {
     assert_eq!(wrong(text), NOTHING);
 }
 
-/// All of it is wanted at n2, which has half of it.
+/// All withdrawals go to n2, which holds half of the balance.
 #[test]
 fn escrow_refuses_beyond_its_share_until_it_is_granted_more() {
     let text = "transfers 2 shards, 2 accounts, escrow
@@ -264,7 +269,7 @@ fn counters_drift_apart_behind_a_cut_and_agree_after_it() {
     assert_eq!(found("at 500ms heal\n"), [0, 0]);
 }
 
-/// The question to n2 takes longer than n2 keeps its versions.
+/// The read reaches n2 after the versions it needs have been evicted.
 #[test]
 fn a_snapshot_that_is_too_old_fails() {
     let bank = "transfers 2 shards, 2000 accounts, 16 clients, calvin, snapshot-reads";

@@ -10,7 +10,6 @@ const RELIABLE: &str = "network latency 1ms..3ms\n";
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
 const UNORDERED: &str = "network latency 1ms..40ms, duplicate 20%, reorder 50%\n";
 
-/// Transfers, and audits of all accounts.
 fn bank(seed: u64, network: &str, shape: &str, story: &str) -> Session {
     let session = run(
         LABS,
@@ -25,7 +24,7 @@ fn bank(seed: u64, network: &str, shape: &str, story: &str) -> Session {
 
 #[test]
 fn transactions_test01_single_basic() {
-    // Both accounts lie in one group.
+    // Both accounts are on one shard.
     bank(1, RELIABLE, "2 shards, 3 replicas", "at 1s pay 30 from 1 to 3\nexpect transferred = 1");
 }
 

@@ -1,4 +1,4 @@
-//! Accounts that move from shard to shard while transfers run.
+//! Account migration concurrent with transfers.
 
 use shardlab_lab_commit::{Process, fact};
 use shardlab_runtime::session::Session;
@@ -21,7 +21,7 @@ fn held(text: &str) -> Session {
     session
 }
 
-/// All accounts in the end, by their numbers: each with the number of its shard and its balance.
+/// Final account number, shard number and balance of every account, sorted.
 pub(crate) fn accounts(session: &Session) -> Vec<(u32, usize, i64)> {
     let bank = session.final_views::<Process>().find_map(fact::bank).expect("there is a bank");
     let of_shards = (1..).zip(&bank.shards).flat_map(|(shard, it)| {
@@ -32,7 +32,7 @@ pub(crate) fn accounts(session: &Session) -> Vec<(u32, usize, i64)> {
     all
 }
 
-/// What the accounts have by the transfers that were said to be committed, if each had so much at first.
+/// Computes the expected balances by replaying the committed transfers.
 pub(crate) fn by_the_trace(session: &Session, count: usize, first: i64) -> Vec<i64> {
     let events = events(session);
     let (mut wanted, mut balances) = (std::collections::BTreeMap::new(), vec![first; count]);
@@ -61,7 +61,7 @@ fn an_account_takes_its_money_along_and_clients_follow_it() {
          at 400ms crash c\nat 450ms restart c\nat 500ms pay 70 from 1 to 2\nat 600ms pay 1 from 1 to 2\nend 2s"
     ));
     assert_eq!(accounts(&session), [(1, 3, 0), (2, 2, 200), (3, 3, 100)]);
-    // Clients that have forgotten all go from n1 to n2 and on to n3.
+    // The restarted clients have no location cache and are redirected from n1 via n2 to n3.
     let counted =
         ["relocated", "misrouted", "transferred"].map(|it| metric_millionths(&session, it));
     assert_eq!(counted, [2_000_000, 2_000_000, 2_000_000]);
@@ -77,7 +77,7 @@ fn an_account_comes_back_and_one_that_is_there_stays() {
     assert_eq!(metric_millionths(&session, "relocated"), 2_000_000);
 }
 
-/// At every distance in time, one before the other and behind it.
+/// Sweeps the migration's start time from before the transfer to after it.
 #[test]
 fn a_move_and_a_transfer_of_one_account_both_happen() {
     for how in ["", ", lock-wait", ", lock-order", ", at-first", ", at-client", ", hybrid 1ms"] {
@@ -141,7 +141,7 @@ fn a_shard_that_was_emptied_by_orders_can_be_turned_off() {
     let story = "at 100ms relocate 1 to n2\nat 200ms crash n1\nat 300ms pay 5 from 1 to 3\nend 2s";
     let session = held(&format!("{BANK}\n{story}"));
     assert_eq!(accounts(&session), [(1, 2, 95), (2, 2, 100), (3, 3, 105)]);
-    // What the move has cost is no part of a transfer's price.
+    // Migration messages do not count toward transfer cost.
     assert_eq!(metric_millionths(&session, "transfer-messages"), 8_000_000);
 }
 
@@ -154,7 +154,8 @@ fn a_lost_forwarding_address_is_no_lack_of_money() {
     assert!(events(&session).iter().any(|it| it.text.ends_with("knows nothing of an account")));
 }
 
-/// The new shard was never asked. An empty account is missed too, and nobody follows its addresses for ever.
+/// The destination never prepared. The checker must notice the loss of an empty account, and
+/// redirects must terminate.
 #[test]
 fn an_operator_who_forces_half_of_a_move_loses_the_account() {
     let session = run(

@@ -8,7 +8,6 @@ use shardlab_testkit::{bugs, counters, run, scale};
 
 use crate::LABS;
 
-/// The text of a day; the seed makes the rest.
 const DAY: &str = "\
 network  WEATHER
 nemesis  MIX, every 200ms..900ms, lasting 50ms..900ms, from 200ms, until 6s
@@ -20,7 +19,6 @@ expect   never-overdrawn
 expect   no-lock-left
 ";
 
-/// What the days befall, in turn.
 const BANKS: [&str; 9] = [
     "transfers 3 shards, 12 accounts = 20, 6 clients, two-phase, until 7s",
     "transfers 3 shards, 12 accounts = 20, 6 clients, percolator, until 7s",
@@ -33,7 +31,8 @@ const BANKS: [&str; 9] = [
     "transfers 3 shards, 12 accounts = 20, 6 clients, queued, until 7s",
 ];
 
-/// Banks with audits, groups, waits or shares. Their number has no factor in common with the turns of faults and weather.
+/// The length is coprime with the periods of `FAULT_MIXES` and `NETWORKS`, so consecutive seeds
+/// cover all combinations.
 const AUDITED: [&str; 23] = [
     "two-phase, snapshot-reads",
     "percolator, snapshot-reads",
@@ -60,7 +59,6 @@ const AUDITED: [&str; 23] = [
     "3 replicas, escrow, stock 2000",
 ];
 
-/// Banks whose accounts move all day.
 const MOVING: [&str; 7] = [
     "two-phase, snapshot-reads, 2 movers",
     "two-phase, hybrid 20ms, at-first, 1 mover",
@@ -71,7 +69,6 @@ const MOVING: [&str; 7] = [
     "3 replicas, two-phase, at-first, 1 mover",
 ];
 
-/// Parallel commits with snapshots.
 const UNLOGGED: [&str; 5] = [
     "parallel, hybrid 20ms",
     "parallel, hybrid 20ms, at-first, across 3",
@@ -80,7 +77,6 @@ const UNLOGGED: [&str; 5] = [
     "3 replicas, parallel, hybrid 20ms, at-first",
 ];
 
-/// What befalls them.
 const MIXES: [&str; 4] = [
     "crash blackout pause cut one-way lose duplicate reorder slow tear double",
     "mix",
@@ -88,14 +84,14 @@ const MIXES: [&str; 4] = [
     "lose duplicate reorder double",
 ];
 
-/// How messages travel meanwhile. On slow links what was said before a crash arrives after it.
+/// On the slow links, messages sent before a crash arrive after the restart.
 const WEATHERS: [&str; 3] = [
     "latency 1ms..3ms",
     "latency 1ms..100ms, duplicate 30%",
     "latency longtail 5ms p99 100ms, duplicate 100%, loss 1%",
 ];
 
-/// Whoever only coordinates or gives out timestamps falls too, which a nemesis does not bring about.
+/// Crashes of the coordinator and oracle, which the nemesis does not target.
 fn falls(seed: u64, bank: &str) -> String {
     let (mut rng, mut text, mut at) = (Rng::derive(seed, 0x7466), String::new(), 300);
     let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
@@ -116,12 +112,11 @@ fn falls(seed: u64, bank: &str) -> String {
     text
 }
 
-/// The text of a day.
 fn day(seed: u64, bank: &str, more: &str) -> String {
     let mix = MIXES[(seed / 9 % 4) as usize];
     let weather = WEATHERS[(seed / 36 % 3) as usize];
     let (falls, day) = (falls(seed, bank), DAY.replace("MIX", mix).replace("WEATHER", weather));
-    // Audits are among the transactions, and only those with a timestamp see one state.
+    // Audits count as transactions, and are serializable only with snapshot reads.
     let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
     let has_snapshots = has(&["snapshot-reads", "20ms"]) || !has(&["auditors"]);
     let is_serial = has_snapshots && !has(&["saga", "queued"]);
@@ -129,8 +124,8 @@ fn day(seed: u64, bank: &str, more: &str) -> String {
     format!("seed {seed}\n{bank}\n{more}{day}{serial}{falls}")
 }
 
-/// The text of a day with audits. Clocks are set back and forth within their bound; a mix of faults sets them far beyond it, and
-/// then audits may be stale, but never fractured.
+/// Adds audits and clock jumps within the bound. The `mix` nemesis exceeds the bound, so audits may
+/// then be stale, but never fractured.
 fn audited_day(seed: u64, how: &str, more: &str) -> String {
     let bank =
         format!("transfers 3 shards, 12 accounts = 20, 4 clients, 2 auditors, {how}, until 7s");
@@ -160,11 +155,11 @@ fn audited_day(seed: u64, how: &str, more: &str) -> String {
     text + "every 300ms from 12s until 14s audit\n"
 }
 
-/// By then all faults are over, and no transfer begins any more.
+/// All faults have healed and no new transfer starts.
 const CALM: Time = Time(7_000_000);
 
-/// On a slowed link with a long tail one message in a great many takes 20 s, and holds up all behind it: that link is as good as
-/// cut until it has come. This is such a day with the usual time to recover, counted from then on.
+/// On a slowed long-tail link, a rare message takes 20 s and blocks those behind it, like a
+/// partition. Returns the scenario with the recovery period counted from that message's arrival.
 fn prolonged(text: &str) -> Option<String> {
     let mut session = computed(LABS, text, u32::MAX);
     session.seek(CALM);
@@ -175,7 +170,8 @@ fn prolonged(text: &str) -> Option<String> {
     Some(text.replace("from 12s until 14s", &format!("from {}s until {}s", 12 + late, 14 + late)))
 }
 
-/// True if nothing is left half done or in line at the end, each account is there once, and a late audit has found just that.
+/// Whether nothing is partial or queued, every account exists once, and the last audit matches the
+/// final state.
 fn has_recovered(session: &mut Session) -> bool {
     session.seek(session.end());
     let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
@@ -187,12 +183,13 @@ fn has_recovered(session: &mut Session) -> bool {
     is_idle && is_whole && sums.iter().sum::<i64>() == bank.total && bank.audit == sums
 }
 
-/// What a day came to: transfers, and the laws that were broken.
+/// Returns the number of committed transfers and the violations.
 fn play(text: &str) -> (u64, Vec<String>) {
     let mut session = run(LABS, text);
     let [done] = counters(&session, ["transferred"]);
     let verdicts = session.verdicts().into_iter();
-    // On a bad day a law may have nothing to go by. That of the order has, once transfers were done, unless an account is in shares.
+    // Heavy faults may leave an invariant untested. Serializability must be tested once transfers
+    // commit, unless an account is shared.
     let has_order = done > 10 && !text.contains("escrow") && !text.contains("counters");
     let is_owed = |law: &str| has_order && law.contains("serializable-transfers");
     let wrong =
@@ -205,7 +202,8 @@ fn play(text: &str) -> (u64, Vec<String>) {
     (done, wrong)
 }
 
-/// The same. A day that fails says whether it has only ended too early for its slowest message; it fails all the same.
+/// Like `run_scenario`, but annotates a failure that a longer recovery period would avoid. It still
+/// fails.
 fn play_out(text: &str) -> (u64, Vec<String>) {
     let (done, mut wrong) = play(text);
     if !wrong.is_empty() && prolonged(text).is_some_and(|longer| play(&longer).1.is_empty()) {
@@ -214,7 +212,6 @@ fn play_out(text: &str) -> (u64, Vec<String>) {
     (done, wrong)
 }
 
-/// By how much the chart of the total is off at the end of a day.
 fn off_at_end(text: &str) -> Option<u64> {
     let session = computed(LABS, text, u32::MAX);
     let view = session.final_views::<Process>().next()?;
@@ -263,7 +260,7 @@ fn whatever_the_seed_parallel_commits_have_snapshots() {
 }
 
 fn sweep(seeds: &[u64], day: fn(u64) -> String) {
-    // Where locks hide what is half done, a reader never finds another total.
+    // Where locks hide partial transfers, readers must never see a wrong total.
     let of = |seed| {
         let text = day(seed);
         let shows = ["saga", "calvin", "queued", "escrow"].iter().any(|word| text.contains(word));
@@ -289,7 +286,7 @@ fn each_mistake_is_found() {
         ("primary-last", 1),
         ("undo-twice", 4),
     ] {
-        // Between what is said and what is on a disk there is time.
+        // A slow sync widens the window between sending and durability.
         let bug = format!("bug {mistake}\ndisk sync 40ms\n");
         let wrong = |seed: &u64| !play(&day(*seed, BANKS[bank], &bug)).1.is_empty();
         let found = (1..=60).find(wrong);

@@ -5,7 +5,6 @@ use shardlab_testkit::{events, metric_millionths, run, violations};
 
 use crate::LABS;
 
-/// The laws that hold whatever happens.
 const LAWS: &str = "\
 expect bank-total
 expect all-or-nothing
@@ -15,7 +14,7 @@ expect never-overdrawn
 
 const PROTOCOLS: [&str; 6] = ["two-phase", "percolator", "parallel", "saga", "queued", "calvin"];
 
-/// A transfer over so many accounts, each on another shard, and nothing else.
+/// A scenario with one transfer that touches one account on each shard.
 pub(crate) fn one(protocol: &str, shards: u32, more: &str) -> String {
     let to: Vec<String> = (2..=shards).map(|account| account.to_string()).collect();
     let to = to.join(" ");
@@ -23,9 +22,9 @@ pub(crate) fn one(protocol: &str, shards: u32, more: &str) -> String {
     format!("seed 1\nnetwork latency 1ms\n{set}\nat 10ms pay 60 from 1 to {to}\n{more}{LAWS}")
 }
 
-/// Gray and Lamport, Consensus on transaction commit, 3.2: of n participants, the first of which is with the
-/// coordinator, two-phase commit needs 3n - 3 messages until all know the outcome, and n + 1 writes. With presumed
-/// abort (Mohan, Lindsay and Obermarck) each of the others confirms, and each shard writes the commit down.
+/// Gray and Lamport, Consensus on Transaction Commit, section 3.2: with the coordinator on one of n
+/// participants, two-phase commit takes 3n - 3 messages and n + 1 writes. Presumed abort (Mohan et
+/// al., 1986) adds n - 1 acknowledgments and n commit records.
 #[test]
 fn two_phase_commit_costs_what_the_papers_say() {
     for shards in 2..=7_u32 {
@@ -43,14 +42,14 @@ fn two_phase_commit_costs_what_the_papers_say() {
             (n + 1 + n) * 1_000_000,
             "{n} shards"
         );
-        // With a coordinator of its own nobody saves a message.
+        // With a dedicated coordinator, no message is local.
         let apart = run(LABS, &one("two-phase", shards, "end 1s\n"));
         assert_eq!(
             metric_millionths(&apart, "transfer-messages"),
             (3 * n + n) * 1_000_000,
             "{n} shards"
         );
-        // Parallel commits wait for the promises alone, and nobody has to confirm anything.
+        // Parallel commits force only the prepares and need no acknowledgments.
         let parallel = run(LABS, &one("parallel", shards, "end 1s\n"));
         assert_eq!(
             metric_millionths(&parallel, "transfer-messages"),
@@ -62,7 +61,7 @@ fn two_phase_commit_costs_what_the_papers_say() {
             metric_millionths(&parallel, "latency") < metric_millionths(&apart, "latency"),
             "{n} shards"
         );
-        // Percolator waits for them and for the commit of the primary.
+        // Percolator also forces the primary's commit.
         let primary = run(LABS, &one("percolator", shards, "end 1s\n"));
         assert_eq!(
             metric_millionths(&primary, "transfer-writes"),
@@ -121,7 +120,7 @@ fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() 
     }
 }
 
-/// Every moment at which something happens at a node, and the one after it.
+/// The time of each event at a node, and the microsecond after it.
 pub(crate) fn moments(session: &Session, node: &str) -> Vec<u64> {
     let own = events(session).into_iter().filter(|it| it.place == node && it.at.0 >= 10_000);
     let mut moments: Vec<u64> = own.flat_map(|it| [it.at.0, it.at.0 + 1]).collect();
@@ -130,7 +129,7 @@ pub(crate) fn moments(session: &Session, node: &str) -> Vec<u64> {
     moments
 }
 
-/// Each party falls at each of its messages and each of its writes, and comes back or not.
+/// Crashes each node at each message and write, with and without a restart.
 #[test]
 fn whoever_falls_at_any_moment_money_is_neither_made_nor_lost() {
     for protocol in PROTOCOLS {
@@ -166,14 +165,14 @@ fn whoever_falls_at_any_moment_money_is_neither_made_nor_lost() {
     }
 }
 
-/// Plays a text, whose lines may stand in the middle, and gives the laws of money that it breaks.
+/// Runs a possibly indented scenario with `INVARIANTS` and returns the violations.
 pub(crate) fn wrong(text: &str) -> Vec<String> {
     let network = if text.contains("network") { "" } else { "network latency 2ms\n" };
     let lines: Vec<&str> = text.lines().map(str::trim_start).collect();
     violations(&run(LABS, &format!("{network}{}\nend 6s\n{LAWS}", lines.join("\n"))))
 }
 
-/// Why transfers are not serializable; nothing if they are.
+/// `None` if the run is serializable.
 fn anomaly(text: &str) -> Option<String> {
     let session = run(LABS, &format!("{text}\nexpect serializable-transfers\n"));
     let verdict = session.verdicts().pop().expect("it is expected");
@@ -215,7 +214,7 @@ fn each_anomaly_across_shards_is_named() {
         let found = anomaly(&format!("{bank}, {more}")).unwrap_or_default();
         assert!(found.contains(words), "{found}\n{more}");
     }
-    // A saga that is taken back unseen leaves no trace.
+    // A compensated step that no transfer read is not an anomaly.
     let unseen = "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 500ms pay 5 from 1 to 3";
     assert_eq!(anomaly(&format!("{bank}, {unseen}")), None);
 }
@@ -231,7 +230,8 @@ fn money_that_doubles_with_each_move_does_not_outgrow_its_numbers() {
     }
 }
 
-/// n2 answers late, so its step is undone. The coordinator falls before all is, and then hears that old answer.
+/// n2 replies late, so its step is compensated. The coordinator crashes during compensation and
+/// then receives the stale reply.
 #[test]
 fn a_saga_that_has_turned_back_never_goes_on() {
     for protocol in ["saga", "queued"] {
@@ -246,7 +246,7 @@ fn a_saga_that_has_turned_back_never_goes_on() {
     }
 }
 
-/// Whatever clients say and hear comes twice, and up to half a second late.
+/// All client traffic is duplicated and delayed by up to 500 ms.
 #[test]
 fn what_was_meant_for_a_coordinator_before_it_fell_is_not_begun_again() {
     for protocol in ["two-phase", "percolator", "parallel"] {
@@ -271,8 +271,8 @@ fn what_was_meant_for_a_coordinator_before_it_fell_is_not_begun_again() {
     }
 }
 
-/// There is too little money. Of three copies of the same message the second is answered while the record of that is on its way to
-/// the disk; n1 falls, and has more money when the third one arrives.
+/// A step with insufficient funds arrives three times. The second copy arrives while the rejection
+/// is being logged; n1 then crashes and has the funds by the third.
 #[test]
 fn a_shard_refuses_a_step_only_once_that_is_on_its_disk() {
     let text = "transfers 3 shards, 6 accounts = 100, saga
@@ -286,7 +286,7 @@ fn a_shard_refuses_a_step_only_once_that_is_on_its_disk() {
     assert_eq!(wrong(text), Vec::<String>::new());
 }
 
-/// n3 is silent, and account 2 has paid on what it got.
+/// n3 is down, and account 2 has already spent its credit.
 #[test]
 fn a_saga_does_not_take_back_what_it_gave() {
     let text = "transfers 4 shards, 8 accounts = 10, saga
@@ -296,7 +296,7 @@ fn a_saga_does_not_take_back_what_it_gave() {
         at 1s restart n3
         at 2s pay 1 from 1 to 2";
     assert_eq!(wrong(text), Vec::<String>::new());
-    // Here two shards give and get, and the third one has nothing to give.
+    // Two shards both debit and credit, and the third has no funds.
     let text = "transfers 3 shards, 6 accounts = 10, saga
         at 50ms pay 10 from 3 to 1
         at 100ms pay 9 from 1 2 3 to 4 5
@@ -305,7 +305,7 @@ fn a_saga_does_not_take_back_what_it_gave() {
     assert_eq!(wrong(text), Vec::<String>::new());
 }
 
-/// The last shard that is to give money has none.
+/// The last debited shard has no funds.
 #[test]
 fn a_queued_transfer_is_answered_once_all_money_is_taken() {
     let text = "transfers 3 shards, 6 accounts = 100, queued
@@ -315,7 +315,7 @@ fn a_queued_transfer_is_answered_once_all_money_is_taken() {
     assert_eq!(wrong(text), Vec::<String>::new());
 }
 
-/// A mistake, or somebody who guesses, does half of a transfer for good; no later event says anything of it.
+/// A planted bug or heuristic decision leaves a transfer partial, and no later event mentions it.
 #[test]
 fn laws_see_what_is_half_done_and_locked_whatever_comes_after() {
     let found = |text: &str, law: &str| {
@@ -369,7 +369,7 @@ fn an_operator_is_told_where_nothing_is_to_be_resolved() {
     assert!(remarks.iter().any(|it| it.line == 3 && it.message.contains("nothing to resolve")));
 }
 
-/// Account 2 gets 5 and promises 9, and n2 falls while both are on their way to its disk.
+/// Account 2 receives 5 and prepares a debit of 9; n2 crashes while both records are being written.
 #[test]
 fn a_promise_does_not_outlive_the_record_that_it_rests_on() {
     for seed in 1..=40 {
@@ -396,7 +396,7 @@ fn nobody_pays_an_account_that_is_not_there() {
     assert!(problems.iter().any(|it| !it.mild && it.line == 2), "{problems:?}");
 }
 
-/// Both accounts lie on n1, so there is no other shard to ask.
+/// Both accounts are on n1, so there is no other participant to query.
 #[test]
 fn a_parallel_commit_on_one_shard_ends_without_its_coordinator() {
     let text = "transfers 3 shards, 6 accounts = 100, parallel
@@ -406,7 +406,7 @@ fn a_parallel_commit_on_one_shard_ends_without_its_coordinator() {
     assert_eq!(wrong(text), Vec::<String>::new());
 }
 
-/// n1 promises a third transfer while it writes down what the operator did to two.
+/// n1 prepares a third transfer while logging the heuristic abort of two others.
 #[test]
 fn what_is_written_after_an_operator_has_ended_several_transfers_survives() {
     let text = "transfers 2 shards, 6 accounts = 100, two-phase

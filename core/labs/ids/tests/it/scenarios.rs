@@ -5,7 +5,7 @@ use shardlab_testkit::{metric_millionths, run_strict};
 
 use crate::LABS;
 
-/// Plays a text to its end and gives a number of it, in millionths.
+/// Runs a scenario and returns a metric in millionths.
 fn number(text: &str, name: &str) -> i64 {
     metric_millionths(&run_strict(LABS, text), name)
 }
@@ -31,7 +31,7 @@ fn a_counter_goes_on_behind_a_crash_and_a_clock_may_not() {
     let count = format!("ids auto-increment, 1 node, 1000/s each, 2000 ids\n{crash}");
     assert_eq!(number(&count, "collisions"), 0);
     assert!(number(&count, "ids") >= 1_990_000_000);
-    // Snowflake keeps the time of its last id in memory only: the reason why machines wait at a start.
+    // Snowflake keeps its last timestamp only in memory, which is why deployments wait at startup.
     let snow = format!("ids snowflake, 1 node, 1000/s each, 2000 ids\n{crash}");
     assert!(number(&snow, "collisions") > 50_000_000);
 }

@@ -25,7 +25,7 @@ fn a_survey_that_is_made_in_steps_tells_what_one_made_at_once_tells() {
         assert_eq!(one, other);
         assert_eq!(dots(steps.site(at), 1_000), dots(whole.site(at), 1_000));
     }
-    // An edit takes over what it leaves as it was.
+    // An edit reuses the results that it does not affect.
     steps.edit(&TEXT.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
     while !steps.compute(1_000) {}
     assert!(survey_of(steps.site(0)).is_some_and(|it| it.nodes.len() == 6));

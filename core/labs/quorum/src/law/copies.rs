@@ -1,4 +1,4 @@
-//! How many homes have something that was acknowledged, and whether a read surely meets one of them.
+//! Decides whether read and write quorums must intersect, allowing for lost copies.
 
 use crate::record::Cells;
 use alloc::rc::Rc;
@@ -6,20 +6,19 @@ use shardlab_base::NodeId;
 use shardlab_quorum::Dot;
 use shardlab_quorum::level::overlaps;
 
-/// The copies of a write: of all homes, and of those of one region if its client asked for these.
+/// The copies of an acknowledged write: overall and, for `LOCAL_QUORUM`, within one region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Copies {
     all: Count,
     near: Option<(Rc<[NodeId]>, Count)>,
 }
 
-/// How many of some homes have it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Count {
-    /// Homes that had it, without those that lost it and did not notice.
+    /// Acknowledged copies, minus undetected losses.
     had: u32,
-    /// Homes that noticed that their disks were emptied: they get it back before they answer, unless as many
-    /// have lost it as had it.
+    /// Detected losses. A wiped replica rebuilds before serving reads, so it still counts unless
+    /// every copy was wiped.
     emptied: u32,
 }
 
@@ -28,7 +27,7 @@ impl Count {
         Self { had, emptied: 0 }
     }
 
-    /// So many that a read surely meets one of them if it asks enough.
+    /// The effective W in the condition R + W > N.
     fn sure(self) -> u32 {
         if self.emptied < self.had { self.had } else { 0 }
     }
@@ -41,7 +40,6 @@ impl Count {
     }
 }
 
-/// How many copies of a write are on disks: of all homes, and of those of one region.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct OnDisks {
     all: u32,
@@ -49,17 +47,15 @@ pub(super) struct OnDisks {
 }
 
 impl Copies {
-    /// So many homes have it, and so many of the homes of one region.
     pub(super) fn new(had: u32, near: Option<(Rc<[NodeId]>, u32)>) -> Self {
         Self { all: Count::new(had), near: near.map(|(homes, had)| (homes, Count::new(had))) }
     }
 
-    /// How many homes had it and have not lost it unnoticed.
     pub(super) fn had(&self) -> u32 {
         self.all.had
     }
 
-    /// How many disks know a write now.
+    /// Counts the disks whose causal context covers `dot`.
     pub(super) fn on(&self, holders: &[(NodeId, Rc<Cells>)], dot: Dot) -> OnDisks {
         let known = || holders.iter().filter(|(_, cells)| cells.context().covers(dot));
         let near = self.near.as_ref().map_or(0, |(homes, _)| {
@@ -68,7 +64,6 @@ impl Copies {
         OnDisks { all: known().count() as u32, near }
     }
 
-    /// Disks have lost it.
     pub(super) fn lose(&mut self, before: OnDisks, after: OnDisks, notices: bool) {
         self.all.lose(before.all.saturating_sub(after.all), notices);
         if let Some((_, near)) = &mut self.near {
@@ -76,8 +71,7 @@ impl Copies {
         }
     }
 
-    /// True if a read of so many of all homes surely meets a copy. If only homes of one region have answered,
-    /// it does so too where the write has asked for enough of the same ones.
+    /// Whether R + W > N holds over all replicas, or within a region that both operations used.
     pub(super) fn meet(&self, read: u32, near: Option<&Rc<[NodeId]>>, all: usize) -> bool {
         let read = read as usize;
         let of_near = |(homes, count): &(Rc<[NodeId]>, Count)| {

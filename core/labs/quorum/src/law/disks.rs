@@ -1,4 +1,4 @@
-//! What homes hold: whether a write is lost, and whether they agree.
+//! Tracks disk contents to check durability and convergence.
 
 use super::copies::OnDisks;
 use super::state::{Acked, Open, State, has, keeps, miss};
@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_storage::{Key, Version};
 
-/// Homes that differ for less long are just being written to.
+/// Shorter divergence is ordinary replication lag and does not count as coverage.
 const BEHIND: Span = Span::millis(100);
 
 impl Watch {
@@ -37,8 +37,8 @@ impl Watch {
         self.compare(&record.key, at);
     }
 
-    /// Changes what is on disks in a way that loses something, and counts the copies that are lost.
-    /// A node whose disk was emptied notices it.
+    /// Applies a destructive `change` to every key and counts the lost copies. `detected` is true
+    /// for a wipe, which the node notices.
     fn lose(&mut self, seq: u32, notices: bool, change: impl Fn(&mut State)) {
         let (mut lost, mut losses) = (Vec::new(), 0);
         let open = self.disks_of_open();
@@ -80,7 +80,7 @@ impl Watch {
         }
     }
 
-    /// Which disks have something of each write that has not ended.
+    /// For each pending operation, the disks that hold its write.
     fn disks_of_open(&self) -> Vec<Vec<NodeId>> {
         let of = |open: &Open| {
             let state = self.keys.get(&open.key)?;
@@ -91,7 +91,7 @@ impl Watch {
         self.open.values().map(|open| of(open).unwrap_or_default()).collect()
     }
 
-    /// Learns the homes of what a node finds on its disk, and takes what nobody has written for loaded.
+    /// Records each key's replicas and treats records that no client wrote as preloaded.
     pub(super) fn load(&mut self, records: &[Record], homes: &[Rc<[NodeId]>]) {
         for (record, homes) in records.iter().zip(homes) {
             let state = self.state(&record.key);
@@ -102,7 +102,7 @@ impl Watch {
         }
     }
 
-    /// A node starts and finds so much on its disk: what it had before and has no more is lost.
+    /// Reconciles the model with a node's disk at startup; anything missing counts as lost.
     pub(super) fn booted(
         &mut self,
         node: NodeId,
@@ -129,8 +129,8 @@ impl Watch {
         }
     }
 
-    /// Looks whether an acknowledged write of a key is on no disk any more, while fewer copies are lost than
-    /// had it.
+    /// Reports acknowledged writes that are on no disk although fewer disks failed than
+    /// acknowledged them.
     pub(super) fn look_for_lost(&mut self, key: &Key, seq: u32) {
         let state = self.state(key);
         let is_lost = |acked: &Acked| !keeps(state, acked);
@@ -153,7 +153,6 @@ impl Watch {
         }
     }
 
-    /// Looks whether the homes of a key hold the same.
     pub(super) fn compare(&mut self, key: &Key, at: Time) {
         let state = self.state(key);
         let before = state.differs;

@@ -1,4 +1,4 @@
-//! Writes and reads of clients: what a write was acknowledged with, and what a read had to see.
+//! Checks write acknowledgements and read results against the modelled disk contents.
 
 use super::copies::Copies;
 use super::state::{Acked, Deleted, Last, Open, Taking, WATCHED, has_write};
@@ -41,7 +41,8 @@ impl Watch {
         let Coordinated { client, op, key, version, dot, replaces, gone, homes } = write;
         let open = self.open.get_mut(&(*client, *op));
         let open = open.filter(|open| open.writes == Some(*version));
-        // Its client has given it up: a write of its own. What is on a disk already was one before.
+        // A write that its client has abandoned counts as a new write, unless it is already on a
+        // disk.
         let mut late = open.is_none();
         if let Some(open) = open {
             open.taken.push(Taking { dot: *dot, replaces: replaces.clone(), gone: *gone });
@@ -58,19 +59,19 @@ impl Watch {
                     state.meant.drain(..over);
                     state.meant.push((*dot, seen.clone()));
                 }
-                // A client's write replaces those before it, be they seen or not.
+                // A write supersedes all earlier writes of its client, observed or not.
                 let before = Dot { actor: dot.actor, count: dot.count.saturating_sub(1) };
                 state.replaced.join(seen);
                 state.replaced.learn(before);
             }
-            // What was loaded does not know yet that versions decide.
+            // Preloaded records were registered before the conflict resolution mode was known.
             None => {
                 state.lww = true;
                 state.acked.iter_mut().for_each(|acked| acked.lww = true);
             }
         }
         late &= state.disks(|cells| cells.context().covers(*dot)).is_empty();
-        // What was acknowledged has taken place: that it comes once more excuses nothing.
+        // A duplicate of an acknowledged write is not new and cannot excuse a stale read.
         late &= !state.done.covers(*dot);
         if late {
             state.writes = state.writes.wrapping_add(1);
@@ -96,7 +97,7 @@ impl Watch {
         let needs = open.asked();
         let (near, lost, promised) = (open.near, open.lost, copies.saturating_add(hints));
         let claimed = copies;
-        // What was asked counts, whatever the coordinator says of it.
+        // Check against the level that the client requested, not the coordinator's claim.
         let is_enough = needs <= if open.hints { promised } else { copies };
         let asked = if open.hints { 0 } else { needs };
         let lost_near =
@@ -110,8 +111,8 @@ impl Watch {
         let state = self.state(&open.key);
         state.open = state.open.saturating_sub(1);
         state.done.learn(dot);
-        // A coordinator says which disks have it: they do, unless they were lost since, or all that had it have
-        // forgotten it with a tombstone.
+        // The claimed copies must exist, unless they have since been lost or purged with a
+        // tombstone.
         let lww = state.lww;
         let covers = |cells: &Cells| has_write(cells, (dot, version, lww), &state.replaced);
         let homes = state.holders.iter().filter(|(_, cells)| covers(cells)).count();
@@ -126,7 +127,7 @@ impl Watch {
         disks.dedup();
         let (homes, disks) = (homes + lost.len(), disks.len());
         let forgotten = state.forgotten.covers(dot) || lww && state.forgotten_last >= version;
-        // A later write of the same client may have come first: then nobody takes this one.
+        // No coordinator applies a write that a later write of the same client has overtaken.
         let is_known = !open.taken.is_empty() || disks > 0 || forgotten;
         let is_true =
             forgotten || is_near && claimed as usize <= homes && promised as usize <= disks;
@@ -153,7 +154,7 @@ impl Watch {
         let state = self.state(&open.key);
         let Some(first) = open.taken.first() else { return };
         let (lww, gone) = (first.replaces.is_none(), first.gone);
-        // A delete that was tried again may have replaced more at one coordinator than at another.
+        // Retries of a delete may have superseded different values at different coordinators.
         let by = |taking: &Taking, acked: &Acked| {
             let earlier = acked.dot.actor == dot.actor && acked.dot.count < dot.count;
             match &taking.replaces {
@@ -194,12 +195,12 @@ impl Watch {
         seq: u32,
     ) {
         let Some(open) = self.open.remove(&who) else { return };
-        // What was asked counts, whatever the coordinator says of it.
+        // Check against the level that the client requested, not the coordinator's claim.
         let copies = copies.max(open.asked());
         let state = self.state(&open.key);
         let all = state.homes.len();
         let overlap = |other: &Copies| other.meet(copies, open.near.as_ref(), all);
-        // As it stands now: copies may have been lost.
+        // Use the current state: copies may have been lost during the read.
         let still: Vec<Deleted> = state.deleted.clone();
         let quiet = state.writes == open.since;
         let same = |last: &Last| open.last.as_ref().is_some_and(|it| it.version == last.version);

@@ -1,4 +1,4 @@
-//! What the laws know of one key, and of operations that have not ended.
+//! The checker's model of keys and pending operations.
 
 use super::copies::Copies;
 use crate::record::{Cells, LOADER, is_dead, newest};
@@ -8,7 +8,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_quorum::{Context, Dot, Level};
 use shardlab_storage::{Key, Keyed, Version};
 
-/// The last acknowledged write of a key that no write overlapped.
+/// A key's last acknowledged write, if no other write was concurrent with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Last {
     pub(super) version: Version,
@@ -17,7 +17,7 @@ pub(super) struct Last {
     pub(super) gone: bool,
 }
 
-/// A version that was deleted, by which write, and how many homes have that write and have not lost it.
+/// A deleted version, with the dot and surviving quorum of the delete.
 #[derive(Clone, Debug)]
 pub(super) struct Deleted {
     pub(super) version: Version,
@@ -25,20 +25,20 @@ pub(super) struct Deleted {
     pub(super) copies: Copies,
 }
 
-/// An acknowledged write, while nothing acknowledged has replaced it.
+/// An acknowledged write that no acknowledged write has superseded.
 #[derive(Clone, Debug)]
 pub(super) struct Acked {
     pub(super) version: Version,
     pub(super) dot: Dot,
-    /// Versions decide: a newer one has replaced it.
+    /// Last write wins: any greater version supersedes this write.
     pub(super) lww: bool,
-    /// The disks that its coordinator had promised: copies and hints.
+    /// Disks that the coordinator claimed: replicas plus hints.
     pub(super) copies: u32,
-    /// Whose disks had it and have lost it, and have not got it again.
+    /// Nodes that lost the write and have not recovered it.
     pub(super) lost: Vec<NodeId>,
 }
 
-/// A coordinator's part of a write.
+/// One coordinator's application of a write.
 #[derive(Clone, Debug)]
 pub(super) struct Taking {
     pub(super) dot: Dot,
@@ -46,35 +46,28 @@ pub(super) struct Taking {
     pub(super) gone: bool,
 }
 
-/// What is known of a key.
 #[derive(Clone, Debug)]
 pub(super) struct State {
     pub(super) key: Key,
     pub(super) homes: Rc<[NodeId]>,
-    /// What is on the disks.
+    /// Durable values by node.
     pub(super) holders: Vec<(NodeId, Rc<Cells>)>,
     pub(super) hints: Vec<(NodeId, u64, Rc<Cells>)>,
     pub(super) acked: Vec<Acked>,
-    /// Writes that have not ended.
     pub(super) open: u32,
-    /// Goes up whenever a write begins.
     pub(super) writes: u32,
     pub(super) last: Option<Last>,
-    /// Versions that a delete has deleted, with that delete.
     pub(super) deleted: Vec<Deleted>,
-    /// Versions decide which write is the last.
     pub(super) lww: bool,
-    /// What writers had seen of the key, and so replaced.
+    /// Union of the writers' causal contexts: every dot that was legitimately superseded.
     pub(super) replaced: Context,
-    /// The last writes, with what each replaced where it was taken first: elsewhere it must not replace more.
+    /// The causal context of each recent write's first attempt. A retry must not supersede more.
     pub(super) meant: Vec<(Dot, Context)>,
-    /// Writes that were acknowledged: what comes of them once more is no new write.
+    /// Distinguishes duplicates of acknowledged writes from new writes.
     pub(super) done: Context,
-    /// What was known of the key where a tombstone was forgotten.
+    /// Union of the causal contexts of purged tombstones.
     pub(super) forgotten: Context,
-    /// The greatest version that was forgotten so.
     pub(super) forgotten_last: Version,
-    /// Since when homes differ.
     pub(super) differs: Option<Time>,
 }
 
@@ -84,35 +77,34 @@ impl Keyed for State {
     }
 }
 
-/// An operation of a client that has not ended.
 #[derive(Clone, Debug)]
 pub(super) struct Open {
     pub(super) key: Key,
     pub(super) writes: Option<Version>,
-    /// How many copies its client has asked for, and whether hints count among them.
+    /// Quorum size that the client requested.
     pub(super) needs: u32,
     pub(super) hints: bool,
-    /// No write was under way when it began, and how many had begun by then.
+    /// No other write was pending at invocation.
     pub(super) clean: bool,
     pub(super) since: u32,
     pub(super) last: Option<Last>,
     pub(super) deleted: Vec<Deleted>,
     pub(super) taken: Vec<Taking>,
-    /// The homes whose answers counted, if not all did: those of one region.
+    /// For `LOCAL_QUORUM`, the replicas whose responses counted.
     pub(super) near: Option<Rc<[NodeId]>>,
-    /// Whose disks had it and have lost it before it was acknowledged.
+    /// Nodes that lost the write before it was acknowledged.
     pub(super) lost: Vec<NodeId>,
 }
 
 impl Open {
-    /// How many copies its client has asked for: where one region alone counted, more than half of those there.
+    /// The requested quorum size; for `LOCAL_QUORUM`, a majority of the local replicas.
     pub(super) fn asked(&self) -> u32 {
         let near = self.near.as_ref();
         near.map_or(self.needs, |near| Level::LocalQuorum.needs(near.len(), near.len()) as u32)
     }
 }
 
-/// So many writes of a key are watched that nothing has replaced.
+/// Bounds each per-key list of writes.
 pub(super) const WATCHED: usize = 64;
 
 impl State {
@@ -141,7 +133,7 @@ impl State {
         self.holders.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
     }
 
-    /// The disks with something of a key, be it a copy or a hint; each once.
+    /// Distinct nodes with a record or hint that satisfies `predicate`.
     pub(super) fn disks(&self, is: impl Fn(&Cells) -> bool) -> Vec<NodeId> {
         let held = self.holders.iter().filter(|(_, cells)| is(cells)).map(|(node, _)| *node);
         let kept = self.hints.iter().filter(|(_, _, cells)| is(cells)).map(|(node, ..)| *node);
@@ -151,7 +143,7 @@ impl State {
         disks
     }
 
-    /// A disk has got this: what it had lost of it is made good.
+    /// Clears `node` from the loss list of every write that `cells` contains.
     pub(super) fn got(&mut self, node: NodeId, cells: &Cells) {
         let replaced = &self.replaced;
         for acked in self.acked.iter_mut().filter(|acked| has(cells, acked, replaced)) {
@@ -159,7 +151,7 @@ impl State {
         }
     }
 
-    /// What was there before the start counts as written to all homes.
+    /// Treats a preloaded value as acknowledged by all replicas.
     pub(super) fn load(&mut self, homes: &Rc<[NodeId]>, cells: &Cells) {
         let [(dot, cell)] = cells.values() else { return };
         if dot.actor != LOADER || is_dead(cells) {
@@ -170,7 +162,7 @@ impl State {
     }
 
     pub(super) fn agrees(&self) -> bool {
-        // A node that has forgotten a tombstone holds the same as one that still has it.
+        // A purged tombstone is equivalent to a present one.
         let alive = |node: &NodeId| {
             let cells = self.held_by(*node)?;
             (!is_dead(cells)).then(|| cells.values())
@@ -181,13 +173,13 @@ impl State {
     }
 }
 
-/// True if values have a write, or another one that has replaced it.
 pub(super) fn has(cells: &Cells, acked: &Acked, replaced: &Context) -> bool {
     has_write(cells, (acked.dot, acked.version, acked.lww), replaced)
 }
 
-/// True if values have a write, or another one that has replaced it: under last write wins one of a greater
-/// version, otherwise one whose writer had seen it. A node that knows it and holds neither has lost it.
+/// Whether `cells` holds the write or a successor: a greater version under last write wins,
+/// otherwise a write that observed it. Covering the dot while holding neither means that the write
+/// was lost.
 pub(super) fn has_write(
     cells: &Cells,
     (dot, version, lww): (Dot, Version, bool),
@@ -199,7 +191,7 @@ pub(super) fn has_write(
     }
 }
 
-/// Adds the disks that have something no more to those that have lost it; how many these are.
+/// Adds the nodes in `before` but not in `after` to `lost` and returns their number.
 pub(super) fn miss(lost: &mut Vec<NodeId>, before: &[NodeId], after: &[NodeId]) -> u64 {
     let gone: Vec<NodeId> = before.iter().copied().filter(|node| !after.contains(node)).collect();
     lost.retain(|node| !gone.contains(node));

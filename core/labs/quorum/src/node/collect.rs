@@ -1,17 +1,16 @@
-//! Tombstones: a delete is a write like any other, and is forgotten when nobody can bring the value back.
+//! Tombstone garbage collection.
 //!
-//! A tombstone past its grace period is forgotten by a home once all homes have said that their disks hold
-//! it and have done so for the grace period: none of them has an older value then, or has one under way. All
-//! that may keep hints say too that they keep none for the key and have sent none for the grace period: that is
-//! every node, as a write of ANY may come through any. They are asked in turn, some at a time, so that a tombstone
-//! which somebody does not confirm keeps no other one waiting. A repair gives a tombstone that is past its grace to
-//! no node that holds nothing. (Cassandra asks its operators to repair within the grace period instead; a node that
-//! was away for longer brings deleted values back there.)
+//! A replica purges an expired tombstone once every replica confirms having held it for the grace
+//! period, so that no older value is stored or in flight. With hints enabled, every node must also
+//! confirm that it holds no hint for the key and sent none during the grace period, because an
+//! `ANY` write can pass through any node. Batches rotate so that an unconfirmed tombstone cannot
+//! block others. Repair never copies an expired tombstone to a node without the key. Cassandra
+//! instead relies on operators repairing within the grace period; a longer outage can resurrect
+//! data there.
 //!
-//! So tombstones pile up while a node is away, or so slow that its answer takes longer than a quarter of the grace
-//! period: an answer to a question of before says too little of now. And what no node can know is a put
-//! that its client has sent twice, if the second one arrives when all have forgotten the first: it is taken, and the
-//! laws are broken. The grace period must be longer than messages are under way.
+//! Tombstones accumulate while a node is down or takes longer than a GC interval to reply, since
+//! stale confirmations are discarded. The grace period must exceed the maximum message delay: a
+//! duplicate put that arrives after the purge is accepted and violates the invariants.
 
 use super::Node;
 use crate::machine::ProcessTurn;
@@ -23,12 +22,10 @@ use core::ops::Bound;
 use shardlab_base::{NodeId, Span};
 use shardlab_storage::{Engine, Key};
 
-/// So many tombstones are confirmed at a time.
 const AT_ONCE: usize = 32;
-/// The shortest time between two looks.
 const EVERY_MIN: Span = Span::millis(250);
 
-/// A tombstone of which one asks whether every home has it.
+/// A tombstone awaiting confirmations.
 #[derive(Clone, Debug)]
 pub(super) struct Confirming {
     record: Record,
@@ -41,22 +38,22 @@ impl Node {
         turn.arm(Timer::Collect, every);
     }
 
-    /// Asks all homes of tombstones past their grace period whether they have them.
+    /// Requests confirmations for the next batch of expired tombstones.
     pub(super) fn collect(&mut self, turn: &mut ProcessTurn<'_>) {
         self.arm_collect(turn);
-        // What was not answered is asked anew.
+        // Unconfirmed tombstones start over.
         self.confirming.clear();
         let (grace, wall) = (self.config.spec.grace, turn.wall);
         let dead = self.records.iter().filter(|record| is_dead(&record.cells));
         let places: Vec<u64> = dead.map(|record| record.key.position()).collect();
-        // They come in the order of their places.
+        // Records iterate in ring order, so `positions` is sorted.
         self.dead.retain(|place, _| places.binary_search(place).is_ok());
         self.sent.retain(|_, at| turn.now.since(*at) <= grace);
         for place in places {
             self.dead.entry(place).or_insert(turn.now);
         }
         let is_due = |record: &&Record| record.is_past(grace, wall) && self.is_old(record, turn);
-        // On from where the last look ended, and around.
+        // Resume at the cursor and wrap around.
         let after = self.confirm_after.as_ref();
         let behind = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
         let before = after.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
@@ -65,7 +62,7 @@ impl Node {
         self.confirm_after = past.last().map(|record| record.key.clone());
         for record in past {
             if !self.is_free_of_hints(&record, turn) {
-                // A tombstone is not forgotten in the turn in which hints are.
+                // Never purge in the step that rewrites the key's hints.
                 continue;
             }
             let mut waiting: Vec<NodeId> = match self.config.spec.hints {
@@ -82,29 +79,29 @@ impl Node {
             let alone = waiting.is_empty();
             self.confirming.insert(token, Confirming { record, waiting });
             if alone {
-                // One write of records a turn: a second one could be overtaken by a later turn's.
+                // One record write per step: a second could be overtaken by a later step's.
                 self.forget(token, turn);
                 return;
             }
         }
     }
 
-    /// True if this node has held a tombstone for the grace period itself: what it sent before it knew of the
-    /// delete, as a hint for example, is gone by then.
+    /// Whether this node has held the tombstone long enough that nothing it sent before the delete
+    /// is still in flight.
     fn is_old(&self, record: &Record, turn: &ProcessTurn<'_>) -> bool {
         let since = self.dead.get(&record.key.position());
         since.is_some_and(|since| turn.now.since(*since) > self.config.spec.grace)
     }
 
-    /// Asked whether it has a tombstone: true if it has had it for long, or has forgotten it, and keeps no hint
-    /// for its key.
+    /// Whether a peer may purge the tombstone: this node has no hint for the key and, if a replica,
+    /// has held the tombstone for the grace period or purged it.
     pub(super) fn confirms(&mut self, record: &Record, turn: &mut ProcessTurn<'_>) -> bool {
-        // What was sent to fill its disk again may be under way.
+        // Rebuild pages with older values may be in flight.
         if !self.is_whole(&record.key) {
             return false;
         }
         let is_home = self.config.layout.preference(&record.key).homes.contains(&turn.id);
-        // One write of records a turn, and before those of hints.
+        // One record write per step, before any hint writes.
         if is_home && self.take_in(record, Why::Repair, turn) {
             return false;
         }
@@ -116,12 +113,11 @@ impl Node {
         }
         match self.records.get(&record.key) {
             None => record.is_past(self.config.spec.grace, turn.wall),
-            // Who holds a newer value has nothing that the tombstone hides.
+            // A value that survived the merge is not shadowed by the tombstone.
             Some(own) => !is_dead(&own.cells) || self.is_old(own, turn),
         }
     }
 
-    /// A home has a tombstone on its disk, or has forgotten it already.
     pub(super) fn confirmed(&mut self, from: NodeId, token: u32, turn: &mut ProcessTurn<'_>) {
         let Some(confirming) = self.confirming.get_mut(&token) else { return };
         confirming.waiting.retain(|home| *home != from);
@@ -133,7 +129,7 @@ impl Node {
     fn forget(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
         let Some(Confirming { record, .. }) = self.confirming.remove(&token) else { return };
         let key: Key = record.key.clone();
-        // It may have been written again meanwhile.
+        // The key may have been rewritten meanwhile.
         if self.records.get(&key) != Some(&record) {
             return;
         }

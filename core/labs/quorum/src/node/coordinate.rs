@@ -1,13 +1,10 @@
-//! What a node does for clients: it asks the homes of a key, waits for enough of them, and answers.
+//! Coordinates quorum reads and writes, including read repair and sloppy quorums (DeCandia et al.,
+//! 2007).
 //!
-//! ```text
-//! client ── put k ──▶ coordinator ── replicate ──▶ n1 n2 n3      N = 3
-//!    ▲                    │ ◀──────── replicated ── n1 n2         W = 2
-//!    └───── written ──────┘            late: n3, or a hint for it
-//! ```
-//!
-//! Every home is asked, whatever the level: the level only says for how many the client waits. An operation
-//! stays open until its wait is over: late answers show who is behind, and who is silent gets a hint.
+//! Writes go to every replica and reads to every eligible one; the consistency level sets how many
+//! responses the client waits for. An operation stays pending after the reply, until all have
+//! responded or it times out: late responses drive read repair, and unresponsive replicas get
+//! hints.
 
 use super::Node;
 use crate::bugs::Bug;
@@ -21,11 +18,10 @@ use shardlab_base::{NodeId, Time};
 use shardlab_quorum::{Context, Dot, Gather, Level, Preference, Standing};
 use shardlab_storage::{Key, Value};
 
-/// An operation that is closed so many waits after it began repairs nothing and leaves no hints: its node
-/// stood still, and what it knows is too old to be told to others.
+/// An operation older than this many timeouts triggers no repair or hints: the node was paused, and
+/// its data is too stale to propagate.
 const LATE_WAITS: u64 = 4;
 
-/// A read under way.
 #[derive(Clone, Debug)]
 pub(super) struct Getting {
     client: NodeId,
@@ -34,44 +30,42 @@ pub(super) struct Getting {
     gather: Gather<Cell>,
     began: Time,
     needed: u32,
-    /// How many have answered, and what the first of them said.
     answers: u32,
     first: Option<Rc<Cells>>,
     told: bool,
 }
 
-/// A write under way.
 #[derive(Clone, Debug)]
 pub(super) struct Putting {
     client: NodeId,
     op: u32,
     record: Record,
     began: Time,
-    /// Homes that have not answered.
+    /// Replicas that have not acknowledged.
     waiting: Vec<NodeId>,
-    /// Who was asked to keep a hint, for which home; the coordinator itself may be one of them. Nobody is asked
-    /// twice, and who has answered stays: two hints on one disk are one.
+    /// Pairs of hint holder (possibly the coordinator) and intended replica. Entries outlive their
+    /// acknowledgement so that no peer is asked twice: two hints on one disk are one copy.
     standing_in: Vec<(NodeId, NodeId)>,
-    /// Of these, who has answered.
     stand: Vec<NodeId>,
-    /// Homes whose answers count for the level.
+    /// Replicas that count toward the consistency level.
     counted: Vec<NodeId>,
     needed: u32,
-    /// Hints count too: the store is sloppy and the write names no level, or anybody is enough.
+    /// Hints count toward the quorum: the level is `ANY`, or unspecified in a sloppy store.
     hints_count: bool,
-    /// Homes that have it, how many of these count, and the other homes for which hints are kept.
+    /// Acknowledgements from all replicas, eligible or not.
     copies: u32,
     enough: u32,
+    /// Unacknowledged replicas covered by a durable hint.
     hints: Vec<NodeId>,
-    /// The coordinator's own disk counts already, or will: each disk counts once.
+    /// Prevents the coordinator's disk from counting twice.
     own: bool,
     told: bool,
-    /// Hints were sent for everybody who was silent.
+    /// The first timeout has fired and placed hints.
     hinted: bool,
 }
 
 impl Node {
-    /// How many answers are needed, and of whom.
+    /// The quorum size and the replicas that count toward it.
     fn quorum(
         &self,
         preference: &Preference,
@@ -136,7 +130,7 @@ impl Node {
         }
     }
 
-    /// A home does not know what it holds.
+    /// Handles a refusal from a rebuilding replica.
     pub(super) fn refused(&mut self, from: NodeId, token: u32, turn: &mut ProcessTurn<'_>) {
         let Some(getting) = self.gets.get_mut(&token) else { return };
         getting.gather.refuse(from);
@@ -146,7 +140,6 @@ impl Node {
         }
     }
 
-    /// A home has said what it holds.
     pub(super) fn answered(
         &mut self,
         from: NodeId,
@@ -168,8 +161,8 @@ impl Node {
         let (client, op, key) = (getting.client, getting.op, getting.key.clone());
         let (copies, merged) = (getting.answers, tells.then(|| getting.gather.merged()));
         if all {
-            // The own copy is repaired before the fence: a write behind one would be overtaken by a later
-            // turn's, and counted as landed when that one has.
+            // Repair the local copy before fencing: a write behind the fence could be overtaken by
+            // a later step's write and be mistaken for durable.
             turn.disarm(Timer::Wait(token));
             self.close_get(token, turn);
         }
@@ -186,7 +179,7 @@ impl Node {
         turn.send(client, Message::Found { op, cells: Rc::new(cells), copies });
     }
 
-    /// A read is over: who lacked something is told.
+    /// Fails the read if it missed its quorum, then performs read repair.
     fn close_get(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
         let Some(getting) = self.gets.remove(&token) else { return };
         let spec = self.config.spec;
@@ -219,7 +212,7 @@ impl Node {
             }
             false => {
                 let mut behind = getting.gather.behind();
-                // Who holds nothing lacks no tombstone that is past its grace.
+                // A replica without the key does not need an expired tombstone.
                 behind.retain(|node| {
                     let holds = getting.gather.held().find(|(other, _)| other == node);
                     !past || holds.is_some_and(|(_, cells)| !cells.is_empty())
@@ -237,7 +230,7 @@ impl Node {
             let record = Box::new(record);
             turn.send(node, Message::Replicate { token, record, why, home });
         }
-        // Last: what is said behind a write waits for it.
+        // Last, because effects after a disk write wait for it.
         if behind.contains(&me) {
             self.take_in(&record, Why::Repair, turn);
         }
@@ -259,7 +252,7 @@ impl Node {
         let token = self.next_token();
         let is_home = preference.homes.contains(&turn.id);
         let mut cells = if is_home { self.cells(&key) } else { Rc::default() };
-        // It may be here already, or a later one of its client: then it is only copied again.
+        // If this write or a later one from its client is already applied, only replicate again.
         let again = cells.context().covers(dot);
         if !again {
             let (version, gone) = (cell.version, cell.value == Value::Gone);
@@ -313,11 +306,11 @@ impl Node {
                 true => self.fence(&key, turn),
                 false => self.hold(record, Why::Write, turn),
             }
-            // Said behind the write: the alarm goes off when that has landed.
+            // Set after the write, so the timer fires once it is durable.
             turn.arm(Timer::Own(token), shardlab_base::Span::ZERO);
         }
-        // Behind the own copy: the second write of a turn can be overtaken by one of a later turn, which does no
-        // harm to a hint.
+        // After the local record write: a step's second write can be overtaken, which is harmless
+        // for a hint.
         if self.config.spec.sloppy {
             let away = |home: &NodeId| self.suspects.contains(home);
             let away: Vec<NodeId> = preference.homes.iter().copied().filter(away).collect();
@@ -327,11 +320,11 @@ impl Node {
         }
     }
 
-    /// What is here with a value beside or over it, and what that replaces.
+    /// Returns the new sibling set and the causal context that the write superseded.
     fn written(&self, here: &Cells, cell: Cell, dot: Dot, seen: Context) -> (Cells, Context) {
         let mut cells = here.clone();
         let lww = self.config.spec.lww;
-        // Last write wins looks at versions alone.
+        // Last write wins compares versions only.
         let seen = if lww { Context::default() } else { seen };
         cells.take(&seen, dot, cell);
         if lww {
@@ -358,13 +351,13 @@ impl Node {
         self.tell_written(token, turn);
     }
 
-    /// Somebody has a write on its disk: as a copy, or as a hint.
+    /// Counts an acknowledgement from a replica or fallback node.
     pub(super) fn copied(&mut self, from: NodeId, token: u32, turn: &mut ProcessTurn<'_>) {
         let strict = self.has(Bug::SloppyStrict);
         let Some(put) = self.puts.get_mut(&token) else { return };
         if let Some(at) = put.waiting.iter().position(|home| *home == from) {
             put.waiting.remove(at);
-            // Each home counts once, be it by itself or by a hint for it, which will be handed over.
+            // Each replica counts once, either directly or through a hint.
             put.hints.retain(|home| *home != from);
             put.copies += 1;
             put.enough += u32::from(put.counted.contains(&from));
@@ -398,7 +391,7 @@ impl Node {
         }
     }
 
-    /// The wait of an operation is over.
+    /// Ends a read or scan. A write places hints on its first timeout and ends on its second.
     pub(super) fn waited(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
         self.close_get(token, turn);
         self.close_scan(token, turn);
@@ -406,7 +399,7 @@ impl Node {
         let Some(put) = self.puts.get_mut(&token) else { return };
         if !put.hinted {
             put.hinted = true;
-            // A node that stood still for long keeps nothing of before: a hint would be new, and the write old.
+            // After a long pause, a fresh hint would extend the life of an old write.
             let late = turn.now.since(put.began).0 > LATE_WAITS * wait.0;
             let silent = if late { Vec::new() } else { put.waiting.clone() };
             turn.arm(Timer::Wait(token), wait);
@@ -432,8 +425,8 @@ impl Node {
         }
     }
 
-    /// Lets somebody keep a write for a home that is away: under a sloppy quorum the next node of the walk
-    /// that is there, otherwise the coordinator itself.
+    /// Stores a hint for `replica` on the next unsuspected fallback node under a sloppy quorum,
+    /// otherwise on the coordinator.
     fn hint_for(&mut self, token: u32, home: NodeId, turn: &mut ProcessTurn<'_>) {
         let sloppy = self.config.spec.sloppy;
         let Some(put) = self.puts.get(&token) else { return };

@@ -1,13 +1,11 @@
-//! Anti-entropy: nodes compare hash trees of the keys that they share, and exchange what differs.
+//! Anti-entropy with Merkle trees (DeCandia et al., 2007).
 //!
-//! ```text
-//! n1 ── compare: tree ──▶ n2      n2 finds the stretches in which the trees differ
-//! n1 ◀── differs: its records there, from one place to another ── n2
-//! n1 ── missing: what n2 lacks ──▶ n2
-//! ```
+//! 1. A node sends `CompareTree` with its whole tree over the keys that it shares with a peer.
+//! 2. The peer replies with `TreeDiff`: the differing leaves and a page of its records in them.
+//! 3. The node merges these and returns what the peer lacks in `MissingRecords`.
 //!
-//! Tombstones past their grace period are in no tree: a node that has forgotten one is not behind. Only who
-//! sends a value that such a tombstone hides is told of it.
+//! Trees omit expired tombstones, so purging one does not cause a difference. Such a tombstone is
+//! sent only in response to a value that it shadows.
 
 use super::Node;
 use crate::machine::ProcessTurn;
@@ -20,21 +18,20 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span};
 use shardlab_quorum::Tree;
 
-/// A tree has two to so many leaves.
 pub const DEPTH: u32 = 6;
-/// One message carries at most so many records; the next comparison goes on behind them.
+/// Page size; the next comparison resumes after the last record sent.
 const RECORDS_MAX: usize = 256;
 
 impl Node {
     pub(super) fn arm_entropy(&self, first: bool, turn: &mut ProcessTurn<'_>) {
         if let Some(every) = self.config.spec.entropy {
-            // Nodes that start together do not compare together.
+            // Jitter staggers nodes that start together.
             let after = if first { Span(1 + turn.rng.below(every.0)) } else { every };
             turn.arm(Timer::AntiEntropy, after);
         }
     }
 
-    /// The records of keys that this node and another one are homes of.
+    /// Records replicated by both this node and `peer`, excluding expired tombstones.
     pub(super) fn shared<'n>(
         &'n self,
         other: NodeId,
@@ -44,7 +41,6 @@ impl Node {
         self.with_past(other, turn).filter(move |record| !record.is_past(grace, wall))
     }
 
-    /// These, and tombstones that are past their grace.
     pub(super) fn with_past<'n>(
         &'n self,
         other: NodeId,
@@ -65,8 +61,7 @@ impl Node {
         tree
     }
 
-    /// Sends its hashes to all others, as an operator asks for: it may be the last chance before tombstones are
-    /// forgotten.
+    /// Implements the operator's `repair` command.
     pub(super) fn compare_all(&self, turn: &mut ProcessTurn<'_>) {
         let others: Vec<NodeId> =
             self.config.layout.nodes().filter(|node| *node != turn.id).collect();
@@ -76,7 +71,6 @@ impl Node {
         }
     }
 
-    /// Sends its hashes to the next node in turn.
     pub(super) fn compare_next(&mut self, turn: &mut ProcessTurn<'_>) {
         let others: Vec<NodeId> =
             self.config.layout.nodes().filter(|node| *node != turn.id).collect();
@@ -88,7 +82,6 @@ impl Node {
         self.arm_entropy(false, turn);
     }
 
-    /// Another node has sent its hashes.
     pub(super) fn compare(&mut self, from: NodeId, tree: &Tree, turn: &mut ProcessTurn<'_>) {
         let own = self.tree(from, turn);
         let Some(found) = own.difference(tree) else { return };
@@ -111,7 +104,7 @@ impl Node {
         }
     }
 
-    /// Its records in stretches, behind one place and up to another.
+    /// Shared records in `leaves` with ring positions in `(after, until]`.
     fn among<'n>(
         &'n self,
         other: NodeId,
@@ -122,14 +115,13 @@ impl Node {
         let tree = Tree::new(DEPTH);
         self.shared(other, turn).filter(move |record| {
             let place = record.key.position();
-            // Nothing is behind the last place or before the first one.
+            // A lower bound of 0 means unbounded.
             (place > after || after == 0)
                 && place <= until
                 && leaves.binary_search(&tree.leaf(place)).is_ok()
         })
     }
 
-    /// Another node has sent what it holds where hashes differ.
     pub(super) fn differs(
         &mut self,
         from: NodeId,

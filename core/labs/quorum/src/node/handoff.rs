@@ -1,11 +1,12 @@
-//! Hints: what a node keeps for homes that are away, and how they get it when they are back.
+//! Hinted handoff (DeCandia et al., 2007): stores writes for unreachable replicas and delivers them
+//! later.
 //!
-//! A hint lies on the disk with its number and the moment from which its age counts, by the monotonic clock:
-//! neither a restart nor who sets the wall clock changes it. Where hints count for writes, none is given up for
-//! its age, as it may be the only copy. So it is not its age that keeps a hint from bringing back what was
-//! deleted: who wants to forget a tombstone asks all that may keep hints, and each puts the tombstone in place of
-//! what it hides and hands that over. It does not give the hint up: the tombstone may be on one disk alone, and
-//! what it hides on no other one.
+//! Hints are durable and age by the monotonic clock, so restarts and wall-clock jumps do not affect
+//! them. A hint that counts toward a quorum never expires, because it may be the only copy.
+//!
+//! Expiry therefore cannot prevent resurrection. Instead, tombstone collection asks every possible
+//! holder, which replaces shadowed hints with the tombstone and delivers that. Dropping the hint
+//! would be unsafe: the tombstone and the value that it shadows may each be on only one disk.
 
 use super::Node;
 use crate::bugs::Bug;
@@ -18,9 +19,7 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_quorum::Hint;
 
-/// How often a node tries to hand its hints over.
 const HANDOFF: Span = Span::millis(250);
-/// So many hints go to a home at a time.
 const AT_ONCE: usize = 16;
 
 impl Node {
@@ -30,7 +29,7 @@ impl Node {
         }
     }
 
-    /// Keeps a record for another node, without end if it counts for its write; false if there is no room.
+    /// Returns false if the hint store is full. A hint that counts toward a quorum never expires.
     pub(super) fn keep_hint(
         &mut self,
         home: NodeId,
@@ -43,7 +42,7 @@ impl Node {
         }
         self.give_up_old(turn);
         let idle = self.hints.is_empty();
-        // In a sloppy store no hint has an end.
+        // A sloppy store's hint TTL is already infinite.
         let since = if counts && !self.config.spec.sloppy { Time::NEVER } else { turn.now };
         let Some(number) = self.hints.keep(home, record.clone(), (since, turn.now)) else {
             return false;
@@ -57,7 +56,6 @@ impl Node {
         true
     }
 
-    /// A coordinator asks for a record to be kept for a home.
     pub(super) fn stand_in(
         &mut self,
         from: NodeId,
@@ -71,13 +69,13 @@ impl Node {
         turn.send(from, answer);
     }
 
-    /// Gives up hints that are too old.
     fn give_up_old(&mut self, turn: &mut ProcessTurn<'_>) {
         let (lasts, now) = (self.config.spec.lasts(), turn.now);
         self.give_up(|hint| now.since(hint.since) > lasts, turn);
     }
 
-    /// Puts a tombstone in place of the hints that it hides; false if a hint for its key is kept.
+    /// Replaces the hints that `tombstone` shadows. Returns true only if no hint for its key is
+    /// stored or possibly in flight.
     pub(super) fn is_free_of_hints(
         &mut self,
         tombstone: &Record,
@@ -85,7 +83,7 @@ impl Node {
     ) -> bool {
         let own = self.hints.iter().filter(|hint| hint.what.key == tombstone.key);
         let own: Vec<Hint<Record>> = own.cloned().collect();
-        // What was sent may be under way.
+        // A recently sent value may still be in flight.
         let grace = self.config.spec.grace;
         let sent = self.sent.get(&tombstone.key.position());
         let is_quiet = sent.is_none_or(|at| turn.now.since(*at) > grace);
@@ -121,7 +119,7 @@ impl Node {
         turn.note(Note::Expired { numbers: numbers.into() });
     }
 
-    /// Offers homes what is kept for them; one at a time while nothing is heard of a home.
+    /// Sends each replica a batch of its hints, or a single probe if it is suspected.
     pub(super) fn hand_over(&mut self, turn: &mut ProcessTurn<'_>) {
         self.give_up_old(turn);
         let mut homes: Vec<NodeId> = self.hints.iter().map(|hint| hint.home).collect();
@@ -152,7 +150,6 @@ impl Node {
         self.arm_handoff(turn);
     }
 
-    /// A home has what was kept for it.
     pub(super) fn handed_over(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
         let Some(number) = self.handing.remove(&token) else { return };
         let found = self.hints.iter().find(|hint| hint.number == number);
@@ -163,7 +160,7 @@ impl Node {
         self.save(Write::HintDone(number), turn);
         turn.note(Note::HandedOver { number, home, key });
         if self.hints.iter().any(|hint| hint.home == home) && self.handing.is_empty() {
-            // The home is there: the rest follows at once.
+            // The replica is reachable, so send the next batch immediately.
             self.hand_over(turn);
         }
     }

@@ -1,20 +1,14 @@
-//! A home whose disk was emptied gets its records back before it answers reads.
+//! Rebuilds a wiped replica from its peers, page by page, before it serves reads.
 //!
-//! ```text
-//! n1, empty ── refill: behind this place ──▶ n2
-//! n1 ◀── refilled: its records up to there ── n2      until n2 has no more
-//! ```
+//! A write may survive on just one of its W replicas. If a wiped replica answered at once, it could
+//! form a read quorum with replicas that never had the write. It therefore refuses reads of a key
+//! until all other replicas have sent their records, including expired tombstones. Pages count only
+//! for the incarnation that requested them. Cassandra has operators replace the node, which streams
+//! before serving; Dynamo and Riak answer immediately.
 //!
-//! A write may lose all but one of the W homes that have it. If an emptied home said at once that it holds
-//! nothing, R answers could come from it and from homes that never had the write. So it says that it does not
-//! know until every other home of the key has sent what it has, tombstones past their grace too: nobody else may
-//! have them. An answer counts only for the start that has asked.
-//! (Cassandra asks its operators to replace the node, which then streams before it serves; Dynamo and Riak
-//! answer at once.)
-//!
-//! Each disk carries a mark from the day on which the store was formed, and an emptied one lacks it. So a node that
-//! has never held anything is not taken for one that has lost it, and the mark needs no write that could be torn
-//! before what is held is complete: it is written anew once all that was sent has landed.
+//! Every disk starts with an initialization marker that a wipe removes. This distinguishes a wiped
+//! node from an empty one without a write that could tear. The marker is restored once all pages
+//! are durable.
 
 use super::Node;
 use crate::machine::{Durable, ProcessTurn};
@@ -26,16 +20,15 @@ use alloc::rc::Rc;
 use shardlab_base::{NodeId, Span};
 use shardlab_storage::Key;
 
-/// Who has not answered is asked again after so long.
 const AGAIN: Span = Span::millis(250);
-/// One message carries at most so many records.
+/// Page size.
 const RECORDS_MAX: usize = 256;
 
-/// From whom a node waits for records, and behind which place.
+/// For each peer with pages outstanding, the last ring position received.
 pub(super) type Refilling = BTreeMap<NodeId, u64>;
 
 impl Node {
-    /// Asks all others for what they share with it, if its disk was emptied.
+    /// Does nothing unless the disk was wiped.
     pub(super) fn begin_refill(&mut self, disk: &Durable, turn: &mut ProcessTurn<'_>) {
         if !disk.emptied {
             return;
@@ -58,8 +51,8 @@ impl Node {
         turn.arm(Timer::Refill, AGAIN);
     }
 
-    /// Marks the disk once all that was sent is on it. A mark that is written beside the last records could land
-    /// while the power takes these.
+    /// Writes the marker only after all pages are durable. Otherwise a power failure could keep the
+    /// marker and lose the last records.
     fn become_whole(&mut self, turn: &mut ProcessTurn<'_>) {
         match self.whole_after {
             Some(number) if number > turn.landed => turn.arm(Timer::Refill, AGAIN),
@@ -71,7 +64,7 @@ impl Node {
         }
     }
 
-    /// An emptied node asks for what both are homes of, behind a place; from the first one on if 0.
+    /// Sends the page of shared records after ring position `after`; 0 requests the first page.
     pub(super) fn refill(
         &mut self,
         from: NodeId,
@@ -89,7 +82,6 @@ impl Node {
         turn.send(from, Message::Refilled(Box::new(Refilled { token, after, until, records })));
     }
 
-    /// Another node has sent what it holds.
     pub(super) fn refilled(
         &mut self,
         from: NodeId,
@@ -114,7 +106,7 @@ impl Node {
         }
     }
 
-    /// True if its disk holds of a key all that it has ever said that it holds.
+    /// Whether no replica of `key` has rebuild pages outstanding.
     pub(super) fn is_whole(&self, key: &Key) -> bool {
         if self.refilling.is_empty() {
             return true;

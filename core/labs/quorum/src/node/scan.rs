@@ -1,8 +1,9 @@
-//! A scan, at its coordinator: keys lie by their hashes, so every node is asked for its first records.
+//! Coordinates scans. Keys are hash-partitioned, so every node is queried.
 //!
-//! All but N − R nodes must answer: then R homes of every key have, whichever they are. A node that sent as many records as
-//! were wanted has said nothing of what lies behind them. So the answer ends there, and where tombstones have made it too
-//! short the client asks again: Cassandra calls that short read protection. A scan repairs nothing.
+//! All but N − R nodes must respond, which guarantees R replicas of every key. A full page says
+//! nothing about later keys, so the result ends with the earliest full page. If tombstones leave it
+//! short, the client continues from there (Cassandra's short read protection). Scans perform no
+//! read repair.
 
 use super::Node;
 use crate::machine::ProcessTurn;
@@ -16,7 +17,6 @@ use shardlab_base::NodeId;
 use shardlab_runtime::client::Rows;
 use shardlab_storage::{Key, Value};
 
-/// A scan under way.
 #[derive(Clone, Debug)]
 pub(super) struct Scanning {
     client: NodeId,
@@ -51,13 +51,12 @@ impl Node {
         }
     }
 
-    /// Its first records from a key on; nothing while it does not know what it holds.
+    /// Up to `count` local records starting at `from`; `None` while rebuilding.
     pub(super) fn range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
         let is_whole = !self.is_refilling();
         is_whole.then(|| self.records.by_text(from.text()).take(count.into()).cloned().collect())
     }
 
-    /// A node has said what it holds.
     pub(super) fn ranged(
         &mut self,
         node: NodeId,
@@ -76,7 +75,6 @@ impl Node {
         }
     }
 
-    /// Too few have answered in time.
     pub(super) fn close_scan(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
         if let Some(Scanning { client, op, needed, answers, .. }) = self.scans.remove(&token) {
             turn.send(client, Message::Failed { op, got: answers.len() as u32, needed });
@@ -85,7 +83,7 @@ impl Node {
 }
 
 impl Scanning {
-    /// What the answers come to, as far as all of them reach.
+    /// Merges the responses over the key range that all of them cover.
     fn rows(&self) -> Rc<Rows> {
         let count = usize::from(self.count);
         let full = self.answers.values().filter(|records| records.len() == count);

@@ -11,7 +11,7 @@ fn a_tombstone_is_forgotten_after_its_grace_and_nothing_comes_back() {
         for number in 0..10 {
             store.put(0, &format!("k{number}"), "v");
         }
-        // One home is away for much longer than the grace period.
+        // One replica is down for much longer than the grace period.
         store.crash(NodeId(2));
         for number in 0..10 {
             store.delete(1, &format!("k{number}"));
@@ -30,7 +30,6 @@ fn a_tombstone_is_forgotten_after_its_grace_and_nothing_comes_back() {
     }
 }
 
-/// A home is away while a key is deleted, and comes back.
 fn deleted_behind_a_home(bugs: &[Bug]) -> Store {
     let spec = Spec { hints: false, ..spec() };
     let mut store = Store::new(8, 3, spec, bugs);
@@ -76,14 +75,14 @@ fn a_delete_on_one_disk_takes_no_hint_of_an_acknowledged_write_along() {
     let homes = store.homes("x");
     store.crash(homes[1]);
     store.crash(homes[2]);
-    // One home has it, and the fourth node a hint.
+    // The write reaches one replica, plus a hint on the fourth node.
     store.put(0, "x", "one");
     let fourth = store.layout.preference(&Key::new("x")).others[0];
     store.cut(fourth);
     let delete = Request::Put(Key::new("x"), Box::new(Value::Gone), Some(Level::All));
     assert_eq!(store.ask(0, delete), Outcome::Unknown);
     store.heal();
-    // Its tombstone is past its grace, and the home asks who keeps hints.
+    // The tombstone expires and the replica asks the hint holders to confirm it.
     store.run(Span::seconds(6));
     store.act(|world, out| world.wipe(homes[0], out));
     store.start(homes[0]);

@@ -1,4 +1,4 @@
-//! Hints for homes that are away.
+//! Hinted handoff and sloppy quorums.
 
 use super::*;
 
@@ -45,7 +45,6 @@ fn a_hint_outlives_a_restart_of_its_keeper() {
     store.assert_held(&[Law::Converged]);
 }
 
-/// Two homes are away during a write by a sloppy quorum; they come back and the third one is gone.
 fn handed_over(bugs: &[Bug]) -> Store {
     let spec = Spec { sloppy: true, entropy: None, read_repair: false, ..spec() };
     let mut store = Store::new(9, 6, spec, bugs);
@@ -70,7 +69,7 @@ fn a_hint_that_is_dropped_is_a_lost_write() {
     assert!(!broken.laws.holds(Law::Kept));
 }
 
-/// A sloppy quorum takes a write while two homes are cut off; a read asks just those two before they have it.
+/// Writes while two replicas are partitioned, then reads from only those two before handoff.
 fn sloppy_write(bugs: &[Bug]) -> Store {
     let spec = Spec { sloppy: true, entropy: None, ..spec() };
     let mut store = Store::new(11, 6, spec, bugs);
@@ -79,7 +78,7 @@ fn sloppy_write(bugs: &[Bug]) -> Store {
     store.cut(homes[0]);
     store.cut(homes[1]);
     store.put(0, "x", "new");
-    // The one home that has it falls, and so do all that keep hints.
+    // Crash the only up-to-date replica and all hint holders.
     for node in (0..6).map(NodeId).filter(|node| *node != homes[0] && *node != homes[1]) {
         store.crash(node);
     }
@@ -125,7 +124,7 @@ fn hints_that_count_outlast_their_age_and_bring_nothing_back() {
     }
     store.run(Span::seconds(2));
     assert_eq!(store.get(1, "x").as_deref(), Some("one"));
-    // A keeper that cannot reach a home keeps the tombstone there, however its clock is set.
+    // An undelivered hint blocks the purge, regardless of its holder's clock.
     store.cut(homes[0]);
     store.put(0, "x", "two");
     let keeps = |store: &Store, node: &NodeId| match store.world.machine(*node) {

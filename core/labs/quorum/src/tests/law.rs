@@ -1,4 +1,4 @@
-//! The laws by themselves, told of writes by hand.
+//! Tests the checker with handwritten trace events.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn a_law_that_nothing_puts_to_the_test_says_so() {
     }
 }
 
-/// Laws that are told of a write of client 9 by hand: what is on disks is what notes say.
+/// Feeds the checker the events of one write by client 9.
 struct ByHand {
     laws: Watch,
     cells: Rc<Cells>,
@@ -21,12 +21,11 @@ struct ByHand {
 }
 
 impl ByHand {
-    /// The write has begun, and a coordinator has taken it; its homes are nodes 0 to 2.
+    /// Starts with the write invoked and coordinated; its replicas are nodes 0 to 2.
     fn new() -> Self {
         Self::asks((1, true))
     }
 
-    /// Its client asks for so many copies, and hints count or not.
     fn asks((needs, hints): (u32, bool)) -> Self {
         let (mut cells, actor) = (Cells::default(), Actor(5));
         let cell = Cell { version: Version::at(7), value: Value::Text("v".into()) };
@@ -43,7 +42,6 @@ impl ByHand {
         self.coordinated(0, Some(Context::default()));
     }
 
-    /// A coordinator takes the write, which replaces that.
     fn coordinated(&mut self, node: u32, replaces: Option<Context>) {
         let (dot, key, version) = (self.dot, Key::new("x"), Version::at(7));
         self.note(
@@ -121,7 +119,7 @@ fn an_acknowledgement_must_name_disks_that_have_the_write() {
         hand.acked(copies, hints);
         assert_eq!(hand.kept(), holds, "{homes} {hint}: {}", hand.laws.measured(Law::Kept));
     }
-    // A disk that is lost before the acknowledgement comes had it.
+    // A disk wiped before the acknowledgement arrives still counts.
     let mut hand = ByHand::new();
     (0..2).for_each(|node| hand.stores(node));
     hand.emptied(0);
@@ -151,7 +149,7 @@ fn only_disks_that_are_lost_and_not_made_good_excuse_a_lost_write() {
         assert_eq!(hand.laws.idle(Law::Kept), None);
         if healed {
             hand.stores(0);
-            // Two losses of one disk, made good: the write is not lost by them.
+            // Two repaired losses of one disk do not excuse losing the write.
             let whole = core::mem::take(&mut hand.cells);
             hand.stores(0);
             hand.stores(1);
@@ -207,7 +205,7 @@ fn what_was_asked_counts_and_not_what_a_coordinator_says_of_it() {
         hand.acked(copies, hints);
         assert_eq!(hand.kept(), holds, "{copies} {hints} {asks:?}");
     }
-    // A read that asked for two and is answered by one, says its coordinator, must see the write.
+    // A read that requested two replicas must see the write, even if the coordinator reports one.
     for needs in [1, 2] {
         let mut hand = ByHand::asks((2, false));
         hand.stores(0);
@@ -224,7 +222,7 @@ fn a_client_that_falls_leaves_no_write_open_for_good() {
     for falls in [false, true] {
         let (key, version) = (Key::new("x"), Version::at(3));
         let mut hand = ByHand { laws: Watch::default(), ..ByHand::new() };
-        // Another client began to write before.
+        // Another client's write is already pending.
         hand.note(
             8,
             &Note::Writes(Box::new(Writes {
@@ -256,13 +254,13 @@ fn who_knows_a_sibling_and_holds_neither_it_nor_what_replaced_it_has_lost_it() {
     let mut other = Cells::default();
     let cell = Cell { version: Version::at(9), value: Value::Text("w".into()) };
     other.take(hand.cells.context(), Dot { actor: Actor(6), count: 1 }, cell);
-    // Nobody has written that over it.
+    // No traced write superseded the original.
     hand.cells = Rc::new(other);
     (0..2).for_each(|node| hand.stores(node));
     assert!(!hand.kept());
 }
 
-/// A write that its client has asked two copies for, and that a read of two copies has to see.
+/// A write acknowledged at W = 2, which a read at R = 2 must observe.
 fn acknowledged() -> ByHand {
     let mut hand = ByHand::asks((2, false));
     (0..3).for_each(|node| hand.stores(node));
@@ -270,7 +268,6 @@ fn acknowledged() -> ByHand {
     hand
 }
 
-/// Client 8 reads two copies, and sees nothing.
 fn sees_nothing(hand: &mut ByHand) {
     hand.note(8, &Note::Reads { op: 5, key: Key::new("x"), needs: 2 });
     hand.note(8, &Note::Saw { op: 5, versions: Rc::from([]), alive: 0, copies: 2 });
@@ -283,7 +280,7 @@ fn an_acknowledged_write_that_comes_a_second_time_is_no_new_write() {
         let record = Record { key: Key::new("x"), cells: hand.cells.clone() };
         (0..3).for_each(|node| hand.note(node, &Note::Collected(record.clone())));
         if !done {
-            // What nobody has acknowledged may still take place, and excuses reads that miss the last write.
+            // An unacknowledged write may still take effect, which excuses missing the last write.
             hand.dot.actor = Actor(6);
         }
         hand.coordinated(1, Some(Context::default()));
@@ -292,7 +289,7 @@ fn an_acknowledged_write_that_comes_a_second_time_is_no_new_write() {
     }
 }
 
-/// A write by LOCAL_QUORUM to six homes, of which the last three are near.
+/// A `LOCAL_QUORUM` write to six replicas, of which the last three are local.
 fn near(copies: impl Iterator<Item = u32>) -> ByHand {
     let mut hand = ByHand::asks((2, false));
     hand.laws = Watch::default();
@@ -318,7 +315,7 @@ fn reads_and_writes_that_one_region_answers_overlap_there() {
         hand.note(8, &Note::Saw { op: 5, versions: Rc::from([]), alive: 0, copies: 2 });
         assert_eq!((hand.laws.tested().reads, hand.laws.tested().missed), (missed, missed));
     }
-    // Who has lost its copy unnoticed is not met any more.
+    // An undetected loss removes the intersection guarantee.
     let mut hand = near(3..5);
     let (records, hints, homes) = (Rc::from([]), Rc::from([]), Rc::from([]));
     hand.note(3, &Note::Booted(Box::new(Booted { records, hints, homes, emptied: false })));

@@ -1,4 +1,4 @@
-//! Copies that are brought up to date: by reads, by hashes, after a disk was emptied.
+//! Read repair, anti-entropy and rebuilds.
 
 use super::*;
 
@@ -21,7 +21,7 @@ fn an_emptied_disk_is_filled_again_and_loses_nothing() {
     });
     assert_eq!(full, Some(40));
     store.assert_held(&[Law::Kept, Law::Converged]);
-    // All three at once is more than there were copies: that is no fault of the store.
+    // Losing all three disks at once is not a violation.
     for node in 0..3 {
         store.act(|world, out| world.wipe(NodeId(node), out));
     }
@@ -32,7 +32,7 @@ fn an_emptied_disk_is_filled_again_and_loses_nothing() {
     assert!(store.laws.holds(Law::Kept));
 }
 
-/// A home was away during a write, and reads repair it.
+/// A replica misses a write and is then repaired by reads.
 fn repaired(seed: u64, bugs: &[Bug]) -> Store {
     let spec = Spec { hints: false, entropy: None, ..spec() };
     let mut store = Store::new(seed, 3, spec, bugs);
@@ -66,7 +66,7 @@ fn anti_entropy_comes_to_its_end_however_much_differs() {
     let spec =
         Spec { entropy: Some(Span::millis(100)), hints: false, read_repair: false, ..spec() };
     let mut store = Store::new(20, 3, spec, &[]);
-    // More than two messages hold, all in one stretch of the tree.
+    // More than two pages of keys, all in one Merkle leaf.
     let keys = (0..u64::MAX).map(|number| Key::new(&format!("k{number}")));
     let keys = keys.filter(|key| key.position() >> 58 == 0).take(600);
     let client = NodeId(store.nodes);
@@ -98,13 +98,13 @@ fn an_emptied_home_answers_no_read_before_it_has_its_records_again() {
     store.crash(homes[2]);
     store.put(0, "x", "one");
     store.start(homes[2]);
-    // Now one home has it, and is not to be reached.
+    // The only remaining copy is unreachable.
     store.act(|world, out| world.wipe(homes[0], out));
     store.cut(homes[1]);
     store.start(homes[0]);
     let get = |store: &mut Store| store.ask(1, Request::Get(Key::new("x"), None));
     assert_eq!(get(&mut store), Outcome::Unknown);
-    // A restart makes it no wiser.
+    // The rebuild is still pending after a restart.
     store.put_by(0, "other", "two", Some(Level::One));
     store.crash(homes[0]);
     store.start(homes[0]);

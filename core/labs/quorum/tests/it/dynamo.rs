@@ -1,11 +1,9 @@
-//! How many versions a read returns (DeCandia et al., *Dynamo*, SOSP 2007, §6.3), by runs of the quorum store:
-//! figure beside figure.
+//! Compares the number of versions per read with Dynamo (DeCandia et al., SOSP 2007, §6.3).
 //!
-//! The paper counts a day of Amazon's carts, and says why there was ever more than one version: not failures,
-//! but writers at the same time, mostly robots. It does not say how many of these there were. So the runs here
-//! take the share of visits with robots from the paper's share of reads with more than one version, and show
-//! what follows: as many versions as there were writers at once, until the next write joins them, and none from
-//! failures alone.
+//! The paper attributes divergent shopping carts to concurrent writers, mostly robots, rather than
+//! to failures. It does not give their frequency, so we calibrate that from its share of
+//! multi-version reads. The test shows that versions are bounded by the number of concurrent
+//! writers and that failures alone create none.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -24,13 +22,12 @@ const NODES: u32 = 5;
 const CLIENTS: u32 = 4;
 const CARTS: u64 = 50;
 
-/// What befalls the visits of a run.
 #[derive(Clone, Copy)]
 struct Run {
     visits: u64,
-    /// In so many of a million visits robots write the same cart at the same time.
+    /// Visits per million in which robots write the same cart concurrently.
     robots: u32,
-    /// Nodes fall and are cut off.
+    /// Enables crashes and partitions.
     failures: bool,
 }
 
@@ -123,12 +120,12 @@ impl Store {
     }
 }
 
-/// Visits: who comes reads the cart and writes it again.
+/// In each visit, every writer reads the cart and writes it back.
 fn visits(run: Run) -> Store {
     let (mut store, mut rng) = (Store::new(7), Rng::derive(7, 23));
     for visit in 0..run.visits {
         let key = Key::new(&format!("cart{}", rng.below(CARTS)));
-        // One robot comes, and each time another one as often as not.
+        // After the first robot, each further one joins with probability 1/2.
         let mut writers = 1 + u64::from(rng.chance(run.robots));
         while (2..u64::from(CLIENTS)).contains(&writers) && rng.chance(500_000) {
             writers += 1;
@@ -167,7 +164,7 @@ fn writers_at_the_same_time_and_not_failures_make_versions() {
     println!("{} operations failed under failures", failures.failed);
     let one = share(&robots, 1);
     assert!((one - 99.94).abs() < 0.03, "{one}");
-    // Each further writer at a time is rarer to be seen, and there are no more versions than writers.
+    // There are never more versions than writers.
     assert!(robots.versions.keys().all(|count| (1..=CLIENTS as usize).contains(count)));
     assert!(robots.versions.len() > 2, "{:?}", robots.versions);
     assert_eq!(robots.failed, 0);

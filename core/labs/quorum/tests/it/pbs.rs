@@ -1,9 +1,7 @@
-//! Probabilistically bounded staleness (Bailis et al., VLDB 2012), by runs of the quorum store: figure beside
-//! figure.
+//! Reproduces results from Probabilistically Bounded Staleness (Bailis et al., VLDB 2012).
 //!
-//! The nodes here are the machines of the store. Their messages take as long as the paper's models of latency
-//! say, by what they are for: a write on its way (W), its acknowledgement (A), a read (R), its answer (S).
-//! Coordinators are nodes that are no home of the key, as in the paper; disks and clients take no time.
+//! The lab's nodes run under the paper's WARS latency model: write, acknowledgement, read and
+//! response. As in the paper, coordinators are not replicas. Disks and clients add no latency.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -21,7 +19,7 @@ use shardlab_storage::{Key, Value, Version};
 const NODES: u32 = 5;
 const CLIENT: NodeId = NodeId(99);
 
-/// How long one way takes, in milliseconds: mostly a Pareto tail, else an exponential one.
+/// One-way latency in milliseconds: a mixture of a Pareto and an exponential distribution.
 #[derive(Clone, Copy)]
 struct Way {
     share: f64,
@@ -47,12 +45,11 @@ const DISK_WRITE: Way = Way { share: 0.38, least: 1.05, alpha: 1.51, lambda: 0.1
 const YMMR_WRITE: Way = Way { share: 0.939, least: 3.0, alpha: 3.35, lambda: 0.0028 };
 const YMMR_REST: Way = Way { share: 0.982, least: 1.5, alpha: 3.8, lambda: 0.0217 };
 
-/// How messages travel.
 #[derive(Clone, Copy)]
 enum Ways {
-    /// Writes in one way, all else in another.
+    /// One distribution for writes and another for all other messages.
     Model { write: Way, rest: Way },
-    /// Each write reaches one home and each read asks one, by chance.
+    /// Each request reaches a single random replica.
     One,
 }
 
@@ -66,7 +63,6 @@ struct Store {
     now: Time,
     queue: BinaryHeap<Due>,
     waiting: Vec<Option<(NodeId, Message)>>,
-    /// What the client was told, and when.
     told: Vec<(Time, Message)>,
     layout: Rc<Layout>,
 }
@@ -156,7 +152,7 @@ impl Store {
         }
     }
 
-    /// Delivers all that is due until then, or until the client is told something.
+    /// Delivers messages up to `until` or, if `None`, until the client gets a reply.
     fn run(&mut self, until: Option<Time>) {
         while let Some(Reverse((at, seq, to))) = self.queue.peek().copied() {
             if until.map_or(!self.told.is_empty(), |until| at > until.0) {
@@ -188,7 +184,7 @@ impl Store {
         self.ask(coordinator, Message::Put(Box::new(put))).0
     }
 
-    /// The version that a read finds.
+    /// Returns the newest version read.
     fn get(&mut self, coordinator: NodeId, key: &Key) -> u64 {
         let message = Message::Get { op: 0, key: key.clone(), level: None };
         match self.ask(coordinator, message).1 {
@@ -200,7 +196,7 @@ impl Store {
     }
 }
 
-/// The share of reads, begun so long after a write was acknowledged, that find it; in per cent.
+/// Percentage of reads that observe a write when started `after_ms` after its acknowledgement.
 fn fresh(ways: Ways, (read, write): (u32, u32), after: f64, trials: u64) -> f64 {
     let mut found = 0_u64;
     for trial in 0..trials {
@@ -216,7 +212,7 @@ fn fresh(ways: Ways, (read, write): (u32, u32), after: f64, trials: u64) -> f64 
     found as f64 * 100.0 / trials as f64
 }
 
-/// The share of reads that find one of the last so many versions; in per cent.
+/// Percentage of reads that return one of the last `versions` versions.
 fn within(versions: u64, trials: u64) -> f64 {
     let mut found = 0;
     for trial in 0..trials {

@@ -4,7 +4,6 @@ use shardlab_testkit::{assert_holds, run_headless};
 
 use crate::LABS;
 
-/// Runs that an earlier store did not stand: what clients were told was not so.
 const STORIES: &[&str] = &[
     "\
 title    clock set back to the start
@@ -362,7 +361,7 @@ expect   fresh
 ",
 ];
 
-/// What no store of this kind can bear, and its laws say so.
+/// Scenarios outside the fault model, with the invariants that they must violate.
 const BROKEN: &[(&str, &[&str])] = &[(
     "\
 title    an acknowledged put comes a second time after its delete was forgotten
@@ -383,7 +382,6 @@ expect   failed = 0
     &["deleted-stays", "sees-last", "fresh"],
 )];
 
-/// Reads of one region that had to see its writes: each one is put to the test.
 const NEAR: &str = "\
 title    LOCAL_QUORUM in two regions
 seed     1

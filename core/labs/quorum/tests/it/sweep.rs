@@ -4,7 +4,6 @@ use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
-/// The text of a day; the seed makes the rest.
 const DAY: &str = "\
 network  latency 1ms..3ms
 traffic  c: 40/s, 50% get 40% put 10% delete, keys uniform of 6, 5 clients
@@ -20,7 +19,6 @@ expect   deleted-stays
 expect   converged
 ";
 
-/// The stores that the days befall, in turn.
 const STORES: [&str; 5] = [
     "quorum 5 nodes, 3 replicas, tombstones keep 2s",
     "quorum 3 nodes, 3 replicas, lww, no hints",
@@ -29,7 +27,7 @@ const STORES: [&str; 5] = [
     "quorum 6 nodes, 3 replicas, sloppy, lww, tombstones keep 1s",
 ];
 
-/// What befalls them: everything, what the seed draws, or one emptied disk after the other.
+/// All faults, a seed-dependent subset, or repeated wipes.
 const MIXES: [&str; 4] = [
     "crash blackout pause wipe cut one-way lose duplicate reorder slow skew jump corrupt tear full lie double",
     "mix",
@@ -37,7 +35,6 @@ const MIXES: [&str; 4] = [
     "wipe crash cut wipe",
 ];
 
-/// The text of a day.
 fn day(seed: u64) -> String {
     let store = STORES[(seed % STORES.len() as u64) as usize];
     let mix = MIXES[(seed % MIXES.len() as u64) as usize];

@@ -8,7 +8,7 @@ use shardlab_testkit::files;
 
 use crate::LABS;
 
-/// The run of a scenario of the gallery at a moment.
+/// Runs a gallery scenario and seeks to `micros`.
 fn at(name: &str, moment: u64) -> Session {
     let file = files::root().join("static/scenarios/quorum").join(name);
     let text = fs::read_to_string(file).expect("the scenario is there");
@@ -90,7 +90,7 @@ fn trees_differ_where_a_node_lacks_something() {
     assert_eq!(trees(at("quorum-anti-entropy.lab", 8_500_000).site(0)), Some(Vec::new()));
 }
 
-/// What a text comes to: the verdicts that do not hold, without those of laws that nothing put to the test.
+/// Runs a scenario and returns its failed expectations, ignoring untested invariants.
 fn broken(text: &str) -> Vec<String> {
     let mut session = Session::open(LABS, text);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
@@ -103,7 +103,7 @@ fn broken(text: &str) -> Vec<String> {
     broken.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect()
 }
 
-/// A first try that comes late, at a home that holds what was written when the delete had ended.
+/// The delete's first attempt arrives after a write that began once the delete had completed.
 #[test]
 fn a_delete_that_comes_late_takes_no_later_write_along() {
     let text = |grace: &str, late: &str| {
@@ -143,7 +143,7 @@ fn an_acknowledgement_teaches_a_writer_nothing_that_it_was_not_shown() {
                 at 500ms c1: put cart milk\nat 1s c2: put cart eggs\nat 2s c2: put cart bread\n\
                 at 3s c3: get cart\nexpect siblings = 2\n";
     assert_eq!(broken(text), [""; 0]);
-    // Who deletes means all that is there, and reads it first.
+    // A delete reads first, so it supersedes all siblings.
     let text = text.replace("c2: put cart bread", "c2: delete cart");
     let text = text.replace("siblings = 2", "siblings = 2\nexpect fresh\nexpect deleted-stays");
     assert_eq!(broken(&text), [""; 0]);
@@ -188,7 +188,7 @@ fn a_disk_that_was_emptied_is_whole_only_once_all_has_landed() {
     };
     let puts = "at 2501ms c2: put y one by ONE\nat 2502ms c3: put z one by ONE\n\
                 at 2503ms c4: put u one by ONE\n";
-    // The first write after the start, and the last one before the disk is whole.
+    // Tear either the first write after the restart or the last write of the rebuild.
     let first = format!(
         "at 2s disk n1 sync 300ms\nat 2500ms restart n1\n{puts}at 2599ms tear n1\nat 2600ms crash n1\n"
     );
@@ -197,7 +197,7 @@ fn a_disk_that_was_emptied_is_whole_only_once_all_has_landed() {
          at 2520ms disk n1 sync 300ms\nat 2569ms tear n1\nat 2570ms crash n1\n"
     );
     for order in [first, last] {
-        // The seed says what the power leaves.
+        // The seed decides which writes survive the crash.
         for seed in 1..=20 {
             let text = text(&order).replace("seed 1\n", &format!("seed {seed}\n"));
             assert_eq!(broken(&text), [""; 0], "{text}");
@@ -269,6 +269,6 @@ fn a_node_that_is_told_to_repair_gets_what_it_missed() {
     };
     assert!(!holds(""), "nothing brings it the value by itself");
     assert!(holds("at 1s repair n3"));
-    // A client, and what is no node of such a store, do not understand it.
+    // A client read alone does not repair the replica.
     assert!(!holds("at 1s c1: get x"));
 }

@@ -1,4 +1,4 @@
-//! Members: asking to be let in, letting in, and carrying out orders.
+//! Join and leave requests, and execution of admin commands on the leader.
 
 use super::Order;
 use crate::machine::ProcessTurn;
@@ -7,14 +7,13 @@ use alloc::rc::Rc;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::Refusal;
 
-/// How often a node that wants to belong, or to go, says so.
 const KNOCK: Span = Span::millis(100);
 
-/// An order that could not be carried out for so long is dropped.
+/// An admin command that cannot run within this time is dropped.
 const ORDER_TIMEOUT: Span = Span::seconds(10);
 
 impl super::Replica {
-    /// Asks to be let in, or to be let go, until it is so.
+    /// Sends the outstanding join or leave request, if any, and schedules a retry.
     pub(super) fn knock(&mut self, turn: &mut ProcessTurn<'_>) {
         let me = turn.id;
         let Some(message) = self.wish(me) else { return };
@@ -32,7 +31,7 @@ impl super::Replica {
         }
     }
 
-    /// What the node still wants of the leader.
+    /// The join or leave request that the current membership does not yet satisfy.
     pub(super) fn wish(&self, me: NodeId) -> Option<Message> {
         let members = self.raft().members();
         if self.leaves {
@@ -43,25 +42,23 @@ impl super::Replica {
         (!belongs).then_some(Message::Admit { voter })
     }
 
-    /// The order that it was given and that nobody has carried out as far as it knows.
     #[must_use]
     pub fn order(&self) -> Option<&Order> {
         self.order.as_ref().map(|(order, _)| order)
     }
 
-    /// True if the node still asks to be let in or to be let go.
     #[must_use]
     pub fn asks(&self, me: NodeId) -> bool {
         self.wish(me).is_some()
     }
 
-    /// True if the node was told to go, and has not started anew since.
+    /// Whether the node was told to leave since it last started.
     #[must_use]
     pub fn leaves(&self) -> bool {
         self.leaves
     }
 
-    /// Somebody wants to belong, as a voter or not, or to go.
+    /// Queues a join request, or a leave request if `join_as_voter` is `None`.
     pub(super) fn admit(&mut self, node: NodeId, wish: Option<bool>) {
         self.guests.retain(|(guest, _)| *guest != node);
         match wish {
@@ -79,9 +76,11 @@ impl super::Replica {
         }
     }
 
-    /// Every replica is given an order, as nobody outside knows who leads. It is for the leader of that
-    /// moment, or, if there is none, for the next one: a replica that has heard a leader which was there
-    /// since then must not carry it out when it leads itself one day.
+    /// Drops a follower's pending command once it is complete or a leader has had the chance to run
+    /// it.
+    ///
+    /// Every replica receives the command, but it is meant for the current leader, or the next one
+    /// if there is none. A follower that kept it would replay it when elected much later.
     pub(super) fn forget_done(&mut self) {
         let members = self.raft().members();
         let Some((order, since)) = &self.order else { return };
@@ -96,15 +95,16 @@ impl super::Replica {
                     && same(&members.learners, learners)
             }
         };
-        // A word of the leader may have been under way when the order was given, and the leader down.
+        // A message from an already crashed leader may have been in flight when the command
+        // arrived.
         let margin = self.config.raft.election.0;
-        // Who wants to go asks again and again: that order is made anew by the next leader.
+        // A leaving node retries, so the next leader recreates its command.
         if done || *since == Time::NEVER || self.raft().has_heard_since(*since + margin) {
             self.order = None;
         }
     }
 
-    /// What a leader does beside its log: orders, guests.
+    /// Attempts the pending admin command, then the oldest join request.
     pub(super) fn carry_out(&mut self, turn: &mut ProcessTurn<'_>) {
         let late =
             |since: Time, now: Time| since != Time::NEVER && now.since(since) > ORDER_TIMEOUT;
@@ -116,7 +116,7 @@ impl super::Replica {
                     .map(|_| ()),
                 Order::Transfer(to) => turn.within(|inner| self.raft_mut().transfer(*to, inner)),
             };
-            // What cannot be at all is not tried again; what cannot be yet is, for a while.
+            // Only transient errors are retried, until the timeout.
             let waits = matches!(done, Err(Refusal::Busy | Refusal::Transferring));
             if !waits || late(since, turn.now) {
                 self.order = None;
@@ -135,7 +135,8 @@ impl super::Replica {
         }
         let mut voters = members.voters.clone();
         let mut learners = members.learners.clone();
-        // Another newcomer catches up: it is not put off by this one, unless it is gone.
+        // Do not displace another joining node that is still catching up, unless it is
+        // unresponsive.
         let timeout = self.config.raft.election.0;
         let comes = self.raft().progress().iter().any(|(node, progress)| {
             let there = progress.heard_at.is_some_and(|at| turn.now.since(at) <= timeout);
@@ -150,7 +151,7 @@ impl super::Replica {
         } else {
             learners.push(guest);
         }
-        // If the leader is busy it tries again at its next turn.
+        // A failed attempt is retried on the next input.
         let _ = turn.within(|inner| self.raft_mut().reconfigure(&voters, &learners, inner));
     }
 }

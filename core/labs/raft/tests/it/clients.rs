@@ -5,7 +5,6 @@ use shardlab_testkit::{assert_holds, metric, run_strict};
 
 use crate::LABS;
 
-/// Plays a text to its end; every expectation must hold.
 fn holds(text: &str) -> Session {
     let session = run_strict(LABS, text);
     assert_holds(&session);
@@ -97,7 +96,7 @@ fn few_or_many_clients_on_every_kind_of_bad_day() {
             }
         }
     }
-    // As many clients as there can be keys to quarrel about, and seven nodes.
+    // High contention on seven nodes.
     holds(&format!(
         "seed 9\nnetwork latency 1ms..3ms\nraft 7 nodes, snapshot every 1kB\n\
          traffic c: 300/s, {MIX}, 15 clients\nnemesis crash cut lose, until 8s\nend 12s\n\

@@ -4,7 +4,7 @@ use shardlab_runtime::session::Session;
 
 use crate::LABS;
 
-/// The first complaint about a text, which is played to its end all the same.
+/// Runs the scenario to completion despite errors, and returns its first diagnostic.
 fn complaint(text: &str) -> String {
     let mut session = Session::open(LABS, text);
     while !session.compute(100_000) {}

@@ -16,13 +16,13 @@ use shardlab_sim::{Cut, DiskProfile, Event, Fault, Kind, LinkProfile, Power, Sid
 use shardlab_storage::{Key, Value};
 use shardlab_testkit::scale;
 
-/// Things that happen on a day.
+/// Random actions per run.
 const STEPS: u32 = 60;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 struct Numbers;
 
-/// How many commands, and one number for all of them in their order.
+/// A command count and an order-sensitive digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 struct Sum {
     count: u64,
@@ -56,11 +56,10 @@ impl App for Numbers {
     }
 }
 
-/// An app that is tried.
+/// A state machine that the test can generate commands for.
 trait Tried: App + 'static {
-    /// The command of that number.
     fn command(number: u32) -> Self::Command;
-    /// How many commands have changed the state.
+    /// Nonzero once any command has been applied.
     fn count(state: &Self::State) -> u64;
 }
 
@@ -73,7 +72,7 @@ impl Tried for Numbers {
     }
 }
 
-/// The store of keys and values: three clients append to keys, each with numbers of its own.
+/// Three client sessions append to seven keys.
 impl Tried for Kv {
     fn command(number: u32) -> Rc<Command> {
         let op = Op {
@@ -89,7 +88,7 @@ impl Tried for Kv {
     }
 }
 
-/// How often what makes days worth watching has happened.
+/// Counts the situations that the sweep must exercise.
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
     quiet: u32,
@@ -111,7 +110,7 @@ struct Day<A: Tried> {
     laws: Vec<Laws>,
     seen: Seen,
     hosts: u32,
-    /// A disk or a replica has been lost: one is all that a group of three can bear.
+    /// A disk or replica was lost. A group of three tolerates only one such loss.
     loss: bool,
     next: u32,
 }
@@ -131,7 +130,7 @@ impl<A: Tried> Day<A> {
         let linger = [Span::ZERO, Span::micros(500)][rng.below(2) as usize];
         for host in 0..hosts {
             let members = |group: u32| {
-                // Groups of three on five machines lie in different places.
+                // With five hosts, groups get different replica sets.
                 Membership::of((0..3).map(|at| NodeId((group + at) % hosts)))
             };
             let of = |group| (GroupId(group), Rc::new(members(group)));
@@ -215,7 +214,6 @@ impl<A: Tried> Day<A> {
         GroupId(self.rng.below(self.laws.len() as u64) as u32)
     }
 
-    /// Where a group lies.
     fn homes(&self, group: GroupId) -> Vec<NodeId> {
         (0..3).map(|at| NodeId((group.0 + at) % self.hosts)).collect()
     }
@@ -254,7 +252,7 @@ impl<A: Tried> Day<A> {
                 if self.rng.below(2) == 0 {
                     self.act(|world, out| world.loosen(host, out));
                 }
-                // In the middle of writes, if there are any.
+                // Crash while writes are in flight.
                 for group in (0..self.laws.len() as u32).map(GroupId) {
                     self.propose(group);
                 }
@@ -284,7 +282,7 @@ impl<A: Tried> Day<A> {
                 }
             }
             17 => {
-                // All, or all but one, as long as nobody has lost anything: two of two bear no loss.
+                // Only shrink a group before any data loss: two voters tolerate none.
                 let mut voters = self.homes(group);
                 if self.rng.below(3) == 0 && !self.loss {
                     voters.retain(|it| *it != host);
@@ -301,10 +299,10 @@ impl<A: Tried> Day<A> {
         self.run(Span::millis(pause));
     }
 
-    /// A machine loses its disk, or a group its replica there.
+    /// Wipes a host's disk or destroys one of its replicas.
     fn lose(&mut self, host: NodeId, group: GroupId) {
         self.loss = true;
-        // All members again: a group of two bears no loss.
+        // Restore three voters first: two tolerate no data loss.
         self.calm();
         self.everybody();
         self.run(Span::seconds(3));
@@ -343,7 +341,7 @@ impl<A: Tried> Day<A> {
         }
     }
 
-    /// Plays the day; what was wrong with it.
+    /// Injects random faults, heals them, and returns the coverage and any failures.
     fn play(mut self) -> (Seen, Vec<String>) {
         for _ in 0..STEPS {
             self.step();

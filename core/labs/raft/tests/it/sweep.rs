@@ -7,7 +7,6 @@ use shardlab_testkit::{counters, run_headless, scale, sweep};
 
 use crate::LABS;
 
-/// The text of a day; the seed makes the rest.
 const DAY: &str = "\
 network  latency 1ms..3ms
 traffic  c: 40/s, 50% get 30% put 10% cas 10% append, keys uniform of 5, 5 clients
@@ -21,7 +20,6 @@ expect   replicated
 expect   idle < 1s
 ";
 
-/// The stores that the days befall, in turn.
 const STORES: [&str; 4] = [
     "raft 5 nodes, snapshot every 4kB",
     "raft 3 nodes, snapshot every 4kB, pieces of 200B",
@@ -29,15 +27,14 @@ const STORES: [&str; 4] = [
     "raft 5 nodes, reads follower",
 ];
 
-/// What befalls them: mostly what the seed draws; in between orders and newcomers while leaders change.
+/// Mostly random mixes; every fifth seed combines membership changes with leader changes.
 const MIXES: [&str; 5] = ["members join cut transfer crash", "mix", "mix", "mix", "mix"];
 
-/// The text of a day.
 fn day(seed: u64) -> String {
     let store = STORES[(seed % STORES.len() as u64) as usize];
     let mix = MIXES[(seed % MIXES.len() as u64) as usize];
-    // An order is for the leader of that moment: the nemesis's last one is lost where nobody leads. So the
-    // members of the beginning are asked for once more when the faults are over.
+    // The nemesis's last membership command can be lost while there is no leader, so request the
+    // initial members again after the faults end.
     let count: usize = if store.starts_with("raft 3") { 3 } else { 5 };
     let names: Vec<String> = (1..=count).map(|number| format!("n{number}")).collect();
     let day = DAY.replace("MIX", mix);

@@ -38,7 +38,7 @@ fn a_committed_entry_tells_how_it_came_to_be() {
     assert_eq!(proposed, 0);
     assert_eq!(story[proposed].node, leader.id);
     let heard = story[..committed].iter().filter(|step| step.text.starts_with("hears that"));
-    // With the leader itself they are a majority of five, and not one more.
+    // Two acknowledgements plus the leader are exactly a majority of five.
     assert_eq!(heard.count(), 2);
     let applied = story.iter().filter(|step| step.text == "applies it").count();
     assert_eq!(applied, 5);
@@ -102,7 +102,7 @@ fn marks_tell_who_stands_who_leads_and_who_leads_no_more() {
     assert!(notes.iter().any(|text| text.contains(" leads term 1")), "{notes:?}");
     assert!(notes.iter().any(|text| text.ends_with("hands leadership to n3")), "{notes:?}");
     assert!(notes.iter().any(|text| text.starts_with("n3 leads no more: follows")), "{notes:?}");
-    // That the others follow is the usual, and no news.
+    // Starting as a follower gets no marker.
     assert!(!notes.iter().any(|text| text.contains("follows in term 0")), "{notes:?}");
 }
 

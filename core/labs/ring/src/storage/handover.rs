@@ -1,4 +1,4 @@
-//! Handing keys over when the map has changed.
+//! Streams keys to their next owners during a topology change.
 
 use super::stream::{Flying, Stream};
 use super::{AGAIN, BATCH_AGAIN, Storage};
@@ -13,21 +13,20 @@ use shardlab_base::{NodeId, Span, Time};
 use shardlab_placement::Owners;
 use shardlab_storage::{Item, Key, Version};
 
-/// A batch holds about so many bytes, and at most so many items.
+/// Soft limit: the last item may exceed it.
 pub(super) const BATCH_BYTES: u64 = 64_000;
 const BATCH_ITEMS: usize = 128;
 
-/// So many batches of a stream fly at once.
+/// Per stream.
 const WINDOW: usize = 4;
 
-/// A node that comes back is sent also what is a little older than what it must have missed: its disk
-/// may have called safe what was not.
+/// Catch-up starts this much earlier than necessary, in case the disk lied about syncing.
 const MARGIN: Span = Span::seconds(2);
 
 impl Storage {
-    /// The nodes that must hold a write before it is acknowledged: the owners that serve, and while keys
-    /// move those that will own it. So nothing acknowledged is missing at the next owners when their map
-    /// comes into force, even if nodes fall meanwhile.
+    /// Nodes that must persist a write before it is acknowledged: the serving owners and, while
+    /// streaming, the next owners. The latter thus have every acknowledged write at cutover, even
+    /// if nodes crash meanwhile.
     pub(super) fn must_hold(&self, key: &Key) -> Owners {
         let mut owners = self.plan.map.serving(key);
         if self.plan.step == Step::Streaming && !self.config.bugs.contains(&Bug::NoForward) {
@@ -38,7 +37,7 @@ impl Storage {
         owners
     }
 
-    /// Starts every open write again under the plan that is now in force.
+    /// Replicates or rejects each pending write under the new map.
     pub(super) fn redo_pending(&mut self, me: NodeId, turn: &mut ProcessTurn<'_>) {
         let tokens: Vec<u32> = self.pending.keys().copied().collect();
         let floor = Version::at(self.plan.floor);
@@ -53,7 +52,8 @@ impl Storage {
             let mut token = token;
             let mut mine = write.waiting.contains(&me);
             if write.item.version < floor {
-                // Who was given up since would take it for something that it has: it is written anew.
+                // Catch-up of a newly suspected member would skip a version below the floor, so
+                // assign a new one.
                 write.item = self.versioned(me, &write.item, turn.wall);
                 self.keep(&write.item);
                 renewed.push((*write.item).clone());
@@ -82,8 +82,8 @@ impl Storage {
         }
     }
 
-    /// Finds what this node has to stream: the keys whose source it is; and if it joins, all that it
-    /// brings along from before.
+    /// Streams the keys for which this node is the source or, if it is joining, all keys left from
+    /// an earlier membership.
     pub(super) fn gather(&mut self, me: NodeId, turn: &mut ProcessTurn<'_>) {
         self.streams.clear();
         if !self.is_meant(me) {
@@ -92,7 +92,7 @@ impl Storage {
         let plan = self.plan.clone();
         let next = plan.next.as_ref().unwrap_or(&plan.map);
         let joins = matches!(plan.task, Some(Task::Join(node, _)) if node == me);
-        // What was acknowledged since a member was given up is no older than this.
+        // Lower bound on the versions that a suspected member can have missed.
         let since = |node: NodeId| {
             let behind = plan.map.member(node).filter(|m| m.standing == Standing::Behind);
             behind.map_or(Version(0), |m| Version::at((Time(m.since) - MARGIN).0))
@@ -121,7 +121,6 @@ impl Storage {
         }
     }
 
-    /// Keeps a stream's window full.
     pub(super) fn pump(&mut self, me: NodeId, to: NodeId, turn: &mut ProcessTurn<'_>) {
         let epoch = self.plan.epoch;
         let early = self.config.bugs.contains(&Bug::DropEarly);
@@ -144,7 +143,7 @@ impl Storage {
             let flying = Flying { batch: batch.clone(), sent: turn.now, timeout: BATCH_AGAIN };
             stream.flying.insert(number, flying);
             turn.send(to, Message::Batch { number, epoch, batch });
-            // What flies may be lost, so there is always an alarm for it.
+            // Any batch may be lost, so keep the retransmission timer set.
             turn.arm(Timer::Again, AGAIN);
         }
         if !gone.is_empty() {
@@ -152,8 +151,8 @@ impl Storage {
         }
     }
 
-    /// Says that a step is through, once it is. Who has started again since the plan was made is not
-    /// meant by it: what the controller waits for may have been on another disk.
+    /// Reports a completed phase once. A node that restarted since the map was published must not
+    /// report `Streamed`: the data may have been on another disk.
     pub(super) fn report(&mut self, me: NodeId, turn: &mut ProcessTurn<'_>) {
         if self.reported == self.plan.epoch {
             return;
@@ -169,7 +168,7 @@ impl Storage {
         turn.send(self.config.controller, message);
     }
 
-    /// Says it again if the controller still beats to the same plan: the word may have been lost.
+    /// Repeats the report, which may have been lost, while heartbeats carry the same epoch.
     pub(super) fn report_again(&mut self, me: NodeId, epoch: u32, turn: &mut ProcessTurn<'_>) {
         if epoch == self.plan.epoch && self.reported == epoch {
             self.reported = 0;

@@ -1,15 +1,11 @@
-//! Letting go of keys that others own now, and comparing notes after having been away.
+//! Drops keys that moved away, and reconciles with the other owners after an outage.
 //!
-//! **Invariant:** a node drops a key only after every owner, whether it serves or not, has said that
-//! its disk holds at least this version. No plan alone is reason enough: the node may have been away
-//! while the plan was carried out, and the owners may have got the key from somebody who had less.
+//! The node sends each owner an `Offer` of keys and versions, transfers those that the `OfferReply`
+//! lists as missing, and offers again until none are.
 //!
-//! ```text
-//! old owner ── offer: k1 v3, k2 v7 ──▶ each owner
-//!     ▲ ◀───── lacks: k2 ─────────────────┘        on its disk: the rest
-//!     ├─────── batch: k2 v7 ──▶  ◀── took ┤        on its disk now
-//!     └─────── offer again ──▶ ◀─ lacks: none      the old owner drops k1 and k2
-//! ```
+//! Invariant: a key is dropped only after every owner, serving or not, confirms that at least this
+//! version is durable. The map alone is not enough: this node may have been down during the
+//! migration, and the owners may have copied a staler replica.
 
 use super::handover::BATCH_BYTES;
 use super::{AGAIN, BATCH_AGAIN, Storage};
@@ -23,40 +19,36 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_storage::{Key, Version};
 
-/// One offer has at most so many keys.
 const OFFER_KEYS: usize = 256;
 
-/// So many offers of a node are open at once.
 const WINDOW: usize = 4;
 
-/// An offer that is not answered is repeated at least this often.
+/// Caps the exponential backoff.
 const OFFER_AGAIN_MAX: Span = Span::seconds(8);
 
-/// Keys with the versions that this node has of them.
 type Held = Vec<(Key, Version)>;
 
-/// Keys with the same owners that this node would let go of.
+/// A batch of keys with the same owners.
 #[derive(Clone, Debug)]
 struct Offer {
     keys: Rc<Held>,
-    /// The owners that have not said yet that they hold them all.
+    /// Owners that have not yet confirmed every key.
     waiting: Vec<NodeId>,
     sent: Time,
     timeout: Span,
 }
 
-/// What a node offers to the owners under the plan in force.
+/// Cleanup progress, valid for the current epoch only.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Releases {
-    /// What is still to be offered, and to whom.
+    /// Unsent offers and their recipients.
     queue: VecDeque<(Vec<NodeId>, Held)>,
     open: BTreeMap<u32, Offer>,
-    /// Keys of its own are left out, because an owner of them does not serve yet.
+    /// Some keys were skipped because one of their owners is not serving.
     partly: bool,
 }
 
 impl Releases {
-    /// Gives it all up: the plan has changed, or is about to.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
     }
@@ -67,15 +59,16 @@ impl Releases {
 }
 
 impl Storage {
-    /// Begins to let go of the keys that others own under the plan in force. Keys of which an owner does
-    /// not serve stay until a later plan says that it does.
+    /// Queues offers for keys to drop or reconcile. Keys with a non-serving owner wait for a later
+    /// epoch.
     pub(super) fn begin_release(&mut self, turn: &mut ProcessTurn<'_>) {
         self.releases.clear();
         if !matches!(self.plan.step, Step::Idle | Step::Settled) {
             return;
         }
         let (me, map) = (turn.id, &self.plan.map);
-        // What this node wrote while the others had given it up, or were declared lost, they may lack.
+        // Other owners may lack what this node wrote while it was suspected or they were declared
+        // lost.
         let since = self.returned.filter(|_| self.serves(me)).map(Version::at);
         let mut found: BTreeMap<Vec<NodeId>, Held> = BTreeMap::new();
         for item in self.shelf.iter() {
@@ -101,7 +94,6 @@ impl Storage {
         self.offer(turn);
     }
 
-    /// Opens as many offers as may be open.
     fn offer(&mut self, turn: &mut ProcessTurn<'_>) {
         let epoch = self.plan.epoch;
         while self.releases.open.len() < WINDOW {
@@ -123,7 +115,6 @@ impl Storage {
         }
     }
 
-    /// Repeats what was not answered.
     pub(super) fn offer_again(&mut self, turn: &mut ProcessTurn<'_>) {
         let epoch = self.plan.epoch;
         for (number, offer) in self.releases.open.iter_mut() {
@@ -138,7 +129,7 @@ impl Storage {
         }
     }
 
-    /// As an owner: says which of the keys are not on this disk.
+    /// Replies with the offered keys that are absent or older here.
     pub(super) fn compare(
         &mut self,
         from: NodeId,
@@ -152,7 +143,7 @@ impl Storage {
             return;
         }
         if epoch > self.plan.epoch {
-            // By which plan the other asks is not known here yet; it will ask again.
+            // The sender's map has not arrived yet; it will retry.
             return;
         }
         let blind = self.config.bugs.contains(&Bug::NoForward);
@@ -168,7 +159,7 @@ impl Storage {
         turn.send(from, Message::Lacks { number, missing });
     }
 
-    /// An owner has said what it lacks: it is sent that, or asked no more.
+    /// Sends the missing items, or records the owner's confirmation.
     pub(super) fn hear_lacks(
         &mut self,
         from: NodeId,
@@ -197,7 +188,7 @@ impl Storage {
             }
         }
         if items.is_empty() {
-            // It is not here any more, so there is nothing to let go of.
+            // The keys are already gone locally.
             self.releases.open.remove(&number);
             return;
         }
@@ -205,7 +196,7 @@ impl Storage {
         turn.send(from, Message::Batch { number, epoch, batch });
     }
 
-    /// An owner has taken what it lacked: it is asked again.
+    /// Repeats the offer once the owner has stored the missing items.
     pub(super) fn hear_taken(&mut self, from: NodeId, number: u32, turn: &mut ProcessTurn<'_>) {
         let epoch = self.plan.epoch;
         if let Some(offer) = self.releases.open.get(&number)
@@ -215,7 +206,7 @@ impl Storage {
         }
     }
 
-    /// Every owner holds what was offered.
+    /// Drops the confirmed keys, unless this node owns them or has since stored a newer version.
     fn let_go(&mut self, number: u32, turn: &mut ProcessTurn<'_>) {
         let Some(offer) = self.releases.open.remove(&number) else { return };
         let old = |(key, version): &&(Key, Version)| {

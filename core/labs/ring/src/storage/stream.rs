@@ -1,4 +1,4 @@
-//! A stream of keys to their next owner, batch by batch.
+//! Sender state of a batched key transfer.
 
 use crate::message::Batch;
 use alloc::collections::BTreeMap;
@@ -7,8 +7,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 use shardlab_storage::Item;
 
-/// Keys on their way to another node. What is written meanwhile is none of the stream's concern: it
-/// is copied to the next owner like to every other one.
+/// A snapshot of items for one target. Later writes reach the target through ordinary replication.
 #[derive(Clone, Debug)]
 pub(super) struct Stream {
     pub(super) items: Rc<Vec<Item>>,
@@ -19,7 +18,6 @@ pub(super) struct Stream {
     pub(super) began: Time,
 }
 
-/// A batch that has not been answered.
 #[derive(Clone, Debug)]
 pub(super) struct Flying {
     pub(super) batch: Rc<Batch>,
@@ -43,7 +41,7 @@ impl Stream {
         self.items.len() - self.done
     }
 
-    /// True once everything is on the other's disk.
+    /// Whether every item is durable on the target.
     pub(super) fn is_through(&self) -> bool {
         self.left() == 0 && self.flying.is_empty()
     }

@@ -1,26 +1,23 @@
-//! Which keys have a write on its way to the disk: what memory holds ahead of it.
+//! Tracks keys with pending disk writes.
 //!
-//! Memory takes an item at once; the disk has it when its write has landed. Whatever tells others
-//! that the item is there (an answer to a reader, an acknowledgement) waits for that.
+//! Memory is updated before the disk, so reads and acknowledgements of these keys must wait behind
+//! a fence.
 
 use super::Storage;
 use crate::machine::ProcessTurn;
 use crate::message::Write;
 use alloc::collections::{BTreeMap, VecDeque};
 
-/// The writes of this life that have not landed, by the places of their keys.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnderWay {
-    /// The number of the last write that was ordered.
     ordered: u32,
-    /// The last write that concerns each place.
+    /// Sequence number of the latest pending write to each ring position.
     last: BTreeMap<u64, u32>,
-    /// The same, in the order in which they land.
+    /// Sequence numbers and positions, in completion order.
     queue: VecDeque<(u32, u64)>,
 }
 
 impl UnderWay {
-    /// Forgets what has landed.
     pub(super) fn settle(&mut self, landed: u32) {
         while let Some((number, position)) = self.queue.front().copied() {
             if number > landed {
@@ -33,7 +30,6 @@ impl UnderWay {
         }
     }
 
-    /// True if the last write to a place has not landed.
     pub(super) fn concerns(&self, position: u64) -> bool {
         self.last.contains_key(&position)
     }
@@ -55,7 +51,7 @@ impl UnderWay {
 }
 
 impl Storage {
-    /// Orders a write, at most one in a turn: what is said after it waits until it has landed.
+    /// Issues a disk write, at most one per step. Subsequent effects wait until it is durable.
     pub(super) fn save(&mut self, write: Write, turn: &mut ProcessTurn<'_>) {
         self.under_way.order(&write);
         turn.save(write);

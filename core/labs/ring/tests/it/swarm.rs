@@ -14,7 +14,6 @@ use crate::LABS;
 /// Number of crash schedules at full scale.
 const SEEDS: u64 = 192;
 
-/// How keys are placed on a day, in turn.
 const STRATEGIES: [&str; 12] = [
     "ring 32 vnodes,",
     "modulo",
@@ -30,13 +29,11 @@ const STRATEGIES: [&str; 12] = [
     "multiprobe 5 probes,",
 ];
 
-/// What a day is made of.
 #[derive(Debug, Clone, Copy)]
 struct Crashes {
     seed: u64,
     nodes: u64,
     copies: u64,
-    /// Whether disks are emptied, too.
     wipes: bool,
 }
 
@@ -47,7 +44,7 @@ impl Crashes {
         Self { seed, nodes: copies + rng.between(1, 4), copies, wipes: seed.is_multiple_of(3) }
     }
 
-    /// The day as a scenario: crashes and restarts at random, never `copies` nodes down at once.
+    /// Random crashes and restarts, with fewer than `copies` nodes down at once.
     fn text(self) -> String {
         let Self { seed, nodes, copies, wipes } = self;
         let mut rng = Rng::derive(seed, 2);
@@ -65,7 +62,7 @@ impl Crashes {
                 down.retain(|it| *it != node);
                 let _ = writeln!(text, "at {at}ms restart n{node}");
             } else if (down.len() as u64) + wiped + 1 < copies {
-                // An emptied disk stays a missing copy for the whole day, whatever is repaired.
+                // A wiped disk counts as a missing replica for the whole run, even once repaired.
                 let verb = if wipes && wiped == 0 { "wipe" } else { "crash" };
                 wiped += u64::from(verb == "wipe");
                 down.push(node);
@@ -79,7 +76,7 @@ impl Crashes {
 
 fn play(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
-    // Chance also draws weights for strategies that know none; nothing else may be remarked.
+    // Schedules may set weights that a strategy ignores; no other diagnostic is allowed.
     let idle = |it: &Diagnostic| it.mild && it.message.contains("whatever it weighs");
     let problems = session.diagnostics();
     assert!(problems.iter().all(idle), "{problems:?}\n{text}");
@@ -99,7 +96,7 @@ fn no_key_is_lost_while_fewer_nodes_are_down_than_it_has_copies() {
     scale::par_map(&seeds, |seed| assert_holds(&play(&Crashes::of(*seed).text())));
 }
 
-/// The sometimes-twin: with one copy of each key, an emptied disk does lose keys.
+/// Negative control: shows that the `lost` metric can detect a loss.
 #[test]
 fn with_one_copy_an_emptied_disk_loses_keys() {
     let text = "title Alone\nend 5s\nring 3 nodes, 32 vnodes, 1 replicas\n\
@@ -107,7 +104,6 @@ fn with_one_copy_an_emptied_disk_loses_keys() {
     assert!(metric(&play(text), "lost") > 0);
 }
 
-/// Days do happen: nodes crash, come back, and operations go on.
 #[test]
 fn bad_days_are_bad() {
     let texts = (1..=SEEDS).map(|seed| Crashes::of(seed).text());
@@ -116,7 +112,6 @@ fn bad_days_are_bad() {
     assert!(metric(&play(&Crashes::of(1).text()), "operations") > 100);
 }
 
-/// What a day came to: the laws that were broken, and whether it was worth watching.
 #[derive(Debug, Default)]
 struct Came {
     broken: Vec<String>,
@@ -132,7 +127,7 @@ fn came(day: &Day) -> Came {
         .filter(|verdict| verdict.holds != Some(true))
         .map(|verdict| format!("{} ({})", verdict.text, verdict.measured))
         .collect();
-    // Everybody is back and nothing is cut, so the cluster is at rest.
+    // All faults have healed, so every key must be available.
     if metric(&session, "unavailable-now") > 0 && day.promise != Promise::Nothing {
         broken.push(String::from("keys are unavailable in the calm"));
     }
@@ -185,8 +180,8 @@ fn in_any_weather_what_is_promised_holds() {
     assert!(moved > days / 3 && operations > 300 * days as i64);
 }
 
-/// A write under a map is acknowledged without nodes that are away: they bear as much as lost disks. Without
-/// that, 18 of a hundred of these days lost a key.
+/// Writes are acknowledged without nodes that are down, so the nemesis must count those like lost
+/// disks.
 #[test]
 fn a_nemesis_as_text_takes_no_more_disks_than_a_map_bears() {
     let (mut lost, mut problems) = (0, Vec::new());
@@ -208,8 +203,8 @@ fn a_nemesis_as_text_takes_no_more_disks_than_a_map_bears() {
     assert!(scale::is_replay() || lost > seeds.len() / 2, "only {lost} disks were emptied");
 }
 
-/// The same in any mix, on the days around one that once had a read of an old value: the last owner that
-/// served lost its disk while the others were catching up.
+/// Regression: the last serving owner lost its disk while the others were catching up, causing a
+/// stale read.
 #[test]
 fn a_mix_as_text_makes_no_read_of_a_map_wrong() {
     let (mut checked, mut problems) = (0, Vec::new());

@@ -1,4 +1,4 @@
-//! Orders about regions, and those that the controller gives itself: how the next configuration differs.
+//! Split, merge and balancing commands.
 
 use super::{Controller, Order, Refusal};
 use crate::configuration::{Configuration, Reason, SHARDS_MAX, ShardId};
@@ -8,12 +8,10 @@ use alloc::rc::Rc;
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
 
-/// What changes of a configuration.
 type Changed = (Reason, Rc<[Option<GroupId>]>, Option<Rc<Table>>);
 
 impl Configuration {
-    /// An order with the region that it is about. Regions are cut as time goes on, so only the controller knows which one a
-    /// key lies in.
+    /// Resolves a key-addressed command to the region that now contains the key.
     pub(super) fn meant(&self, order: &Order) -> Order {
         let shard = |key: &Rc<str>| self.shard(&Key::new(key));
         match order {
@@ -28,7 +26,6 @@ impl Configuration {
         }
     }
 
-    /// What an order about regions changes, or one that the controller has given itself.
     pub(super) fn reshaped(&self, order: &Order) -> Result<Changed, Refusal> {
         match order {
             Order::Split(key, cause) => self.cut(key, *cause),
@@ -44,7 +41,7 @@ impl Configuration {
         }
     }
 
-    /// A region is cut at a key. Both parts stay with its owner.
+    /// Both halves stay with the current owner.
     fn cut(&self, key: &str, cause: Cause) -> Result<Changed, Refusal> {
         let table = self.regions.as_ref().ok_or(Refusal::Hashed)?;
         if self.owners.len() >= SHARDS_MAX as usize {
@@ -57,7 +54,7 @@ impl Configuration {
         Ok((Reason::Split(old, new, cause), owners.into(), Some(Rc::new(regions))))
     }
 
-    /// The region of a key joins the one before it, if one group owns both.
+    /// Merges the key's region into its left neighbour. One group must own both.
     fn joined(&self, key: &str) -> Result<Changed, Refusal> {
         let table = self.regions.as_ref().ok_or(Refusal::Hashed)?;
         let (regions, before, gone) = table.join(key).ok_or(Refusal::Edge)?;
@@ -69,7 +66,6 @@ impl Configuration {
         Ok((Reason::Merge(before, gone), owners.into(), Some(Rc::new(regions))))
     }
 
-    /// A shard goes to a group, because the controller finds that better.
     fn laid(&self, shard: ShardId, to: GroupId, why: Reason) -> Result<Changed, Refusal> {
         self.group(to).filter(|group| group.capacity > 0).ok_or(Refusal::NoMember)?;
         if self.owner(shard).is_none_or(|owner| owner == to) {
@@ -82,7 +78,6 @@ impl Configuration {
 }
 
 impl Controller {
-    /// True if a shard was cut or joined after that configuration.
     pub(super) fn was_changed(&self, shard: ShardId, since: u32) -> bool {
         self.after(since).iter().any(|it| match it.reason {
             Reason::Split(old, new, _) => old == shard || new == shard,
@@ -126,12 +121,12 @@ mod tests {
         controller.order(5, &Order::Gather(ShardId(1), GroupId(1))).expect("it comes back");
         let joined = controller.order(6, &Order::Merge("m".into())).expect("one group has both");
         assert_eq!((joined.owner(ShardId(1)), joined.in_order()), (None, Vec::from([ShardId(0)])));
-        // What was decided by an older configuration is not done.
+        // A decision based on a stale epoch is rejected.
         let late = Order::If(4, Rc::new(Order::Split("c".into(), Cause::Wanted)));
         assert_eq!(controller.order(9, &late), Err(Refusal::Changed));
-        // Its last move is of a region that is no more.
+        // The migrated region has been merged away.
         assert_eq!(controller.order(7, &Order::Cancel(ShardId(1))), Err(Refusal::Unmoved));
-        // Groups that come and go get regions that are there.
+        // Rebalancing assigns live regions only.
         let left = controller.order(8, &Order::Leave(super::super::Which::Group(GroupId(1))));
         assert_eq!(left.map(|it| it.owners.to_vec()), Ok(Vec::from([Some(GroupId(2)), None])));
     }
@@ -147,7 +142,7 @@ mod tests {
         let away = |to| Order::Lay("x".into(), GroupId(to));
         controller.order(50, &away(2)).expect("it moves");
         assert_eq!(controller.order(40, &away(1)), Err(Refusal::Late));
-        // What the controller finds out by itself comes at no time.
+        // Automatic commands do not supersede operator commands.
         let own = Order::If(3, Rc::new(Order::Split("t".into(), Cause::Size(9))));
         controller.order(u64::MAX, &own).expect("it is cut");
         controller.order(60, &Order::Merge("t".into())).expect("it is joined");

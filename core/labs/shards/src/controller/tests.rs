@@ -1,4 +1,4 @@
-//! Orders, one by one.
+//! Controller command tests.
 
 use super::*;
 use crate::estate::Estate;
@@ -93,7 +93,7 @@ fn a_new_group_lies_on_the_machines_with_the_fewest_replicas() {
     let next = controller.order(1, &join(Which::Home(NodeId(2)))).expect("it joins");
     let group = next.group(GroupId(3)).expect("it is there");
     assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
-    // It leaves and comes back as the same.
+    // A returning group keeps its ID and placement.
     controller.order(2, &Order::Leave(Which::Home(NodeId(2)))).expect("it leaves");
     let back = controller.order(3, &join(Which::Home(NodeId(2)))).expect("it comes back");
     assert_eq!(back.group(GroupId(3)), Some(group));

@@ -1,4 +1,5 @@
-//! What a shard has beside its keys. Most of it grows with its clients, so it can be divided by them.
+//! Shard metadata transferred at handoff. Most of it is per client, so it can be chunked by client
+//! ID.
 
 use super::locks::Locks;
 use super::{ClientId, Data, Window};
@@ -7,28 +8,25 @@ use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::client::Outcome;
 
-/// What a client was told last takes so many bytes.
 pub(super) const TOLD: u64 = 20;
 
-/// A new owner that has it can serve.
+/// The metadata a target needs before it can serve.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Ending {
-    /// Those that have not gone ahead.
+    /// Clients not sent in earlier chunks.
     pub clients: Clients,
     version: u64,
-    /// Between which moments it can be read.
     pub window: Window,
 }
 
 impl Ending {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.clients.bytes() + if self.window == Window::default() { 0 } else { 16 }
     }
 }
 
-/// What some clients were told last, their locks, and the records of these.
+/// Deduplication entries, locks and transaction records for a set of clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Clients {
     told: BTreeMap<ClientId, (u32, Outcome)>,
@@ -36,13 +34,11 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         TOLD * self.told.len() as u64 + self.locks.as_ref().map_or(0, |it| it.bytes())
     }
 
-    /// Forgets all others.
     pub fn retain(&mut self, is_kept: &dyn Fn(ClientId) -> bool) {
         self.told.retain(|client, _| is_kept(*client));
         if let Some(locks) = &mut self.locks {
@@ -50,7 +46,7 @@ impl Clients {
         }
     }
 
-    /// The first client that does not fit into so many bytes. One always fits.
+    /// The first client beyond `max_bytes`. At least one client always fits.
     #[must_use]
     pub fn beyond(&self, room: u64) -> Option<ClientId> {
         let mut sizes: BTreeMap<ClientId, u64> = BTreeMap::new();
@@ -70,14 +66,13 @@ impl Clients {
 }
 
 impl Data {
-    /// What it has beside its keys.
     #[must_use]
     pub fn ending(&self) -> Ending {
         let clients = Clients { told: self.told.flat(), locks: self.locks.clone() };
         Ending { clients, version: self.version, window: self.window }
     }
 
-    /// Takes clients that it does not know yet.
+    /// The clients must not be present yet.
     pub fn admit(&mut self, clients: &Clients) {
         for (client, told) in clients.told.iter() {
             self.told.insert(*client, told.clone());
@@ -85,7 +80,6 @@ impl Data {
         self.take_locks(clients.locks.as_deref(), &|_| true);
     }
 
-    /// Takes what the old owner had beside its keys.
     pub fn end(&mut self, ending: &Ending) {
         self.collect(ending.window);
         self.version = ending.version;

@@ -1,22 +1,21 @@
-//! Locks: a write of two keys (a *pair*), which may lie in different groups, as in Percolator and TiKV.
+//! Two-key transactions after Percolator (Peng and Dabek, 2010).
 //!
-//! ```text
-//!   primary     lock ────────────── commit ──▶ the client is answered
-//!   secondary          lock ─────────────────── commit, by the client or by a leader that has asked the primary
-//! ```
+//! The client prewrites the primary, then the secondary; committing the primary is the commit
+//! point. A lock holds the new value and blocks other requests. Releasing it leaves a record, which
+//! makes late or duplicate steps harmless. Locks and records follow their keys through splits,
+//! merges and migrations.
 //!
-//! A lock holds the new value, and no call passes it. The commit of the primary decides. A lock that ends leaves a record, so a
-//! step that comes late or twice changes nothing. Locks and records go with their keys through cuts, joins and moves.
+//! A client runs one transaction at a time, so a prewrite fences off its earlier transactions and
+//! drops their records, except those it lists as unresolved. State therefore grows with clients,
+//! not transactions.
 //!
-//! A client writes one pair at a time. So its next lock ends the records of its earlier pairs, which get no lock from then on. Only
-//! those stay that it names as *unsettled*: a secondary may still be locked, whose leader will ask. So this grows with clients, not with pairs.
+//! The commit timestamp is the larger `min_commit_ts` of the two locks. Unlike in TiKV, the
+//! versions may be later, because migration needs increasing versions per region; they are
+//! backdated (`mvcc`).
 //!
-//! Both keys count from one moment, the later one of their locks. Unlike in TiKV their versions may be later than that: a copy
-//! needs the versions of a region to grow. So these versions are backdated (`past`).
+//! **Invariant:** `min_commit_ts` is ordered after all earlier reads and writes in the region.
 //!
-//! **Invariant:** the moment of a lock is behind all that was read or written in its region before.
-//!
-//! **Invariant:** a committed primary has its record for as long as its secondary is locked.
+//! **Invariant:** a committed primary keeps its record while its secondary is locked.
 
 #[cfg(test)]
 mod tests;
@@ -30,21 +29,18 @@ use shardlab_base::hash::Fold;
 use shardlab_base::hash::tagged;
 use shardlab_storage::{Key, Value, Version};
 
-/// A pair goes by its client, and by that one's number for it.
 pub type PairId = (ClientId, u32);
 
-/// What a call does to one key of a pair.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// The client locks it (prewrite). It names the primary, and the numbers of its pairs that are unsettled.
+    /// Carries the primary key and the client's unresolved transactions.
     Lock(Key, Rc<[u32]>),
-    /// The client commits it as of that moment.
     Commit(Stamp),
-    /// A leader asks what became of the primary, or the client what became of the secondary.
+    /// Sent by a leader about the primary, or by the client about the secondary.
     Check,
-    /// A leader commits the secondary, as the primary was committed as of that moment.
+    /// A leader commits the secondary at the primary's commit timestamp.
     RollForward(Stamp),
-    /// A leader takes the lock away, unless it was committed.
+    /// A leader removes an uncommitted lock.
     RollBack,
 }
 
@@ -57,23 +53,20 @@ tagged!(Step {
 });
 
 impl Step {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         16 + if let Self::Lock(_, unsettled) = self { 4 * unsettled.len() as u64 } else { 0 }
     }
 }
 
-/// What has become of one key of a pair.
+/// Status of one key of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fate {
-    /// It is locked, and can be committed as of that moment or a later one.
+    /// Carries the minimum commit timestamp.
     Locked(Stamp),
-    /// It is written as of that moment, with that version.
     Committed(Stamp, Version),
-    /// It is never written.
     RolledBack,
-    /// It has no lock, gets none, and has no record: the pair is never committed, or both its keys are written.
+    /// The record was dropped: the transaction either can never commit or has written both keys.
     Forgotten,
 }
 
@@ -84,30 +77,22 @@ tagged!(Fate {
     3 Forgotten,
 });
 
-/// A lock on a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Lock {
-    /// Whose it is.
     pub pair: PairId,
-    /// On which key.
     pub key: Key,
-    /// The key whose commit decides.
     pub primary: Key,
-    /// What the key is to hold.
     pub value: Value,
-    /// It is not committed as of an earlier moment.
     pub at: Stamp,
 }
 
 impl Lock {
-    /// True if its own commit decides.
     #[must_use]
     pub fn is_primary(&self) -> bool {
         self.key == self.primary
     }
 }
 
-/// How a lock has ended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Record {
     op: u32,
@@ -115,15 +100,13 @@ struct Record {
     fate: Fate,
 }
 
-/// What a shard knows of the pairs of one client.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Writer {
-    /// The last one that has got a lock. No earlier one gets any.
+    /// Latest prewritten transaction. Earlier ones cannot lock any more.
     newest: u32,
     records: Vec<Record>,
 }
 
-/// The locks of a shard, and the records of those that have ended.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Locks {
     held: Vec<Rc<Lock>>,
@@ -131,25 +114,22 @@ pub(super) struct Locks {
 }
 
 impl Locks {
-    /// How many bytes they take.
     pub(super) fn bytes(&self) -> u64 {
         self.sizes().map(|(_, bytes)| bytes).sum()
     }
 
-    /// The bytes of each lock and each writer, and whose they are.
     pub(super) fn sizes(&self) -> impl Iterator<Item = (ClientId, u64)> {
         let keys = |it: &Lock| (it.key.text().len() + it.primary.text().len()) as u64;
         let held = self.held.iter().map(move |it| (it.pair.0, 20 + keys(it) + it.value.bytes()));
         held.chain(self.writers.iter().map(|(id, it)| (*id, 12 + 28 * it.records.len() as u64)))
     }
 
-    /// Forgets those of all other clients.
     pub(super) fn retain(&mut self, is_kept: &dyn Fn(ClientId) -> bool) {
         self.held.retain(|it| is_kept(it.pair.0));
         self.writers.retain(|client, _| is_kept(*client));
     }
 
-    /// The fate of a key that a pair has no lock on, unless it may still get one.
+    /// Status of a key that the transaction has not locked; `None` if it may still do so.
     fn ended(&self, (client, op): PairId, key: &Key) -> Option<Fate> {
         let writer = self.writers.get(&client)?;
         let record = writer.records.iter().find(|it| it.op == op && it.key == *key);
@@ -158,19 +138,16 @@ impl Locks {
 }
 
 impl Data {
-    /// The locks that stand.
     #[must_use]
     pub fn locks(&self) -> &[Rc<Lock>] {
         self.locks.as_ref().map_or(&[], |it| &it.held)
     }
 
-    /// The lock on a key.
     #[must_use]
     pub fn lock(&self, key: &Key) -> Option<&Rc<Lock>> {
         self.locks().iter().find(|it| it.key == *key)
     }
 
-    /// The same without the locks that stand.
     #[must_use]
     pub fn unlocked(mut self) -> Self {
         if let Some(locks) = &mut self.locks {
@@ -183,7 +160,6 @@ impl Data {
         Rc::make_mut(self.locks.get_or_insert_default())
     }
 
-    /// Takes the locks and records of some keys of another one.
     pub(super) fn take_locks(&mut self, other: Option<&Locks>, is_own: &dyn Fn(&Key) -> bool) {
         let Some(other) = other else { return };
         let own = self.locks_mut();
@@ -195,10 +171,10 @@ impl Data {
         }
     }
 
-    /// Does a step once. Gives the fate of its key, and the lock that it has set or ended.
+    /// Applies a step idempotently. Returns the key's status and the lock acquired or released.
     ///
     /// # Errors
-    /// The lock of another pair, if that is in the way.
+    /// The conflicting lock of another transaction.
     pub fn step(&mut self, call: &Call, step: &Step) -> Result<(Fate, Option<Rc<Lock>>), Rc<Lock>> {
         let (pair, key) = ((call.client, call.op), &call.what.key);
         let held = self.lock(key).cloned();
@@ -220,7 +196,7 @@ impl Data {
                 }
                 Fate::Committed(*at, version)
             }
-            // Without a lock there is nothing to commit, and the record keeps a late one out.
+            // Nothing to commit without a lock. The rollback record rejects a late prewrite.
             _ => Fate::RolledBack,
         };
         self.digest = Fold::of(&(self.digest, call));

@@ -1,7 +1,7 @@
-//! How the content of a region is cut in two, and how two are made one.
+//! Splitting and merging shard contents.
 //!
-//! What clients were told goes with both parts: nobody knows about which key an answer was that got lost. Both go on
-//! from the same version, so the versions of a key grow wherever it lies.
+//! Both halves inherit the deduplication table, because its entries do not record their keys, and
+//! the version counter, so that each key's versions keep increasing.
 
 use super::Data;
 use alloc::rc::Rc;
@@ -10,7 +10,7 @@ use shardlab_base::hash::Fold;
 use shardlab_storage::{Item, Value};
 
 impl Data {
-    /// What lies before a key, and what lies from it on.
+    /// `key` belongs to the right half.
     #[must_use]
     pub fn cut(&self, key: &str) -> (Self, Self) {
         let part = |behind: bool| {
@@ -24,7 +24,6 @@ impl Data {
         (part(false), part(true))
     }
 
-    /// Takes some keys of another one, with all their versions.
     fn take(&mut self, other: &Self, is_own: impl Fn(&&Item) -> bool) {
         for item in other.items().filter(is_own) {
             self.put(item.clone());
@@ -35,7 +34,6 @@ impl Data {
         }
     }
 
-    /// Takes what a neighbour holds.
     pub fn join(&mut self, other: &Self) {
         self.take(other, |_| true);
         self.take_locks(other.locks.as_deref(), &|_| true);
@@ -49,7 +47,6 @@ impl Data {
         self.digest = Fold::of(&(self.digest, other.digest));
     }
 
-    /// Its keys in order, each with its bytes.
     #[must_use]
     pub fn sizes(&self) -> Vec<(Rc<str>, u64)> {
         let mut all: Vec<&Item> = self.items().collect();
@@ -58,7 +55,7 @@ impl Data {
         all.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
     }
 
-    /// How many bytes its keys have that were not deleted, and the old versions that it keeps.
+    /// Size of non-deleted keys plus retained old versions.
     #[must_use]
     pub fn live_bytes(&self) -> u64 {
         let live = self.items().filter(|item| item.value != Value::Gone);
@@ -87,7 +84,7 @@ mod tests {
         let (mut left, mut right) = data.cut("m");
         assert_eq!((left.keys(), right.keys(), left.version()), (1, 1, 2));
         assert_eq!(left.apply(&call(1, 1, "b")), Done::Before(first.clone()));
-        // The client goes on in the other part, and both become one again.
+        // The client continues in the right half; then the halves merge.
         right.apply(&call(1, 2, "y"));
         left.join(&right);
         assert_eq!((left.keys(), left.version()), (3, 3));

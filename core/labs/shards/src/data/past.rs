@@ -1,17 +1,15 @@
-//! Versions: what keys held before, reads of a moment, and the collection of what nobody can read any more.
+//! MVCC: version chains, snapshot reads and garbage collection.
 //!
-//! ```text
-//!   x   1 ──── 1200_000007 ──── 2500_000019 ──▶     a version is the leader's clock in milliseconds,
-//!             horizon ▲     ▲ a read as of 2 s       and behind that a count of the region's writes
-//! ```
+//! A version is the leader's clock in milliseconds times `LOGICAL_RANGE`, plus a per-region write
+//! counter. A read raises `max_read_ts`, and later writes are pushed above it regardless of clock
+//! skew. This is CockroachDB's timestamp cache with one entry per region. The `ReadWindow` survives
+//! splits, merges and migrations.
 //!
-//! A read *seals* its moment: whatever a leader's clock shows, no later write gets a version at or before it. That is
-//! CockroachDB's timestamp cache, with one entry for a region. Seal and horizon go with a region when it is cut, joined or moved.
+//! Transactional writes are *backdated* to their commit timestamp, as with Percolator's write
+//! column. That entry migrates in the same chunk as its version and is dropped once the GC horizon
+//! passes the version.
 //!
-//! The versions that a pair writes are *backdated* to its moment, as by Percolator's write column. That goes with the version, in the
-//! same piece of a copy, and is let go once the horizon has passed the version.
-//!
-//! **Invariant:** of the versions of a key up to the horizon only the newest is kept.
+//! **Invariant:** of a key's versions at or below the GC horizon, only the newest is retained.
 
 use super::Data;
 use alloc::rc::Rc;
@@ -22,73 +20,64 @@ use shardlab_base::{Span, Time};
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
-/// A version counts writes up to this, and then from nought again.
+/// Modulus of the write counter within a version.
 const WRITES: u64 = 1_000_000;
 
-/// A moment on some clock, in milliseconds.
+/// Wall-clock time in milliseconds.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Stamp(pub u64);
 
 impl Stamp {
-    /// So long before a clock shows that.
     #[must_use]
     pub fn before(wall: Time, ago: Span) -> Self {
         Self((wall.0.saturating_sub(ago.0) / 1_000).min(u64::MAX / WRITES / 2))
     }
 
-    /// When a version was written.
     #[must_use]
     pub fn of(version: Version) -> Self {
         Self(version.0 / WRITES)
     }
 
-    /// How long after the clock's beginning it is.
     #[must_use]
     pub fn span(self) -> Span {
         Span(self.0 * 1_000)
     }
 }
 
-/// True if a version is that of the first write from another one on.
+/// True if `version` belongs to the first write at or after `from`.
 #[must_use]
 pub fn is_next(from: u64, version: u64) -> bool {
     version.checked_sub(from).is_some_and(|gap| gap.is_multiple_of(WRITES))
 }
 
-/// Between which moments a region can be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
-    /// Not before this: older versions were collected.
+    /// Reads below this timestamp are rejected.
     pub horizon: Stamp,
-    /// What it held up to this does not change any more.
+    /// No new write gets a version at or below this timestamp.
     pub sealed: Stamp,
 }
 
-/// A version that counts from an earlier moment than it shows.
+/// A version that is visible from an earlier timestamp than it encodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backdated {
-    /// Of which key.
     pub key: Key,
-    /// Which version.
     pub version: Version,
-    /// From which moment.
     pub at: Stamp,
 }
 
 impl Backdated {
-    /// How many bytes it adds to its version.
     pub const BYTES: u64 = 8;
 }
 
-/// The past of a key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Older {
     key: Key,
-    /// The versions before its newest one, the oldest first.
+    /// Superseded versions, oldest first.
     items: Vec<Item>,
-    /// In the same order. The newest version may be among them.
+    /// Oldest first; may include the newest version.
     backdated: Vec<Backdated>,
 }
 
@@ -98,7 +87,6 @@ impl Older {
     }
 }
 
-/// What is said of a version in a list of one key.
 fn backdating<'b>(all: &'b [Backdated], item: &Item) -> Option<&'b Backdated> {
     all.get(all.binary_search_by_key(&item.version, |it| it.version).ok()?)
 }
@@ -109,7 +97,6 @@ impl Keyed for Older {
     }
 }
 
-/// What the keys of a region held before.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Past {
     older: CowMap<Older>,
@@ -118,24 +105,22 @@ pub(super) struct Past {
 }
 
 impl Data {
-    /// The versions of a key before its newest one, the oldest first.
+    /// Superseded versions, oldest first.
     #[must_use]
     pub fn older(&self, key: &Key) -> &[Item] {
         self.past.as_ref().and_then(|past| past.older.get(key)).map_or(&[], |it| &it.items)
     }
 
-    /// The versions of a key that are backdated.
     pub(super) fn backdated_of(&self, key: &Key) -> &[Backdated] {
         self.past.as_ref().and_then(|past| past.older.get(key)).map_or(&[], |it| &it.backdated)
     }
 
-    /// Those among some versions that are backdated.
     #[must_use]
     pub fn backdated(&self, items: &[Item]) -> Vec<Backdated> {
         items.iter().filter_map(|it| backdating(self.backdated_of(&it.key), it)).cloned().collect()
     }
 
-    /// Lets a version count from an earlier moment, unless no read could tell.
+    /// Records a commit timestamp, unless no read could observe the difference.
     pub(super) fn backdate(&mut self, new: &Backdated) {
         if Stamp::of(new.version) <= new.at.max(self.window.horizon) {
             return;
@@ -148,47 +133,40 @@ impl Data {
         }
     }
 
-    /// All versions of a key whose newest one is that.
     pub fn versions<'d>(&'d self, newest: &'d Item) -> impl Iterator<Item = &'d Item> + Clone {
         self.older(&newest.key).iter().chain([newest])
     }
 
-    /// All versions of all keys.
     pub fn all(&self) -> impl Iterator<Item = &Item> {
         self.items().flat_map(|newest| self.versions(newest))
     }
 
-    /// How many old versions it keeps, and their bytes.
+    /// Count and bytes of retained old versions.
     #[must_use]
     pub fn kept(&self) -> (u64, u64) {
         self.past.as_ref().map_or((0, 0), |past| (past.count, past.bytes))
     }
 
-    /// Between which moments it can be read.
     #[must_use]
     pub fn window(&self) -> Window {
         self.window
     }
 
-    /// The same without old versions.
     #[must_use]
     pub fn without_past(&self) -> Self {
         Self { past: None, ..self.clone() }
     }
 
-    /// The same without a memory of what was read.
     #[must_use]
     pub fn unsealed(&self) -> Self {
         Self { window: Window { sealed: self.window.horizon, ..self.window }, ..self.clone() }
     }
 
-    /// The version of the next write, by a leader whose clock shows that.
     pub(super) fn next_version(&self, now: Stamp) -> u64 {
         let (next, at) = (self.version + 1, now.0.max(self.window.sealed.0 + 1));
         next.max(at * WRITES + next % WRITES)
     }
 
-    /// Keeps a version that is not the newest of its key.
     pub(super) fn keep(&mut self, item: Item) {
         let past = Rc::make_mut(self.past.get_or_insert_default());
         let older = past.older.at(&item.key, || Older::of(&item.key));
@@ -198,7 +176,6 @@ impl Data {
         }
     }
 
-    /// Lets go of the versions of a key that no read from the horizon on finds.
     pub(super) fn trim(&mut self, key: &Key) {
         let Some(newest) = self.item(key) else { return };
         let is_behind = |version| Stamp::of(version) <= self.window.horizon;
@@ -215,7 +192,8 @@ impl Data {
         }
     }
 
-    /// Goes by the later horizon and the later seal of two, and says how many versions are let go by that.
+    /// Raises the window to at least `other` and collects garbage. Returns the number of versions
+    /// dropped.
     pub fn collect(&mut self, other: Window) -> u64 {
         let horizon = self.window.horizon.max(other.horizon);
         let window = Window { horizon, sealed: self.window.sealed.max(other.sealed).max(horizon) };
@@ -233,19 +211,17 @@ impl Data {
         before - after
     }
 
-    /// Seals a moment; nothing if it lies before the horizon.
+    /// Returns `None` if `at` is below the GC horizon.
     fn seal(&mut self, at: Stamp) -> Option<()> {
         (at >= self.window.horizon).then(|| self.window.sealed = self.window.sealed.max(at))
     }
 
-    /// What a key held at a moment.
     pub fn get_at(&mut self, key: &Key, at: Stamp) -> Option<Outcome> {
         self.seal(at)?;
         let found = self.item(key).and_then(|newest| held(self.past.as_deref(), newest, at));
         Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone()))))
     }
 
-    /// The first so many keys from one on that had a value at a moment.
     pub fn scan_at(&mut self, from: &Key, count: u16, at: Stamp) -> Option<Vec<Item>> {
         self.seal(at)?;
         let all = self.items.by_text(from.text());
@@ -254,7 +230,7 @@ impl Data {
     }
 }
 
-/// The version that counted at a moment, unless it says that the key was deleted.
+/// Returns `None` for a tombstone.
 fn held<'i>(past: Option<&'i Past>, newest: &'i Item, at: Stamp) -> Option<&'i Item> {
     let past = past.and_then(|past| past.older.get(&newest.key));
     let (older, backdated) = past.map_or((&[][..], &[][..]), |it| (&it.items, &it.backdated));

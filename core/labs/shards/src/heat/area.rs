@@ -1,4 +1,4 @@
-//! Some cells of a map, and the operations behind them.
+//! Heat map selections and the operations within them.
 
 use super::Map;
 use crate::Process;
@@ -16,15 +16,13 @@ use shardlab_runtime::lab::{Note as AnyNote, Past, Step, View};
 use shardlab_sim::Kind;
 use shardlab_storage::Key;
 
-/// Operations are looked for that began at most so long before an area.
+/// Operations that started longer than this before an area are missed.
 const BEFORE: Span = Span::seconds(30);
 
-/// Shards or keys that lie side by side.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Part {
-    /// These shards.
     Shards(Range<usize>),
-    /// The keys from one on, and before another.
+    /// Start and exclusive end key.
     Keys(String, Option<String>),
 }
 
@@ -38,7 +36,6 @@ impl Part {
         }
     }
 
-    /// True if all of it comes before another.
     fn is_before(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Shards(own), Self::Shards(other)) => own.end <= other.start,
@@ -50,25 +47,21 @@ impl Part {
     }
 }
 
-/// Some cells. They stay the same when the map grows, and has other rows and columns.
+/// A selection in key and time coordinates, stable when the map is rescaled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Area {
-    /// Their rows.
     pub part: Part,
-    /// When the first begins.
     pub from: Time,
-    /// When the last ends.
     pub upto: Time,
 }
 
 impl Map {
-    /// How many columns it has.
     #[must_use]
     pub fn columns(&self) -> usize {
         self.rows.first().map_or(0, |row| row.counts.len())
     }
 
-    /// The cells between two corners, each a column and a row.
+    /// The area between two corners, each given as column and row.
     #[must_use]
     pub fn area(&self, one: [usize; 2], other: [usize; 2]) -> Option<Area> {
         let (first, last) =
@@ -82,7 +75,7 @@ impl Map {
         Some(Area { part, from: at(one[0].min(other[0])), upto: at(one[0].max(other[0]) + 1) })
     }
 
-    /// The columns and the rows that have something of an area.
+    /// Column and row ranges that overlap `area`.
     #[must_use]
     pub fn cells(&self, area: &Area) -> [Range<usize>; 2] {
         let (from, upto) = (area.from.since(self.from).0, area.upto.since(self.from).0);
@@ -93,8 +86,7 @@ impl Map {
     }
 }
 
-/// The operations on an area's keys that were open at some moment of it, as far as they have come by now: how many there are,
-/// and so many of the slowest.
+/// Counts the operations that overlap `area` so far and lists the `limit` slowest.
 #[must_use]
 pub fn operations(
     past: Past<'_>,

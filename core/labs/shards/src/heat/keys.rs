@@ -1,7 +1,5 @@
-//! Keys over time: how much was asked of them, where regions begin, and when one went to another group.
-//!
-//! Regions come and go, keys stay. So a row is a stretch of keys, and the edge of a region is a line over the rows for as
-//! long as it is there.
+//! Heat maps under range sharding. Regions change over time, so rows are key ranges and region
+//! boundaries are drawn over them.
 
 use super::{Heat, Map, Part};
 use crate::measure::Measures;
@@ -13,18 +11,16 @@ use core::ops::Range;
 use serde::Serialize;
 use shardlab_base::Time;
 
-/// Where a region begins, for as long as it does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Edge {
-    /// Its place among the rows, in thousandths of a row.
+    /// Vertical position in thousandths of a row.
     pub place: u32,
-    /// Since when.
     pub from: Time,
-    /// Until when; nothing if it is still there.
+    /// `None` while the boundary exists.
     pub upto: Option<Time>,
 }
 
-/// All keys that were ever read or written, in order. What clients did not find is none of them.
+/// Sorted keys that were read or written, excluding misses.
 fn all(heat: &Heat<Rc<str>>) -> Vec<&Rc<str>> {
     let mut keys: Vec<&Rc<str>> = heat
         .within(&(0..usize::MAX))
@@ -36,7 +32,7 @@ fn all(heat: &Heat<Rc<str>>) -> Vec<&Rc<str>> {
     keys
 }
 
-/// The edges of regions: first keys, with the times between which a region began there.
+/// Each region start key with its lifetime.
 fn edges(measures: &Measures) -> Vec<(Rc<str>, Time, Option<Time>)> {
     let mut open: BTreeMap<Rc<str>, Time> = BTreeMap::new();
     let mut edges = Vec::new();
@@ -63,7 +59,6 @@ fn edges(measures: &Measures) -> Vec<(Rc<str>, Time, Option<Time>)> {
 }
 
 impl Map {
-    /// Fills the map of a store whose shards are regions.
     pub(super) fn fill_keys(
         &mut self,
         measures: &Measures,
@@ -90,7 +85,7 @@ impl Map {
         }
         let place = |key: &str| keys.partition_point(|other| ***other < *key);
         for (at, key, one) in heat.within(some).filter(|(_, key, _)| is_in(key)) {
-            // A key that is in no row counts for the one before it.
+            // A key without a row counts towards the preceding row.
             let before = keys.partition_point(|other| **other <= *key).saturating_sub(1);
             self.add(before / high, at, one);
         }

@@ -1,7 +1,7 @@
-//! The judge of writes of two keys. It reads what groups have applied, and keeps its own list of locks, which no cut or move touches.
+//! Atomicity checker for two-key transactions. Tracks locks independently of splits and migrations.
 //!
-//! Once a primary is committed its secondary is *due*: it must be written as of the same moment, before anybody writes that key or
-//! reads a snapshot of it. What else reads find, the judges of histories and of snapshots tell.
+//! Once a primary commits, its secondary must commit at the same timestamp before any request or
+//! snapshot observes that key. The history and snapshot checkers cover other read anomalies.
 
 use crate::app::Happened;
 use crate::data::{Fate, Lock, Stamp};
@@ -12,15 +12,13 @@ use alloc::vec::Vec;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::Key;
 
-/// The moment and the event of the commit of a primary.
+/// Commit timestamp and trace event.
 type Due = (Stamp, u32);
 
-/// What is watched.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pairs {
-    /// The locks of secondaries.
     open: Vec<(Rc<Lock>, Option<Due>)>,
-    /// The first thing that was wrong, and its events.
+    /// First violation and its trace events.
     pub(super) wrong: Option<(Rc<str>, [u32; 2])>,
 }
 
@@ -40,12 +38,11 @@ impl Pairs {
         }
     }
 
-    /// How many secondaries are due.
     pub(super) fn due(&self) -> usize {
         self.open.iter().filter(|(_, due)| due.is_some()).count()
     }
 
-    /// Something has happened to some keys that must not happen to one that is due.
+    /// Reports a violation if `predicate` matches the unwritten secondary of a committed primary.
     fn passed(&mut self, is_it: &dyn Fn(&Key, Stamp) -> bool, what: &str, seq: u32) {
         for (lock, due) in &self.open {
             if let Some((_, before)) = due.filter(|(at, _)| is_it(&lock.key, *at)) {

@@ -1,5 +1,5 @@
-//! The judge of reads of a moment. It keeps every write that any group has committed, and knows nothing of regions, seals or
-//! collection: a read must find what these writes had made by its moment, and no later write may come beneath it.
+//! Snapshot read checker. Retains every committed write and is independent of regions and GC. A
+//! read must match the writes up to its timestamp, and no later write may commit at or below it.
 
 use crate::data::Stamp;
 use crate::store::Snapshot;
@@ -11,7 +11,7 @@ use shardlab_base::shelf::Shelf;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
 
-/// The writes of a key, in the order in which they were committed, each with the moment from which it counts.
+/// Writes in commit order, with their commit timestamps.
 #[derive(Clone, Debug)]
 struct Writes {
     key: Key,
@@ -31,13 +31,12 @@ impl Writes {
     }
 }
 
-/// What is watched.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Snapshots {
     writes: CowMap<Writes>,
-    /// Reads that were answered: each with its event, and the latest moment of it and of all before it.
+    /// Answered reads, with their trace event and the running maximum read timestamp.
     pub(super) reads: Shelf<(Rc<Snapshot>, u32, Stamp)>,
-    /// The first thing that was wrong, and its events.
+    /// First violation and its trace events.
     pub(super) wrong: Option<(Rc<str>, [u32; 2])>,
 }
 

@@ -1,4 +1,4 @@
-//! Who leads each group, read from what replicas say and what befalls machines.
+//! Tracks group leadership from role changes and faults.
 
 use super::Measures;
 use crate::{Config, Process};
@@ -11,7 +11,6 @@ use shardlab_sim::Fault;
 use shardlab_storage::Key;
 
 impl Measures {
-    /// A replica has another role.
     pub(super) fn became(
         &mut self,
         node: NodeId,
@@ -32,7 +31,6 @@ impl Measures {
         }
     }
 
-    /// Nobody leads a group.
     fn silent(&mut self, group: GroupId, at: Time) {
         let Some(standing) = self.groups.get(&group).filter(|it| it.has.keys().next().is_some())
         else {
@@ -45,13 +43,13 @@ impl Measures {
         self.outages.begin(group, has, at);
     }
 
-    /// A leader that is cut off from half of its group, or from all clients, is as good as none.
+    /// A leader partitioned from its quorum or from all clients counts as absent.
     #[cold]
     pub fn look_at_links(&mut self, site: &Site<'_, Process>) {
         let mut parted = Vec::new();
         for (group, (_, leader)) in self.leaders.iter().filter(|_| site.has_cuts()) {
             let is_away = |node: &NodeId| node != leader && site.are_parted(*leader, *node);
-            // One that has left serves until its shards are gone.
+            // A removed group serves until its shards have migrated.
             let known = self.configurations.iter().rev().find_map(|(_, it)| it.group(*group));
             let is_alone = known.is_some_and(|it| {
                 2 * it.machines.iter().filter(|it| is_away(it)).count() >= it.machines.len()
@@ -72,13 +70,12 @@ impl Measures {
         }
     }
 
-    /// True if a group has a leader that runs and is reached.
+    /// True if the leader is running and reachable.
     pub(super) fn is_led(&self, group: GroupId) -> bool {
         let runs = self.leaders.get(&group).is_some_and(|(_, node)| !self.paused.contains(node));
         runs && !self.parted.contains(&group)
     }
 
-    /// Something was done to a machine.
     pub fn harmed(&mut self, node: NodeId, fault: Fault, at: Time) {
         let led = self.leaders.iter().filter(|(_, (_, leader))| *leader == node);
         let led: Vec<GroupId> = led.map(|(group, _)| *group).collect();

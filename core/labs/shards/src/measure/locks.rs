@@ -1,4 +1,4 @@
-//! What became of locks.
+//! Lock and transaction counters.
 
 use crate::app::Happened;
 use crate::configuration::Reason;
@@ -7,22 +7,18 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 
-/// The names of the counts.
 const WORDS: [&str; 6] =
     ["committed-pairs", "locks-met", "locks-forward", "locks-back", "locks-cut", "locks-moved"];
 
-/// The numbers about the locks of one store.
 #[derive(Clone, Debug, Default)]
 pub struct Locks {
-    /// Those that were set, and neither committed nor rolled back.
+    /// Locks neither committed nor rolled back.
     pub open: Vec<Rc<Lock>>,
-    /// How many were set.
     pub set: u64,
     counts: [u64; WORDS.len()],
 }
 
 impl Locks {
-    /// How many pairs were committed.
     #[must_use]
     pub fn committed(&self) -> u64 {
         self.counts[0]
@@ -58,7 +54,7 @@ impl Locks {
         }
     }
 
-    /// The count of that name in some stores; nothing if none of them ever had a lock.
+    /// Sums a counter over clusters; `None` if none ever held a lock.
     pub(super) fn number(word: &str, each: &mut dyn Iterator<Item = &Self>) -> Option<Number> {
         let at = WORDS.iter().position(|it| *it == word)?;
         let counts = each.filter(|it| it.set > 0).map(|it| it.counts[at]);

@@ -1,4 +1,4 @@
-//! What became of regions, and how evenly groups are busy.
+//! Region and load balance metrics.
 
 use super::{Measures, Move, Standing};
 use crate::configuration::{Reason, ShardId};
@@ -11,11 +11,9 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::Key;
 
-/// What is asked counts for so long.
 const LATE: Span = Span::seconds(2);
 
 impl Measures {
-    /// How many regions were cut, and how many joined.
     #[must_use]
     pub fn reshaped(&self) -> (u64, u64) {
         let count = |is_it: fn(&Reason) -> bool| {
@@ -27,14 +25,12 @@ impl Measures {
         )
     }
 
-    /// How many replicas were laid on other machines.
     #[must_use]
     pub fn replica_moves(&self) -> u64 {
         let all = self.configurations.iter();
         all.filter(|(_, it)| matches!(it.reason, Reason::Replace(..))).count() as u64
     }
 
-    /// Operations on each shard in the last two seconds.
     #[must_use]
     pub fn late(&self, now: Time) -> BTreeMap<ShardId, u64> {
         let mut all = BTreeMap::new();
@@ -44,19 +40,17 @@ impl Measures {
         all
     }
 
-    /// Its shards are regions.
     #[must_use]
     pub fn by_range(&self) -> bool {
         self.last().is_some_and(|last| last.regions.is_some())
     }
 
-    /// True if its controller decides by itself.
     #[must_use]
     pub fn decides(&self) -> bool {
         self.by_range() || self.is_planned
     }
 
-    /// True if a group serves a region as a part of a larger one, as it has not heard of the cut.
+    /// True if the group serves the region's parent because it has not adopted the split.
     pub(super) fn has_uncut(&self, group: &Standing, shard: ShardId) -> bool {
         let table = self.last().and_then(|last| last.regions.as_ref());
         let Some((first, _)) = table.and_then(|table| table.stretch(shard)) else { return false };
@@ -65,8 +59,8 @@ impl Measures {
         region.is_some_and(|region| group.has.contains_key(&region))
     }
 
-    /// True if a key that a group gave away has come back to it since, and may even have been given away again. Regions may
-    /// have been cut and joined meanwhile, so it may lie in another one.
+    /// True if a migrated key has since returned to the source, possibly in another region or as
+    /// part of a later outgoing shard.
     pub(super) fn has_again(&self, parcel: &Parcel, key: &Key) -> bool {
         let by = |number: u32| {
             let known = self.configurations.get((number as usize).checked_sub(1)?);
@@ -81,7 +75,7 @@ impl Measures {
             || self.moves.iter().any(|it| it.number > parcel.number && is_kept(it))
     }
 
-    /// Something was asked of a key. What is not there has no name in the answer: it counts for the first of its region.
+    /// A miss carries no key, so it counts towards the region's start key.
     pub(super) fn asked(&mut self, shard: ShardId, outcome: &Outcome, at: Time) {
         let Some(regions) = self.last().and_then(|last| last.regions.as_ref()) else { return };
         let (key, writes, bytes) = match outcome {
@@ -96,7 +90,7 @@ impl Measures {
         self.keys.count(at, key, writes, bytes);
     }
 
-    /// What the busiest group bore of late over the mean, in millionths.
+    /// Recent load of the busiest group relative to the mean, in millionths.
     #[must_use]
     pub fn group_load(&self, now: Time) -> i64 {
         let late = self.late(now);
@@ -121,7 +115,7 @@ mod tests {
     use shardlab_raft::Term;
     use shardlab_sim::Fault;
 
-    /// A region goes from the first group to the second one, is cut there, and its right half comes back.
+    /// A region moves from g1 to g2 and splits; its right half moves back.
     fn came_back() -> Measures {
         let (one, other) = (Some(GroupId(1)), Some(GroupId(2)));
         let whole = Table::even(Vec::new(), 1);

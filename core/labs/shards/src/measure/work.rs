@@ -1,4 +1,5 @@
-//! What is done with which keys, and what processors spend on them. An envelope has the entries of many groups, so its time is dealt out evenly.
+//! Attributes operations and CPU time to keys. A message's time is divided evenly among its
+//! entries.
 
 use super::{Measures, in_ledger};
 use crate::configuration::ShardId;
@@ -12,7 +13,7 @@ use shardlab_runtime::client::Outcome;
 use shardlab_runtime::metric::Common;
 use shardlab_storage::Key;
 
-/// The keys that a message is about, each as often as it has work for it; nothing stands for an entry without a key.
+/// One element per unit of work; `None` for an entry without a key.
 fn keys(message: &Message) -> Vec<Option<&Key>> {
     fn of(piece: &Piece) -> impl Iterator<Item = Option<&Key>> {
         piece.items.iter().map(|item| Some(&item.key))
@@ -40,7 +41,6 @@ fn keys(message: &Message) -> Vec<Option<&Key>> {
 }
 
 impl Measures {
-    /// A group has done what a client wanted.
     pub(super) fn did(
         &mut self,
         (group, shard): (GroupId, ShardId),
@@ -55,7 +55,7 @@ impl Measures {
             _ => 0,
         };
         match outcome {
-            // Its bytes are dealt out to the shards that it read.
+            // Divide the bytes among the scanned shards.
             Outcome::Rows(rows) => {
                 for part in &rows.parts {
                     self.heat.count(
@@ -75,7 +75,6 @@ impl Measures {
         }
     }
 
-    /// A machine has spent so long on a message.
     pub fn worked(&mut self, message: &Message, took: Span, at: Time) {
         let (keys, mut rest) = (keys(message), took.0);
         for (left, key) in (1..=keys.len() as u64).rev().zip(keys) {

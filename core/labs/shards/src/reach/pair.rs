@@ -1,11 +1,11 @@
-//! How a client writes two keys: it locks one after the other, commits the primary, and has its answer.
+//! Client-side coordinator for two-key transactions.
 //!
-//! The primary is the key that sorts first, so no two clients wait for each other. The commit of the secondary is sent once, and
-//! nobody waits for it: if it is lost, a leader resolves the lock.
+//! The smaller key is the primary and is locked first, which prevents deadlock. The secondary's
+//! commit is sent once and not awaited; if it is lost, a leader resolves the lock.
 //!
-//! A pair is *unsettled* from when the commit of its primary is sent, answered or not, until the client hears that the secondary has no
-//! lock. If it has not heard that, it asks when it begins a later pair. Each lock names the unsettled pairs, and the shard that grants
-//! it forgets this client's other ones.
+//! A transaction is *unresolved* from sending the primary's commit until the client learns that the
+//! secondary is unlocked, which it checks when starting later transactions. Each prewrite lists the
+//! unresolved transactions so that the shard can drop the client's other records.
 
 use super::ByConfiguration;
 use crate::data::{Call, Fate, Stamp, Step};
@@ -17,12 +17,9 @@ use shardlab_base::{NodeId, Time};
 use shardlab_runtime::client::{Heard, Op, Operation, Outcome, Verb};
 use shardlab_storage::{Item, Value};
 
-/// What is asked together, or how that ended.
 #[derive(Clone, Debug)]
 pub enum Few<T> {
-    /// One thing.
     One([T; 1]),
-    /// A pair.
     Two(Box<[T; 2]>),
 }
 
@@ -41,28 +38,25 @@ impl<T> AsRef<[T]> for Few<T> {
     }
 }
 
-/// A pair whose primary may be committed while its secondary is locked.
 #[derive(Clone, Debug)]
 pub(super) struct Unsettled {
-    /// The question about the secondary.
+    /// Status request for the secondary.
     check: Rc<Call>,
     asked: Time,
 }
 
-/// True if two operations can be a pair: each writes a key of its own, whatever that holds.
+/// True for blind writes to two distinct keys.
 #[must_use]
 pub fn is_pair(one: &Op, other: &Op) -> bool {
     let is_blind = |op: &Op| matches!(op.verb, Verb::Put | Verb::Delete);
     is_blind(one) && is_blind(other) && one.key != other.key
 }
 
-/// The primary and the secondary.
 fn sorted([one, other]: &[Op; 2]) -> [&Op; 2] {
     if one.key.text() < other.key.text() { [one, other] } else { [other, one] }
 }
 
 impl ByConfiguration {
-    /// What the first call of an operation does.
     pub(super) fn first(
         &mut self,
         ops: &Few<Op>,
@@ -82,7 +76,6 @@ impl ByConfiguration {
         Step::Lock(primary.key.clone(), self.unsettled.keys().copied().collect())
     }
 
-    /// Asks for the secondaries of which nothing was heard for a timeout.
     fn check_unsettled(&mut self, turn: &mut ProcessTurn<'_>) {
         let mut unsettled = core::mem::take(&mut self.unsettled);
         for it in unsettled.values_mut() {
@@ -98,7 +91,7 @@ impl ByConfiguration {
         self.unsettled = unsettled;
     }
 
-    /// Whatever is open now, an answer may settle an earlier pair.
+    /// Any response may resolve an earlier transaction.
     pub(super) fn note_settled(&mut self, it: &Stepped) {
         let Call { client, op, what, .. } = &*it.call;
         let is_secondary =
@@ -108,7 +101,6 @@ impl ByConfiguration {
         }
     }
 
-    /// A step of a pair is answered.
     pub(super) fn stepped(
         &mut self,
         from: NodeId,
@@ -147,7 +139,7 @@ impl ByConfiguration {
                     Outcome::RolledBack,
                 ]))));
             }
-            // No group forgets a pair that is open.
+            // Records of the active transaction are never dropped.
             Fate::Forgotten => return None,
             Fate::Committed(at, version) => {
                 let call = commit(secondary, at);

@@ -1,13 +1,11 @@
-//! A Raft group for each region, as TiKV and CockroachDB have it, and a placement driver that spreads their leaders and replicas.
+//! One Raft group per region, with a placement driver for leaders and replicas, as in TiKV and
+//! CockroachDB.
 //!
-//! ```text
-//!   cut        g1: s0 s1   ──▶  g2 joins, and gets s1 by a move
-//!   joined     g1: s0 s1, g2 has nothing   ──▶  g2 leaves
-//!   n1 leads too much   ──▶  one of its groups is led by another of its replicas; failing that, the replica moves
-//! ```
+//! After a split a new group joins and receives one half; after a merge the empty group leaves. An
+//! overloaded node sheds leadership first, then replicas.
 //!
-//! There a new group begins on the replicas of the old one, and no data moves at a cut. Here a group is founded where few
-//! replicas are, and the half is copied: a cut and a move are known to be right apart, under all faults.
+//! Unlike in those systems, a split copies data: the new group starts on lightly loaded nodes,
+//! which reuses the separately tested split and migration protocols.
 
 use super::balance::{Region, Rules, Spread, Stay, Step, balance_where};
 use super::plan::{Known, Opinion, THRESHOLD};
@@ -19,20 +17,16 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
 
-/// Why a leader or a replica leaves its machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ground {
-    /// That bears more than others.
     Load(Spread),
-    /// It does not answer.
     Away,
-    /// It is to have no replicas.
     Drained,
-    /// It shares a region or a rack with another replica, and need not.
+    /// The replica needlessly shares a region or rack with a peer.
     Near,
 }
 
-/// In a trace it counts as what machines bear: nothing, of one that is away.
+/// `NodeDown` hashes as zero load, to keep trace hashes stable.
 impl Hash for Ground {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
@@ -44,33 +38,27 @@ impl Hash for Ground {
     }
 }
 
-/// The one thing that is to be done next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// The controller orders this.
     Order(Order),
-    /// Another replica is to lead a group.
     Lead(Step<GroupId, NodeId>, Ground),
-    /// Nothing, for this reason.
     Stay(Opinion),
 }
 
-/// What the controller has heard of machines.
 #[derive(Clone, Copy)]
 pub struct Heard<'h> {
-    /// Where a group is led, if that was said lately and by the last configuration.
+    /// A group's leader, if recently reported at the latest epoch.
     pub leader: &'h dyn Fn(GroupId) -> Option<NodeId>,
-    /// True for a group that has said last that nothing of it is on its way.
+    /// True if the group last reported no migration in progress.
     pub is_settled: &'h dyn Fn(GroupId) -> bool,
-    /// Those that answer, and are not drained.
+    /// Responsive nodes that are not drained.
     pub live: &'h [NodeId],
-    /// True for one that has not answered for long.
     pub is_away: &'h dyn Fn(NodeId) -> bool,
-    /// One that did not take the lead when it should.
+    /// A node that recently failed to take over leadership.
     pub shunned: Option<NodeId>,
 }
 
-/// Decides. Nothing while something has to be waited for.
+/// Returns `None` while waiting for reports or joining groups.
 #[must_use]
 pub fn apart(controller: &Controller, known: &[Known], heard: &Heard<'_>) -> Option<Next> {
     let last = controller.last()?;
@@ -109,19 +97,18 @@ pub fn apart(controller: &Controller, known: &[Known], heard: &Heard<'_>) -> Opt
     spread(last, heard, &|group| own(group).filter_map(|it| it.said.load).map(|it| it.0).sum())
 }
 
-/// A replica leaves a machine that is away, also one that was only on its way there. A group that is to begin on such machines
-/// does not.
+/// Moves a replica off a down node, or removes the group if it has not started.
 fn repair(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Order> {
     let from = group.machines.iter().copied().find(|it| (heard.is_away)(*it))?;
     if group.capacity == 0 {
         return Some(Order::Leave(Which::Group(group.id)));
     }
-    // Without a leader nobody could change its members.
+    // A membership change needs a leader.
     (heard.leader)(group.id)?;
     Some(Order::Replace(group.id, [from, heir(last, group, from, heard)?], Ground::Away))
 }
 
-/// The machine that takes a replica: far from the others of its group, and with few replicas.
+/// Prefers domain diversity, then the fewest replicas.
 fn heir(last: &Configuration, group: &Group, from: NodeId, heard: &Heard<'_>) -> Option<NodeId> {
     let rank = |to: &NodeId| {
         let replicas = last.groups.iter().filter(|it| it.machines.contains(to)).count();
@@ -130,7 +117,7 @@ fn heir(last: &Configuration, group: &Group, from: NodeId, heard: &Heard<'_>) ->
     heard.live.iter().copied().filter(|it| !group.machines.contains(it)).min_by_key(rank)
 }
 
-/// A replica leaves a machine that is drained. If it leads, it hands over first, so that nobody waits for an election.
+/// Moves a replica off a drained node, transferring leadership first to avoid an election timeout.
 fn drain(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Next> {
     let from = group.machines.iter().copied().find(|it| last.estate.is_drained(*it))?;
     if group.capacity == 0 || !(heard.is_settled)(group.id) {
@@ -149,7 +136,7 @@ fn drain(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Next>
     })
 }
 
-/// Replicas that had to come together part again, once there is a machine for that.
+/// Restores failure domain diversity once a suitable node exists.
 fn part(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Order> {
     group.machines.iter().find_map(|&from| {
         let (to, crowd) = (heir(last, group, from, heard)?, |to| {
@@ -159,7 +146,7 @@ fn part(last: &Configuration, group: &Group, heard: &Heard<'_>) -> Option<Order>
     })
 }
 
-/// One more group, which gets its region when it is ready. One that has left comes back first, if its machines answer.
+/// Reuses a removed group if its nodes are live.
 fn join(controller: &Controller, last: &Configuration, live: &[NodeId]) -> Option<Order> {
     let is_free = |id: &GroupId| {
         let is_live = |group: &Group| group.machines.iter().all(|it| live.contains(it));
@@ -176,12 +163,13 @@ fn join(controller: &Controller, last: &Configuration, live: &[NodeId]) -> Optio
     })
 }
 
-/// Spreads what leaders bear, and then what replicas do: reads go through the log, so each of them bears all.
+/// Balances leader load, then replica load. Reads go through the log, so every replica carries the
+/// full load.
 fn spread(last: &Configuration, heard: &Heard<'_>, load: &dyn Fn(GroupId) -> u64) -> Option<Next> {
     let machines: Vec<NodeId> =
         heard.live.iter().copied().filter(|it| Some(*it) != heard.shunned).collect();
     let zones = &last.estate.zones;
-    // No load is worth that replicas come closer to each other.
+    // Never trade domain diversity for balance.
     let stays_apart = |Step { region, from, to, .. }: Step<GroupId, NodeId>| {
         let crowd = |group: &Group, to| zones.crowd(&group.machines, from, to);
         last.group(region).is_some_and(|group| crowd(group, to) <= crowd(group, from))
@@ -198,7 +186,7 @@ fn spread(last: &Configuration, heard: &Heard<'_>, load: &dyn Fn(GroupId) -> u64
         let all: u64 =
             regions.iter().map(|it| it.load + it.shared * (it.others.len() as u64 + 1)).sum();
         let mean = all / machines.len().max(1) as u64;
-        // What chance alone makes of a load is not worth a move.
+        // Ignore imbalance within sampling noise.
         let least = (mean / 4).max(2 * mean.isqrt());
         match balance_where(
             &regions,

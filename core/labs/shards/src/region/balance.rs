@@ -1,81 +1,58 @@
-//! Which region should go elsewhere, so that no store bears much more than the others.
+//! Greedy load balancing, one step at a time.
 //!
-//! ```text
-//!   mean 40, threshold 15 %     s1 ███████ 70   s2 ████ 40   s3 █ 10
-//!                               a region of 30 goes from s1 to s3: 40 40 40, and everything stays
-//! ```
-//!
-//! One step at a time is enough, as whoever asks again gets the next one. A step is only taken if the store that gets
-//! the region then bears less than the other one did, so a hot region does not go round for ever. Another owner among
-//! the replicas is free; only if that does not help does a replica move, with its data.
+//! A step is taken only if the target ends up less loaded than the source was, so a hot region
+//! cannot bounce forever. Transferring ownership to an existing replica is preferred to moving
+//! data.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// A region with its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Region<R, S> {
-    /// Which.
     pub id: R,
-    /// What its owner bears, such as operations a second.
+    /// Load on the owner, such as operations per second.
     pub load: u64,
-    /// What each replica bears of that, the owner's among them: writes, but no reads.
+    /// Load on every replica, including the owner.
     pub shared: u64,
-    /// The store that answers for it.
     pub owner: S,
-    /// The stores with its other replicas.
     pub others: Vec<S>,
 }
 
-/// A change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Step<R, S> {
-    /// Which region.
     pub region: R,
-    /// The store that bears too much.
     pub from: S,
-    /// The one that gets it.
     pub to: S,
-    /// Its data moves, too. Otherwise a replica that is there becomes the owner.
+    /// False if an existing replica becomes the owner.
     pub moves: bool,
 }
 
-/// What stores bear: the most, the mean and the least.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Spread {
-    /// The most.
     pub most: u64,
-    /// The mean.
     pub mean: u64,
-    /// The least.
     pub least: u64,
 }
 
-/// Why nothing moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stay {
-    /// No store bears much more than the mean.
     Even(Spread),
-    /// Whatever region went, its new store would bear as much as the old one did.
     Useless(Spread),
 }
 
-/// A step with its reason, or why there is none.
 pub type Advice<R, S> = Result<(Step<R, S>, Spread), Stay>;
 
-/// Rules of a balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// A store may bear so many hundredths more than the mean.
+    /// Tolerated excess over the mean, in percent.
     pub threshold: u64,
-    /// The store that gets a region must bear less than the old one did by more than that.
+    /// The target must end up more than this below the source's previous load.
     pub least: u64,
 }
 
-/// What each store bears, by one way to count.
 type Loads<S> = BTreeMap<S, u64>;
 
 fn spread<S: Ord>(loads: &Loads<S>) -> Spread {
@@ -84,7 +61,6 @@ fn spread<S: Ord>(loads: &Loads<S>) -> Spread {
     Spread { most, mean: all().sum::<u64>() / (loads.len() as u64).max(1), least }
 }
 
-/// The next step of a balance over these stores.
 pub fn balance<R: Copy + Ord, S: Copy + Ord>(
     regions: &[Region<R, S>],
     stores: &[S],
@@ -93,7 +69,7 @@ pub fn balance<R: Copy + Ord, S: Copy + Ord>(
     balance_where(regions, stores, rules, &|_| true)
 }
 
-/// The same, where data may only move by some steps.
+/// Like `balance`, with `allow_move` restricting data moves.
 pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
     regions: &[Region<R, S>],
     stores: &[S],
@@ -119,14 +95,14 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
     let first = relieve(regions, &owned, (rules, may), true);
     match first {
         Ok(_) => first,
-        // What owners bear is even, or cannot be: so it is about what every replica bears.
+        // Owner load cannot be improved, so try replica load.
         Err(why) => relieve(regions, &held, (rules, may), false).or(Err(why)),
     }
 }
 
-/// A round of MongoDB's balancer, where a load is bytes: the fullest store gives its largest region to the emptiest, the
-/// second to the second, and so on while they differ by more than `gap`. So no store has two moves at a time. With each
-/// step come the sizes of both.
+/// One round of MongoDB's size balancer. Pairs the fullest store with the emptiest, and so on
+/// inwards, while they differ by more than `gap` bytes, so each store has at most one migration.
+/// Returns each step with both stores' sizes.
 pub fn round<R: Copy + Ord, S: Copy + Ord>(
     regions: &[Region<R, S>],
     stores: &[S],
@@ -150,8 +126,8 @@ pub fn round<R: Copy + Ord, S: Copy + Ord>(
     steps
 }
 
-/// Takes a region from the store that bears most. `owners` if what owners bear is counted; otherwise owners stay, as that
-/// would bring back what was made even before.
+/// Moves a region off the busiest store. If `owners` is false only followers move, which preserves
+/// the owner balance.
 fn relieve<R: Copy + Ord, S: Copy + Ord>(
     regions: &[Region<R, S>],
     loads: &Loads<S>,
@@ -175,7 +151,7 @@ fn relieve<R: Copy + Ord, S: Copy + Ord>(
             if !can || bears + load + rules.least >= *most {
                 continue;
             }
-            // What is free comes first; then what brings both nearest to each other; then the same answer on every machine.
+            // Rank by no data movement, then by gain, then by ID for determinism.
             let gain = u128::from(load) * u128::from(most - bears - load);
             let rank = (!is_there, u128::MAX - gain, region.id, *to);
             if best.is_none_or(|least| rank < least) {

@@ -1,48 +1,38 @@
-//! Which neighbours should be one region again.
+//! Merge policy.
 //!
-//! Both must be small and cold. A region that was cut lately is left alone, and what they are together must stay well
-//! below what would be cut: otherwise a load that comes and goes would have the same keys cut and joined for ever.
+//! Both neighbours must be small, cold and past their cooldown, and their sum well below the split
+//! thresholds. This hysteresis prevents split-merge cycles under fluctuating load.
 
 use shardlab_base::Span;
 
-/// How large and how busy a region is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Weight {
-    /// Its bytes.
     pub bytes: u64,
-    /// Operations a second: the most that there were in any second of late.
+    /// Recent peak operations per second.
     pub load: u64,
-    /// It was cut, or laid elsewhere for another reason than a join, so long ago.
+    /// Time since the last split or move, excluding colocation for a merge.
     pub calm: Span,
 }
 
-/// When regions are cut and joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// A region with more bytes is cut.
     pub bytes: u64,
-    /// A region with as many operations a second is cut.
+    /// Operations per second.
     pub load: u64,
-    /// Regions with more bytes are not joined.
+    /// Larger regions are not merged.
     pub small: u64,
-    /// Nothing happens to a region for so long after something did.
     pub calm: Span,
 }
 
-/// Why two neighbours stay apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Apart {
-    /// One of them is not small.
     Large = 0,
-    /// They are busy.
     Hot = 1,
-    /// Something happened to one of them lately.
     Lately = 2,
 }
 
 impl Apart {
-    /// Why, in words.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -53,9 +43,8 @@ impl Apart {
     }
 }
 
-/// Whether two neighbours should become one region, or why not.
 pub fn merge(one: &Weight, other: &Weight, limits: &Limits) -> Result<(), Apart> {
-    // As much as half of what would be cut is left as room, so that a little more load changes nothing.
+    // Leave half of the split threshold as headroom.
     let fits = (one.bytes + other.bytes) * 2 <= limits.bytes;
     if one.bytes.max(other.bytes) > limits.small || !fits {
         return Err(Apart::Large);

@@ -1,5 +1,5 @@
-//! What the controller decides once groups have said how large and how busy their regions are: one kind of change at a
-//! time, and cuts first. It says of each region that needs a change why it gets none.
+//! Turns load reports into one kind of change at a time: splits, else merges, else balancing. Also
+//! records why no action is taken.
 
 use super::balance::{self, Rules, Spread, Stay, balance};
 use super::merge::{Apart, Limits, Weight, merge};
@@ -14,24 +14,19 @@ use shardlab_base::Span;
 use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
 
-/// By what shards are spread over groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Even {
-    /// By nothing: somebody moves them.
     #[default]
     Off = 0,
-    /// By their number.
     Count = 1,
-    /// By what is asked of them.
     Load = 2,
-    /// By their bytes, as MongoDB does it.
+    /// By bytes, as in MongoDB.
     Size = 3,
-    /// Each has a group of its own, and leaders and replicas are spread over machines by load (`apart`).
+    /// Balances leaders and replicas across nodes (`placement_driver`).
     Apart = 4,
 }
 
-/// The words for that, and what they do.
 pub const EVENS: &[(Even, &str)] = &[
     (Even::Off, "off"),
     (Even::Count, "count"),
@@ -40,66 +35,51 @@ pub const EVENS: &[(Even, &str)] = &[
     (Even::Apart, "apart"),
 ];
 
-/// What a controller goes by that decides by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {
-    /// When regions are cut and joined.
     pub limits: Limits,
-    /// How they are spread.
     pub even: Even,
 }
 
-/// A group may bear so many hundredths more than the mean.
+/// Tolerated excess over the mean load, in percent.
 pub(super) const THRESHOLD: u64 = 20;
 
-/// Once nothing was cut or moved for so long, only a clear gain is worth a move.
+/// After this long without changes, a move needs a larger gain.
 const AT_REST: Span = Span::seconds(5);
 
-/// By size, groups may differ by so many of the largest regions.
+/// Tolerated size difference between groups, in maximum-size regions.
 const GAP: u64 = 3;
 
-/// Why a region is cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cause {
-    /// Somebody wanted it.
     Wanted,
-    /// It has so many bytes.
+    /// Bytes.
     Size(u64),
-    /// It has so many operations a second.
+    /// Operations per second.
     Load(u64),
 }
 
 tagged!(Cause { 0 Wanted, 1 Size(a), 2 Load(a) });
 
-/// What a group says of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Said {
-    /// Which.
     pub shard: ShardId,
-    /// How many bytes it has.
     pub bytes: u64,
-    /// Operations a second: the mean of late, and the most. Nothing if the group has not counted for long enough.
+    /// Recent mean and peak operations per second; `None` until measured.
     pub load: Option<(u64, u64)>,
-    /// Where it can be cut by its load.
     pub verdict: Verdict<Rc<str>>,
-    /// Where it should be cut by its size.
     pub middle: Option<Rc<str>>,
 }
 
-/// What the leader of a group says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// Which group.
     pub group: GroupId,
-    /// The configuration that it goes by.
     pub number: u32,
-    /// It neither awaits nor gives away anything.
+    /// No migration is in progress.
     pub is_settled: bool,
-    /// Its shards.
     pub shards: Vec<Said>,
 }
 
-/// Two reports that say the same of all loads and sizes are the same.
 impl Hash for Report {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.group, self.number, self.is_settled).hash(state);
@@ -109,46 +89,35 @@ impl Hash for Report {
     }
 }
 
-/// A shard as the controller knows it.
 #[derive(Clone, Debug)]
 pub struct Known {
-    /// Its owner.
     pub group: GroupId,
-    /// What that says.
     pub said: Said,
-    /// How large and how busy it is, and since when nothing was done to it.
     pub weight: Weight,
 }
 
-/// Why something is left as it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Opinion {
-    /// A region is too busy, and no cut helps.
     Uncut(ShardId, Nowhere),
-    /// Neighbours are small and stay apart.
     Apart(Apart),
-    /// No group bears much more than the others.
     Even,
-    /// One does, and no move helps.
     Useless,
-    /// Each shard has a group of its own, and no machine bears much more than the others; or one does, and no move helps.
+    /// True if nodes are balanced; false if no move would help.
     Machines(bool),
-    /// A machine is to be drained, and no other one can take its replica of that group.
+    /// No node can take this group's replica.
     Crowded(GroupId),
 }
 
 tagged!(Opinion { 0 Uncut(a, b), 1 Apart(a), 2 Even, 3 Useless, 4 Machines(a), 5 Crowded(a) });
 
-/// What is to be done, and why other things are not.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Orders for the controller itself.
     pub orders: Vec<Order>,
-    /// What stays as it is; nothing if too little is known.
+    /// Empty if reports are incomplete.
     pub opinions: Vec<Opinion>,
 }
 
-/// Decides. `known` has shards in the order of their keys; some may be missing, and then none is joined or moved.
+/// `shards` is in key order. If any are missing, only splits are planned.
 #[must_use]
 pub fn plan(last: &Configuration, known: &[Known], policy: &Policy) -> Plan {
     let mut plan = Plan::default();
@@ -187,10 +156,11 @@ fn cut(known: &[Known], limits: &Limits, plan: &mut Plan) {
     }
 }
 
-/// Joins the first two that may be joined and lie in one group. If there are none, the smaller one of two that may be joined
-/// moves first. It waits until all have counted: a region that has just come to one neighbour would be sent to the other.
+/// Merges the first eligible colocated pair; otherwise moves the smaller region of an eligible
+/// pair. Moves wait for all load measurements, or a region that just arrived would be sent to its
+/// other neighbour.
 fn join(last: &Configuration, known: &[Known], limits: &Limits, plan: &mut Plan) {
-    // Where there is much to do, what bears a good part of a group's share is of use for the balance.
+    // Under high load, keep regions small enough to be useful for balancing.
     let all: u64 = known.iter().map(|it| it.weight.load).sum();
     let share = all / (last.groups.len() as u64).max(1) / 2;
     let load = if all < limits.load { limits.load } else { limits.load.min(share) };
@@ -225,8 +195,8 @@ fn join(last: &Configuration, known: &[Known], limits: &Limits, plan: &mut Plan)
 }
 
 fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Plan) {
-    // A group that has not counted for long enough would seem to bear nothing, and what has just come to be joined would be
-    // sent back.
+    // An unmeasured group would look idle, and a region just colocated for a merge would be sent
+    // back.
     if known.iter().any(|it| it.said.load.is_none()) {
         return;
     }
@@ -252,7 +222,7 @@ fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Pla
             .extend(steps.iter().map(|(step, sizes)| Order::Level(step.region, step.to, *sizes)));
     }
     let all: u64 = regions.iter().map(|it| it.load).sum();
-    // What chance alone makes of a load is not worth a move. Who looks for long sees ever larger flukes.
+    // Ignore sampling noise. Longer observation sees larger outliers.
     let mean = all / groups.len().max(1) as u64;
     let is_at_rest = known.iter().all(|it| it.weight.calm > AT_REST);
     let fluke = if is_at_rest { 3 * mean.isqrt() } else { 0 };
@@ -264,7 +234,6 @@ fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Pla
     }
 }
 
-/// What groups bear, in words.
 #[must_use]
 pub fn spread_words(seen: &Spread) -> alloc::string::String {
     alloc::format!("the busiest group bears {}, the mean is {}", seen.most, seen.mean)
@@ -277,7 +246,7 @@ mod tests {
     use crate::region::table::Table;
     use shardlab_base::Span;
 
-    /// A store of two groups that has a region for each of these, which begin at a, b and so on.
+    /// Two groups and one region per owner, split at "b" and "c".
     fn store(owners: &[u32]) -> Configuration {
         let group =
             |id| Group { id: GroupId(id), capacity: 100, machines: Rc::default(), home: None };
@@ -292,7 +261,6 @@ mod tests {
         }
     }
 
-    /// A small and cold region, and its load if its group has counted for long enough.
     fn cold(group: u32, shard: u16, load: Option<(u64, u64)>) -> Known {
         let (shard, verdict, middle) = (ShardId(shard), Verdict::Early, None);
         let said = Said { shard, bytes: 10, load, verdict, middle };

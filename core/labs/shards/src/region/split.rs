@@ -1,25 +1,19 @@
-//! Where a region should be cut, so that each half bears half of the load.
+//! Load-based split key selection, after CockroachDB.
 //!
-//! A sample of twenty keys is drawn from the operations of a busy region. Each counts how many later operations lie on
-//! either side of it. The best of them becomes the cut. If none divides the load, that has one of four reasons: one key
-//! is popular or not, and the operations move in one direction or not. These are the rules of CockroachDB.
+//! A reservoir sample of request keys supplies the candidates. Each counts later requests on either
+//! side of it, and the most balanced one wins. If none qualifies, the finder reports whether a hot
+//! key or sequential access is the cause.
 
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use shardlab_base::Rng;
 
-/// So many keys are in a sample.
 const KEYS: usize = 20;
-/// A key of the sample counts once it has seen so many operations.
 const SEEN: u64 = 100;
-/// Both sides of a cut may differ by less than so many hundredths of the load.
 const UNEVEN: u64 = 25;
-/// A key is popular that has so many hundredths of the sample.
 const POPULAR: u64 = 25;
-/// More than so many hundredths of the operations lie on one side of those before: they have a direction.
 const ONE_WAY: u64 = 80;
 
-/// A key, and where the operations since then lay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Seen<K> {
     key: K,
@@ -29,8 +23,7 @@ struct Seen<K> {
 }
 
 impl<K> Seen<K> {
-    /// By how many hundredths of the load both sides of a cut here differ. Operations on the key itself lie to the
-    /// right of the cut.
+    /// Difference between the two sides in percent. The key itself counts as right.
     fn uneven(&self) -> u64 {
         let right = self.on + self.right;
         self.left.abs_diff(right) * 100 / (self.left + right).max(1)
@@ -41,17 +34,13 @@ impl<K> Seen<K> {
     }
 }
 
-/// What a sample says about a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Nowhere {
-    /// One key has a large part of all operations.
     pub popular: bool,
-    /// The operations move towards one end.
     pub one_way: bool,
 }
 
 impl Nowhere {
-    /// Why no cut helps, in words.
     #[must_use]
     pub fn words(self) -> &'static str {
         match (self.popular, self.one_way) {
@@ -65,18 +54,14 @@ impl Nowhere {
     }
 }
 
-/// What a sample comes to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict<K> {
-    /// It has seen too little.
     Early,
-    /// Cut here: this key is the first one of the right half.
+    /// The first key of the right half.
     Cut(K),
-    /// No cut helps.
     Nowhere(Nowhere),
 }
 
-/// A sample of the keys that are asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sample<K> {
     keys: Vec<Seen<K>>,
@@ -90,7 +75,7 @@ impl<K> Default for Sample<K> {
 }
 
 impl<K: Ord + Clone> Sample<K> {
-    /// An operation is about this key. Every operation has the same chance to be in the sample.
+    /// Reservoir sampling: every request is equally likely to be a candidate.
     pub fn record(&mut self, key: &K, rng: &mut Rng) {
         self.count += 1;
         let new = || Seen { key: key.clone(), left: 0, on: 0, right: 0 };
@@ -110,7 +95,6 @@ impl<K: Ord + Clone> Sample<K> {
         }
     }
 
-    /// Where to cut, or why not.
     #[must_use]
     pub fn verdict(&self) -> Verdict<K> {
         let ready = || self.keys.iter().filter(|it| it.count() >= SEEN);
@@ -137,8 +121,8 @@ impl<K: Ord + Clone> Sample<K> {
     }
 }
 
-/// The cut of a region that is too large: the first key behind half of its bytes. `sizes` are its keys in order. Nothing
-/// if it is no larger than that, or has a single key.
+/// The first key past half of the bytes; `sizes` is in key order. `None` if within `limit` or there
+/// is only one key.
 pub fn by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> {
     let all: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
     if all <= limit {

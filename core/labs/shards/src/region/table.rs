@@ -1,16 +1,16 @@
-//! Which region a key lies in: every region by its first key, in the order of the keys' texts.
+//! Maps keys to regions.
 
 use crate::configuration::ShardId;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The regions of a store. The first one begins before every key.
+/// Regions sorted by start key. The first start key is empty.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Table(Vec<(Rc<str>, ShardId)>);
 
 impl Table {
-    /// So many regions with as many of these keys each, as far as there are keys enough.
+    /// Up to `count` regions with equal numbers of keys.
     #[must_use]
     pub fn even(mut keys: Vec<&str>, count: usize) -> Self {
         keys.sort();
@@ -26,42 +26,37 @@ impl Table {
         self.0.partition_point(|(first, _)| **first <= *key).saturating_sub(1)
     }
 
-    /// The region of a key.
     #[must_use]
     pub fn region(&self, key: &str) -> ShardId {
         self.0.get(self.place(key)).map_or(ShardId(0), |(_, region)| *region)
     }
 
-    /// The first key of a region, and the first one behind it.
+    /// Start key and exclusive end key.
     #[must_use]
     pub fn stretch(&self, region: ShardId) -> Option<(&Rc<str>, Option<&Rc<str>>)> {
         let at = self.0.iter().position(|(_, id)| *id == region)?;
         Some((&self.0[at].0, self.0.get(at + 1).map(|(next, _)| next)))
     }
 
-    /// All regions in the order of their keys.
     pub fn regions(&self) -> impl Iterator<Item = ShardId> + '_ {
         self.0.iter().map(|(_, region)| *region)
     }
 
-    /// The first keys of all regions, in order.
     pub fn firsts(&self) -> impl Iterator<Item = &Rc<str>> {
         self.0.iter().map(|(first, _)| first)
     }
 
-    /// How many there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// True if there is none, which is never so.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The same with a new region from a key on, and the region that lost these keys. Nothing if one begins there.
+    /// Returns the new table and the region that was split; `None` if `key` is already a boundary.
     #[must_use]
     pub fn cut(&self, key: &str, new: ShardId) -> Option<(Self, ShardId)> {
         let at = self.place(key);
@@ -74,7 +69,8 @@ impl Table {
         Some((Self(all), *old))
     }
 
-    /// The same with the region that a key lies in joined to the one before it, and both. Nothing if it is the first.
+    /// Merges the key's region into its left neighbour. Returns the new table, the survivor and the
+    /// absorbed region; `None` for the first region.
     #[must_use]
     pub fn join(&self, key: &str) -> Option<(Self, ShardId, ShardId)> {
         let at = self.place(key);
@@ -84,7 +80,6 @@ impl Table {
         Some((Self(all), before, gone))
     }
 
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.0.iter().map(|(first, _)| 4 + first.len() as u64).sum()

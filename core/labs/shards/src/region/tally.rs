@@ -1,35 +1,30 @@
-//! How busy a region is: operations by seconds, and a sample of their keys while it is busier than it should be.
+//! Per-region request rate, with key sampling while the region is hot.
 
 use super::split::{Sample, Verdict};
 use alloc::rc::Rc;
 use shardlab_base::{Rng, Span, Time};
 
-/// Operations are counted for so long together.
 const SECOND: Span = Span::seconds(1);
-/// So many seconds are remembered.
 const SECONDS: usize = 4;
-/// A sample is asked once it is so old.
 const RECORDED: Span = Span::seconds(2);
 
-/// What the leader of a group counts of a region.
 #[derive(Clone, Debug)]
 pub struct Tally {
-    /// When this second began.
+    /// Start of the current second.
     since: Time,
     count: u64,
-    /// The seconds before it, the last one first, as far as it has counted.
+    /// Counts of previous seconds, newest first.
     before: [Option<u64>; SECONDS],
     sample: Option<(Time, Sample<Rc<str>>)>,
 }
 
 impl Tally {
-    /// It begins to count.
     #[must_use]
     pub fn new(now: Time) -> Self {
         Self { since: now, count: 0, before: [None; SECONDS], sample: None }
     }
 
-    /// Ends the seconds that are over. One with so many operations, or more, is a busy one.
+    /// Closes elapsed seconds. Sampling runs while the rate is at least `threshold`.
     pub fn roll(&mut self, now: Time, busy: u64) {
         while now.since(self.since) >= SECOND {
             self.before.rotate_right(1);
@@ -47,7 +42,6 @@ impl Tally {
         }
     }
 
-    /// An operation is about this key.
     pub fn count(&mut self, key: &Rc<str>, now: Time, busy: u64, rng: &mut Rng) {
         self.roll(now, busy);
         self.count += 1;
@@ -56,7 +50,7 @@ impl Tally {
         }
     }
 
-    /// Operations a second: the mean of late, and the most. Nothing before it has counted for a second.
+    /// Recent mean and peak operations per second; `None` during the first second.
     #[must_use]
     pub fn rate(&self) -> Option<(u64, u64)> {
         let known = || self.before.iter().flatten();
@@ -64,7 +58,6 @@ impl Tally {
         Some((known().sum::<u64>() / known().count().max(1) as u64, *most))
     }
 
-    /// Where the region should be cut, if it is busy and its sample is old enough.
     #[must_use]
     pub fn verdict(&self, now: Time) -> Verdict<Rc<str>> {
         match &self.sample {
@@ -98,7 +91,7 @@ mod tests {
         );
         work(&mut tally, 3, 5);
         assert_eq!(tally.verdict(Time(5_000_000)), Verdict::Cut("c".into()));
-        // It has been quiet for long.
+        // After a long idle period.
         tally.roll(Time(60_000_000), 100);
         assert_eq!((tally.rate(), tally.verdict(Time(60_000_000))), (Some((0, 0)), Verdict::Early));
     }

@@ -1,4 +1,4 @@
-//! The ends that the simulators of others must reach, reached by the same rules on the same loads.
+//! Reproduces the expected outcomes of the TiKV PD and CockroachDB simulators.
 
 mod balances;
 mod joins;

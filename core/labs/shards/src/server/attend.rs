@@ -1,4 +1,4 @@
-//! What a leader does by itself: it begins its group, and takes it from configuration to configuration.
+//! Leader reconciliation: bootstraps a group and advances it through configurations.
 
 use super::{AGAIN, CONFIGURATIONS, Proposed, Server, Work};
 use crate::app::Command;
@@ -18,7 +18,7 @@ use shardlab_raft::EntryId;
 use shardlab_raft::host::{GroupId, Member};
 
 impl Server {
-    /// Puts a command in line, unless it was proposed lately.
+    /// Queues a command unless an identical one is in flight.
     pub(super) fn propose(&mut self, group: GroupId, command: Command, now: Time) {
         let digest = Fold::of(&(group, &command));
         if !self.proposed.get(&digest).is_some_and(|it| self.is_underway(it, now)) {
@@ -27,8 +27,8 @@ impl Server {
         }
     }
 
-    /// True if something was proposed lately, or still waits in the log of a group that is led here: on a slow
-    /// disk that takes long, and proposed again it would only take longer.
+    /// True if proposed recently or still unapplied in the current term. Reproposing would only add
+    /// load to a slow disk.
     fn is_underway(&self, proposed: &Proposed, now: Time) -> bool {
         let waits = |mark: EntryId| {
             let node = self.led(proposed.group).map(Member::node);
@@ -37,7 +37,7 @@ impl Server {
         now.since(proposed.at) < AGAIN || proposed.mark.is_some_and(waits)
     }
 
-    /// Does what there is to do for a group, if it is led here.
+    /// Does nothing unless this node leads the group.
     pub(super) fn attend(&mut self, group: GroupId, turn: &mut ProcessTurn<'_>) {
         let Some(member) = self.led(group) else { return };
         if group != CONTROLLER && self.is_at_rest(group, &member.state().store) {
@@ -54,7 +54,6 @@ impl Server {
         self.propose_orders(&state.controller, turn.now);
     }
 
-    /// True if a group goes by the last configuration, has its share, no lock and no shard to give, and no piece waits here.
     fn is_at_rest(&self, group: GroupId, store: &Store) -> bool {
         store.number() as usize >= self.known.len()
             && store.parcels().next().is_none()
@@ -63,7 +62,6 @@ impl Server {
             && !self.awaits_share(group, store)
     }
 
-    /// True if a group has joined by the last configuration, and has no share yet.
     fn awaits_share(&self, group: GroupId, store: &Store) -> bool {
         let last = self.known.last().filter(|last| last.number == store.number());
         last.and_then(|last| last.group(group)).is_some_and(|it| it.capacity == 0)
@@ -86,7 +84,6 @@ impl Server {
         self.send(store, turn);
     }
 
-    /// Tells the controllers that a group which joined has a leader, until it has got its share.
     fn hail(&mut self, group: GroupId, store: &Store, turn: &mut ProcessTurn<'_>) {
         let lately = |at: &Time| turn.now.since(*at) < AGAIN;
         if !self.awaits_share(group, store) || self.hailed.get(&group).is_some_and(lately) {
@@ -96,7 +93,7 @@ impl Server {
         self.order(store.number(), &Rc::new(Order::Ready(group)), turn);
     }
 
-    /// How a group begins. One that joins later begins with nothing, and goes through all numbers.
+    /// A group that joins later starts empty and replays every epoch.
     fn founding(&self, group: GroupId) -> Rc<Founding> {
         let known = self.config.foundings.iter().find(|it| it.group == group);
         known.cloned().unwrap_or_else(|| {
@@ -107,7 +104,6 @@ impl Server {
         })
     }
 
-    /// The configuration that a group goes to from that number.
     fn next(&self, number: u32) -> Option<Rc<Configuration>> {
         let next = match self.config.bugs.has(Bug::SkipConfiguration) {
             true => self.known.last(),
@@ -116,7 +112,7 @@ impl Server {
         next.filter(|next| next.number > number).cloned()
     }
 
-    /// Asks a controller for what it does not know. One that has not answered is not asked again.
+    /// Switches to another controller if the last one did not reply.
     pub(super) fn ask(&mut self, turn: &mut ProcessTurn<'_>) {
         let controllers = &self.config.controllers;
         if controllers.contains(&turn.id) || controllers.is_empty() {
@@ -131,7 +127,6 @@ impl Server {
         turn.send(to, Message::Ask { after, last: false });
     }
 
-    /// Learns of configurations, and gets replicas of groups that are to be here.
     pub(super) fn learn(&mut self, list: &[Rc<Configuration>], turn: &mut ProcessTurn<'_>) {
         self.asks.1 = true;
         let before = self.known.len();
@@ -146,7 +141,7 @@ impl Server {
             return;
         }
         if list.len() == CONFIGURATIONS {
-            // There are more.
+            // A full batch suggests that more remain.
             self.ask(turn);
         }
         self.place(turn.id);
@@ -160,7 +155,7 @@ impl Server {
         }
     }
 
-    /// Looks at everything again from time to time: messages get lost, and leaders fall.
+    /// Periodic retries, to recover from lost messages and leader changes.
     #[cold]
     pub(super) fn poll(&mut self, turn: &mut ProcessTurn<'_>) {
         turn.arm(Timer::Poll, self.config.poll);
@@ -189,7 +184,7 @@ impl Server {
         }
     }
 
-    /// Has the versions collected that are older than they are kept, in steps of a quarter of that time.
+    /// Advances the GC horizon in steps of a quarter of the retention time.
     fn collect(&mut self, turn: &ProcessTurn<'_>) {
         let Some(kept) = self.config.manner.versions else { return };
         let (oldest, step) = (Stamp::before(turn.wall, kept).0, (kept.0 / 4_000).max(1));
@@ -204,7 +199,7 @@ impl Server {
         }
     }
 
-    /// The machines of a group, by the last configuration that has it.
+    /// Uses the latest configuration that contains the group.
     pub(super) fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
         let known = self.known.iter().rev().find_map(|it| it.group(group));
         known.map_or_else(Rc::default, |it| it.machines.clone())

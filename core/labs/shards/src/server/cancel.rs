@@ -1,14 +1,9 @@
-//! How a move is cancelled, and how copies stand still or go slowly.
+//! Migration cancellation, pausing and throttling.
 //!
-//! ```text
-//!      old owner                          new owner
-//!      recalls the shard ───────────────▶ has it on its disks? Then it was too late, and it goes back by a move
-//!      keeps it      ◀─────────────────── has it entered that it never takes it
-//! ```
-//!
-//! Both are entries, so of the end of a copy and its recall the one counts that the new owner commits first. An old owner
-//! that still serves the shard does not stop. Only copies of shards that somebody serves stand still or go slowly: nobody
-//! should wait for a key longer than it takes to send it.
+//! The source asks the target to abort. The target commits `AbortIncoming` and replies; the source
+//! then commits `AbortOutgoing`. The target's log orders the abort against the handoff: if the
+//! handoff wins, the shard returns by an ordinary migration. A source that is still serving never
+//! stops.
 
 use super::{AGAIN, Server};
 use crate::app::Command;
@@ -18,11 +13,10 @@ use crate::message::{Message, Timer};
 use shardlab_base::{NodeId, Span};
 use shardlab_raft::host::GroupId;
 
-/// At a limit, a piece is what may be sent in so long.
+/// A throttled chunk carries this many milliseconds' worth of bytes.
 const STRETCH: u64 = 100;
 
 impl Server {
-    /// Asks the new owner never to take a shard.
     pub(super) fn recall(
         &mut self,
         (shard, number): (ShardId, u32),
@@ -42,7 +36,6 @@ impl Server {
         }
     }
 
-    /// A move to a group here was cancelled.
     pub(super) fn recalls(
         &mut self,
         from: NodeId,
@@ -58,13 +51,12 @@ impl Server {
         if store.has_forgone(shard, number) {
             return self.tell_forgone((shard, number), turn);
         }
-        // One that serves it, and still lacks keys, gets these first. Then it goes back by a move.
+        // A target that already serves finishes fetching, then migrates the shard back.
         if !store.has_taken(shard, number) {
             self.propose(group, Command::Forgo(shard, number), turn.now);
         }
     }
 
-    /// Tells the old owner that it can keep a shard.
     pub(super) fn tell_forgone(&mut self, key: (ShardId, u32), turn: &mut ProcessTurn<'_>) {
         let (shard, number) = key;
         let before = (number as usize).checked_sub(2).and_then(|at| self.known.get(at));
@@ -74,7 +66,6 @@ impl Server {
         }
     }
 
-    /// The new owner never takes a shard.
     pub(super) fn keeps(
         &mut self,
         from: NodeId,
@@ -89,7 +80,7 @@ impl Server {
         self.propose(group, Command::Keep(shard, number), turn.now);
     }
 
-    /// Nothing of a shard goes to its new owner for now: whoever waited for that waits no longer.
+    /// Drops the transfer state and releases the writes waiting on it.
     pub(super) fn hold_copy(
         &mut self,
         group: GroupId,
@@ -102,7 +93,7 @@ impl Server {
         }
     }
 
-    /// How many bytes the next piece may have, if copies are not to take all; nothing if it is too early for it.
+    /// Size allowed for the next chunk; `None` if it must wait.
     pub(super) fn room(&mut self, bytes: u64, turn: &mut ProcessTurn<'_>) -> Option<u64> {
         let Some(limit) = self.pace.limit else { return Some(bytes) };
         if turn.now < self.free_at {
@@ -112,7 +103,6 @@ impl Server {
         Some(bytes.min((limit * STRETCH / 1_000).max(1)))
     }
 
-    /// So much was sent under a limit.
     pub(super) fn take_room(&mut self, bytes: u64, turn: &mut ProcessTurn<'_>) {
         if let Some(limit) = self.pace.limit {
             let takes = Span(bytes.saturating_mul(1_000_000) / limit.max(1));

@@ -1,10 +1,10 @@
-//! Writes that go to both owners while a shard is copied, and writes that wait for it to change hands.
+//! Dual writes and the pre-cutover write pause.
 //!
-//! With `dual-write` a client has its answer once the new owner has the write on a majority of its disks, too. So as long
-//! as that one is away, writes of the shard stand still. Once the old owner has stopped, what is not confirmed goes with
-//! the last piece, and the answer waits no longer.
+//! With `dual-write`, a write is acknowledged only after the target commits it too, so writes stall
+//! while the target is down. Once the source stops serving, unacknowledged writes travel with the
+//! final chunk and their clients are answered.
 //!
-//! With `atomic-slot` the stream is drained at the end: writes wait here, and reads go on.
+//! With `atomic-slot`, writes pause while the stream drains; reads continue.
 
 use super::{AGAIN, Server, Work};
 use crate::app::Happened;
@@ -21,12 +21,11 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::Item;
 
-/// Writes wait for so long at most. Then they go on, and the shard changes hands later.
+/// After this long, writes resume and the cutover is postponed.
 const PAUSE: Span = Span::millis(200);
-/// After so long since then there may be another pause.
+/// Minimum time between the starts of two pauses.
 const AGAIN_PAUSED: Span = Span::millis(600);
 
-/// An answer that waits until the new owner has the write.
 #[derive(Clone, Debug)]
 pub(super) struct Doubled {
     piece: Rc<Piece>,
@@ -35,7 +34,6 @@ pub(super) struct Doubled {
     sent: Time,
 }
 
-/// A write that waits until its shard has changed hands.
 #[derive(Clone, Debug)]
 pub(super) struct Still {
     client: NodeId,
@@ -51,8 +49,7 @@ impl Doubled {
 }
 
 impl Server {
-    /// Something was written in a group. If that shard is on its way, the new owner is to have it; true if the client has
-    /// to wait for that.
+    /// Streams or dual-writes a write to a migrating shard. Returns true if the response must wait.
     pub(super) fn follow_write(
         &mut self,
         group: GroupId,
@@ -80,7 +77,7 @@ impl Server {
         way.doubles() && self.double((group, *shard, number), client, (item, &data), turn)
     }
 
-    /// Sends a write to the new owner. A client that asks again waits for the same.
+    /// A retried request waits for the same acknowledgement.
     fn double(
         &mut self,
         (from, shard, number): (GroupId, ShardId, u32),
@@ -119,7 +116,6 @@ impl Server {
         true
     }
 
-    /// The first write of a shard that the new owner has not confirmed.
     pub(super) fn first_doubled(&self, key: (ShardId, u32)) -> Option<u64> {
         if self.config.bugs.has(Bug::EarlyDouble) {
             return Some(0);
@@ -128,7 +124,6 @@ impl Server {
         own.map(Doubled::version).min()
     }
 
-    /// The new owner has a write, too: its client can know.
     pub(super) fn has_doubled(
         &mut self,
         key: (ShardId, u32),
@@ -142,7 +137,7 @@ impl Server {
         copy.learn(mark);
     }
 
-    /// A group has stopped to serve shards. What it has written goes with them.
+    /// Releases the group's pending dual writes and paused writes.
     pub(super) fn end_pause(&mut self, group: GroupId, number: u32, turn: &mut ProcessTurn<'_>) {
         self.answer_doubled(turn, |it| it.piece.from == group && it.piece.number <= number);
         self.pauses.retain(|(of, _), _| *of != group);
@@ -163,7 +158,7 @@ impl Server {
         }
     }
 
-    /// Sends again what the new owner has not confirmed. Who leads the old one no longer cannot answer.
+    /// Resends unacknowledged writes, or redirects their clients if leadership was lost.
     pub(super) fn double_again(&mut self, turn: &mut ProcessTurn<'_>) {
         let mut waiting = core::mem::take(&mut self.doubled);
         waiting.retain(|it| {
@@ -181,13 +176,12 @@ impl Server {
         late.sort();
         late.dedup();
         for group in late {
-            // Nobody has answered: somebody else may lead it.
+            // The target's leader may have changed.
             self.turn_to_next(group);
             self.double_to(group, turn);
         }
     }
 
-    /// Sends all writes that a new owner has not confirmed to whoever leads it.
     pub(super) fn double_to(&mut self, group: GroupId, turn: &mut ProcessTurn<'_>) {
         let Some(target) = self.target(group, turn.id) else { return };
         let mut pieces = Vec::new();
@@ -202,12 +196,12 @@ impl Server {
 
     // --- Writes that wait ------------------------------------------------------------------------
 
-    /// Lets writes of a shard wait from now on, unless they have waited in vain lately.
+    /// Has no effect within `PAUSE_INTERVAL` of the previous pause.
     pub(super) fn pause_writes(&mut self, group: GroupId, shard: ShardId, now: Time) {
         self.pauses.entry((group, shard)).or_insert(now);
     }
 
-    /// Holds a write back if its shard is about to change hands; false if it can be done.
+    /// Returns true if the request was deferred.
     pub(super) fn holds_back(
         &mut self,
         client: NodeId,
@@ -227,7 +221,6 @@ impl Server {
         true
     }
 
-    /// Writes that have waited for too long go on, and after some time there may be another pause.
     pub(super) fn give_up_pauses(&mut self, now: Time) {
         self.pauses.retain(|_, since| now.since(*since) < AGAIN_PAUSED);
         let over: Vec<(GroupId, ShardId)> = self

@@ -1,11 +1,11 @@
-//! With `forward` nobody is refused because a shard moves: a call waits at the new owner until the shard is there, and the old
-//! owner passes on what still comes to it. The answer goes straight to the client.
+//! Request forwarding during migration (`forward`). The target holds requests until the shard
+//! arrives and the source forwards late ones. Responses go directly to the client.
 //!
-//! A call that is passed on is one that is late, or comes twice, so it needs no more care than these. It names the
-//! configuration by which it was passed on, and a group that has not come so far lets it wait: so it does not go round.
+//! A forwarded request is as safe as a delayed or duplicated one. It carries the sender's epoch and
+//! a lagging group holds it, which prevents loops.
 //!
-//! While a call waits, an earlier owner may still serve its shard (`whereabouts`). So a copy of the call goes there; whichever
-//! is done second counts as one that came twice.
+//! A previous owner may still serve the shard of a held request, so a copy goes there too;
+//! deduplication suppresses the second execution.
 
 use super::{Server, Work};
 use crate::configuration::{CONFIGURATIONS, Configuration, Group, ShardId};
@@ -21,11 +21,9 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Verb;
 use shardlab_storage::Key;
 
-/// The copy of a call that waits goes to so many groups at most.
 const SEEKS: u32 = 3;
 
 impl Server {
-    /// The refusal of a group that does not serve a shard.
     pub(super) fn not_served(&self, call: &Call, group: GroupId, shard: ShardId) -> Message {
         let number = self.host.member(group).map_or(0, |it| it.state().store.number());
         let holder = self.holder(group, shard, &call.what.key);
@@ -33,12 +31,12 @@ impl Server {
         Message::NotServed { op: call.op, number, whereabouts }
     }
 
-    /// Who else has a shard as far as a group knows, and the first configuration with which that one may give it away: from whom
-    /// it awaits the shard, else to whom it gave it lately, else its owner.
+    /// The shard's likely holder and the first epoch at which it may hand off: the source if the
+    /// shard is awaited, else the group it was recently sent to, else its owner.
     fn holder(&self, group: GroupId, shard: ShardId, key: &Key) -> Option<(Group, u32)> {
         let store = &self.host.member(group)?.state().store;
         let known = store.configuration()?;
-        // A region may have had another number.
+        // The key's region ID may differ between epochs.
         let owner =
             |it: &Configuration| it.owner(if it.regions.is_some() { it.shard(key) } else { shard });
         let gave = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
@@ -55,12 +53,13 @@ impl Server {
         Some((holder.clone(), until))
     }
 
-    /// True if a call is not to be refused. A scan is: its client has to know who has which part.
+    /// Scans are never forwarded, because the client tracks which group covers which shard.
     pub(super) fn forwards(&self, call: &Call) -> bool {
         self.config.manner.forwards && !matches!(call.what.verb, Verb::Scan(_))
     }
 
-    /// A group that is led here does not serve the shard of a call, which that group may have passed on by that configuration.
+    /// Handles a request for a shard not served here. `forwarded_by` is the previous hop and its
+    /// epoch.
     pub(super) fn pass_on(
         &mut self,
         client: NodeId,
@@ -82,15 +81,14 @@ impl Server {
             let passer = passed.map_or(group, |(passer, _)| passer);
             return self.seek(&forward, (shard, passer), SEEKS, turn);
         };
-        // The shard may have gone to the owner by way of another group.
+        // The shard may still be at an intermediate owner.
         self.seek(&Forward { by: owner, ..forward.clone() }, (shard, owner), SEEKS, turn);
         let Some(target) = self.target(owner, turn.id) else { return };
         turn.send(target, Message::Forward(Box::new(Forward { group: owner, ..forward })));
-        // The next time the client asks the right group.
+        // Update the client's routing.
         turn.send(client, Message::Configurations([known].into()));
     }
 
-    /// Sends the copy of a call that waits to who has its shard as far as the call's group knows, unless it has been there.
     fn seek(
         &self,
         it: &Forward,
@@ -101,14 +99,13 @@ impl Server {
         let holder = self.holder(it.group, shard, &it.call.what.key).map(|(holder, _)| holder);
         let Some(holder) = holder.filter(|holder| seeks > 0 && holder.id != asked) else { return };
         turn.note(Note::Forwarded { shard, key: it.call.what.key.clone(), to: Some(holder.id) });
-        // Nobody tells this machine who leads an old owner, so all its machines get it.
+        // The previous owner's leader is unknown, so send to all its replicas.
         let copy = Forward { group: holder.id, is_first: false, seeks: Some(seeks), ..it.clone() };
         for machine in holder.machines.iter() {
             turn.send(*machine, Message::Forward(Box::new(copy.clone())));
         }
     }
 
-    /// A call was passed on to this machine.
     pub(super) fn forwarded(&mut self, it: &Forward, turn: &mut ProcessTurn<'_>) {
         let Forward { client, group, ref call, number, is_first, by, seeks } = *it;
         let Some(member) = self.led(group) else {

@@ -1,9 +1,8 @@
-//! How an old owner brings its shards to their new owners, and when it stops to serve them.
+//! The source side of a migration.
 //!
-//! The leader sends one piece of each shard at a time, and the next one once it hears how far the copy is. What is
-//! not answered is sent again, each time after twice as long, so that a slow wire is not filled with the same. What
-//! is under way from a machine is bounded, as its heartbeats take the same wires. Only when the new owner has the
-//! whole shard on a majority of its disks does the old one delete it.
+//! Each shard is sent stop-and-wait, with adaptive chunk sizes and exponential backoff. Bytes in
+//! flight per node are bounded because heartbeats share the links. The source deletes a shard only
+//! after the target has committed all of it.
 
 use super::{AGAIN, Server};
 use crate::app::Command;
@@ -19,41 +18,34 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::host::GroupId;
 
-/// So many bytes of shards are under way from a machine, unless one piece has more.
+/// Per node. A single chunk may exceed this.
 const UNDER_WAY: u64 = 64 << 10;
-/// What is not answered is sent again after so long at most.
 const LONGEST: Span = Span::seconds(4);
-/// The smallest piece. On a slow wire a large one holds up the heartbeats, and the new owner loses its leader.
+/// Chunks shrink on slow links, where they would delay heartbeats and depose the target's leader.
 const SMALLEST: u64 = 1 << 10;
-/// Where pieces are answered sooner than that, they grow again.
+/// Chunks grow again when acknowledged faster than this.
 const QUICK: Span = Span::millis(60);
 
-/// What an old owner's leader knows of a copy.
+/// The source leader's volatile state for one migration.
 #[derive(Clone, Debug)]
 pub(super) struct Copy {
-    /// How far it is, as the new owner said.
+    /// Last acknowledged cursor.
     mark: Mark,
-    /// The new owner waits for it.
+    /// The target has adopted the migration's epoch.
     awaited: bool,
-    /// When the last piece was sent, if it was not answered, and how many bytes it has.
+    /// Send time and size of the unacknowledged chunk.
     sent: Option<(Time, u64)>,
-    /// To whom that was.
     to: Option<(GroupId, NodeId)>,
-    /// Who was named as the leader since.
     named: Option<NodeId>,
-    /// It is sent again after so long.
+    /// Retransmission timeout; doubles on each retry.
     again: Span,
-    /// How many bytes a piece has.
     bytes: u64,
-    /// The shortest time in which a piece was answered, since one was not.
+    /// Shortest round trip since the last timeout.
     quickest: Span,
-    /// How long it waits at first for the answer to a piece.
     patience: Span,
-    /// The last piece was not answered in time.
     is_late: bool,
-    /// When it asked last how far the copy is.
     asked: Option<Time>,
-    /// When it first found no room under the limit for its next piece, and when last.
+    /// First and latest time that the throttle deferred the next chunk.
     in_line: Option<(Time, Time)>,
 }
 
@@ -78,19 +70,18 @@ impl Default for Copy {
 }
 
 impl Copy {
-    /// How it goes on once the new owner has come to a mark.
     fn answered(&self, mark: Mark, now: Time) -> Self {
         let Self { mut bytes, mut quickest, mut patience, asked, .. } = *self;
         let took = self.sent.map_or(LONGEST, |(at, _)| now.since(at));
         let mut quick = QUICK;
         if self.is_late {
-            // Karn's rule: nobody knows which of its sendings is answered.
+            // Karn's algorithm: an acknowledgement after a retransmission gives no RTT sample.
             quickest = LONGEST;
             if bytes == SMALLEST {
                 patience = patience.scaled(200).min(AGAIN.scaled(400));
             }
         } else if mark != self.mark {
-            // Far away every answer takes long, whatever the size of its piece.
+            // Compare with the minimum RTT, since distant links are slow at any chunk size.
             quickest = quickest.min(took);
             quick = quickest.scaled(125).min(patience).max(QUICK);
             patience = patience.min(took.scaled(200)).max(AGAIN);
@@ -101,7 +92,7 @@ impl Copy {
         Self { mark, bytes, quickest, patience, again: patience, asked, ..Self::default() }
     }
 
-    /// The new owner has single writes beyond what was known.
+    /// Accounts for acknowledged dual writes.
     pub(super) fn learn(&mut self, mark: Mark) {
         if mark.round == self.mark.round && mark.cursor.is_none() && mark.from > self.mark.from {
             self.mark = mark;
@@ -110,10 +101,9 @@ impl Copy {
 }
 
 impl Server {
-    /// Sends what a group has given away.
     pub(super) fn send(&mut self, store: &Store, turn: &mut ProcessTurn<'_>) {
         for parcel in store.parcels() {
-            // It may be too late for that, so the copy goes on.
+            // The abort may come too late, so keep copying.
             if self.pace.is_cancelled(parcel.shard, parcel.number) {
                 self.recall((parcel.shard, parcel.number), parcel.to, turn);
             }
@@ -121,8 +111,8 @@ impl Server {
         }
     }
 
-    /// True if a group may stop to serve what the next configuration takes from it. If the way is to copy it
-    /// before, that goes on here.
+    /// Advances any pre-copy. Returns true once the group may stop serving the shards that it loses
+    /// in `next`.
     pub(super) fn may_stop(
         &mut self,
         group: GroupId,
@@ -151,7 +141,7 @@ impl Server {
                 continue;
             }
             let copy = self.copies.entry(key).or_default();
-            // Two groups that give to each other would wait for each other.
+            // Avoid a deadlock between groups that exchange shards.
             let awaited = copy.awaited || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (way, mark) = (self.config.way.migration(), copy.mark.clone());
             let cuts = self.cuts_off(&mark) && awaited;
@@ -168,7 +158,7 @@ impl Server {
             );
         }
         if !may_stop && may_pause {
-            // All change hands together.
+            // All shards of an epoch cut over together.
             for (shard, ..) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
                 self.pause_writes(group, *shard, turn.now);
             }
@@ -176,7 +166,6 @@ impl Server {
         may_stop
     }
 
-    /// Sends the next piece of a shard, unless the last one may still be answered.
     fn push(&mut self, parcel: &Parcel, stopped: bool, turn: &mut ProcessTurn<'_>) {
         let key = (parcel.shard, parcel.number);
         let mut copy = self.copies.get(&key).cloned().unwrap_or_default();
@@ -184,17 +173,18 @@ impl Server {
             if turn.now.since(at) < copy.again {
                 return;
             }
-            // Nobody has answered: somebody else may lead the new owner.
+            // Timed out; the target's leader may have changed.
             copy.again = Span(copy.again.0 * 2).min(LONGEST);
             copy.bytes = (copy.bytes / 4).max(SMALLEST);
             (copy.sent, copy.is_late) = (None, true);
-            // Once for all copies that went there: or three of them would go round three machines, each to the same as before.
+            // Rotate once for all transfers to that node, or three transfers over three replicas
+            // would each retry the same node.
             if self.target(parcel.to, turn.id) == copy.to.map(|(_, node)| node) {
                 self.turn_to_next(parcel.to);
             }
         }
         let is_behind = self.config.way == Way::OnDemand && copy.mark.round > 0;
-        // The last piece of a copy that went ahead is never held up. One that begins in the dark is, and the dark lasts longer.
+        // The tail of a pre-copy is never throttled. Stop-and-copy is, which extends its downtime.
         let is_paced = !stopped || is_behind || self.config.way.migration().copies_in_the_dark();
         let room = match is_paced {
             true if self.pace.is_paused(parcel.shard) => None,
@@ -239,8 +229,8 @@ impl Server {
         }
     }
 
-    /// Room under the limit. What was not answered lets those go first that have waited longer: it may never be answered before
-    /// they have come, and would take all the room for ever.
+    /// Retransmissions yield to transfers that have waited longer. Their acknowledgement may depend
+    /// on those transfers, which they would otherwise starve.
     fn room_in_turn(&mut self, copy: &mut Copy, turn: &mut ProcessTurn<'_>) -> Option<u64> {
         let (now, lately) = (turn.now, self.config.poll.scaled(200));
         let since = copy.in_line.map_or(now, |(first, _)| first);
@@ -252,8 +242,7 @@ impl Server {
         room
     }
 
-    /// True if, by mistake, what has not come when the old owner stops is never sent: it was sent before, or is in the
-    /// stream.
+    /// Planted bugs: true if writes missing at cutover are assumed delivered and never sent.
     fn cuts_off(&self, copy: &Mark) -> bool {
         let (bugs, way) = (self.config.bugs, self.config.way);
         let trusts = match way {
@@ -264,7 +253,7 @@ impl Server {
         trusts && copy.round > 0 && copy.cursor.is_none()
     }
 
-    /// How many bytes of shards may be on the wire. Who has not answered for long is taken to be away.
+    /// Chunks older than `RETRY_INTERVAL` are presumed lost.
     fn under_way(&self, now: Time) -> u64 {
         let sent = self.copies.values().filter_map(|it| it.sent);
         sent.filter(|(at, _)| now.since(*at) < AGAIN).map(|(_, bytes)| bytes).sum()
@@ -282,7 +271,7 @@ impl Server {
         }
     }
 
-    /// Whom it takes for the leader of a group. Its own replica of that group knows best.
+    /// Prefers the local replica's knowledge to hints.
     pub(super) fn target(&self, group: GroupId, own: NodeId) -> Option<NodeId> {
         if self.led(group).is_some() {
             return Some(own);
@@ -301,7 +290,7 @@ impl Server {
         }
     }
 
-    /// A group is led elsewhere: what waits for it goes there at once.
+    /// Resends pending messages to the new leader immediately.
     pub(super) fn elsewhere(
         &mut self,
         group: GroupId,
@@ -309,7 +298,8 @@ impl Server {
         turn: &mut ProcessTurn<'_>,
     ) {
         let Some(leader) = leader else { return };
-        // Under a limit a piece waits. Meanwhile another one, which that leader cannot answer yet, would turn it away again.
+        // Pin the hint: while a chunk is throttled, another transfer's timeout could rotate the
+        // leader away again.
         for copy in self.copies.values_mut().filter(|_| self.pace.limit.is_some()) {
             if copy.to.is_some_and(|(to, _)| to == group) {
                 copy.named = Some(leader);
@@ -326,7 +316,6 @@ impl Server {
         self.attend_all(turn);
     }
 
-    /// The new owner says how far a copy is.
     pub(super) fn copied(
         &mut self,
         key: (ShardId, u32),
@@ -338,11 +327,10 @@ impl Server {
             stream.forget_before(mark.from);
         }
         *copy = Copy { awaited, ..copy.answered(mark, turn.now) };
-        // Others may have waited for room on the wire.
+        // Other transfers may be waiting for in-flight capacity.
         self.attend_all(turn);
     }
 
-    /// The new owner has a shard: the old one deletes it.
     pub(super) fn taken(
         &mut self,
         group: GroupId,
@@ -353,13 +341,12 @@ impl Server {
             self.propose(group, Command::Release(key.0, key.1), turn.now);
         }
         if let Some(copy) = self.copies.get_mut(&key) {
-            // It is not sent again while that is under way.
+            // Suppress retransmission while the release commits.
             copy.sent = Some((turn.now, 0));
             self.attend_all(turn);
         }
     }
 
-    /// A client of the new owner waits for a key.
     pub(super) fn fetch(
         &mut self,
         to: NodeId,

@@ -1,10 +1,10 @@
-//! How a leader resolves locks that their clients have left.
+//! Resolution of abandoned locks.
 //!
-//! If a call meets the lock of a secondary, the leader asks the primary, and rolls the lock forward or back by the answer. It does the
-//! same for one that has outlived its time. The lock of a primary is rolled back then, and only then.
+//! When a secondary lock blocks a request or expires, the leader checks the primary and rolls the
+//! lock forward or back. A primary lock is rolled back only on expiry.
 //!
-//! In TiKV the client that meets a lock resolves it, and garbage collection finds the rest. Here leaders do both, with calls like
-//! those of clients. A leader counts the time from when it first saw the lock, so no clock has to be right.
+//! In TiKV, clients and GC resolve locks; here leaders do, using ordinary requests. The TTL runs
+//! from when the leader first saw the lock, so clocks need not be synchronized.
 
 use super::{AGAIN, Server, Work};
 use crate::app::Happened;
@@ -19,19 +19,15 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::{Op, Outcome, Verb};
 use shardlab_storage::Key;
 
-/// However many calls meet a lock, its primary is not asked more often.
 const SOON: Span = Span::millis(50);
 
-/// A lock of a group that is led here.
 #[derive(Clone, Debug)]
 pub(super) struct Watched {
     lock: Rc<Lock>,
     since: Time,
-    /// When the leader last tried to resolve it.
     tried: Option<Time>,
 }
 
-/// A step of the pair of a lock.
 fn call(lock: &Lock, key: &Key, step: Step) -> Rc<Call> {
     let what = Op { verb: Verb::Put, ..Op::get(key.clone()) };
     let (client, op) = lock.pair;
@@ -39,7 +35,6 @@ fn call(lock: &Lock, key: &Key, step: Step) -> Rc<Call> {
 }
 
 impl Server {
-    /// The locks of the groups that are led here.
     fn locks(&self) -> Vec<(GroupId, Rc<Lock>)> {
         let mut all = Vec::new();
         for (group, member) in self.host.members().filter(|(group, _)| self.led(*group).is_some()) {
@@ -48,7 +43,6 @@ impl Server {
         all
     }
 
-    /// A group has applied an entry about locks, for which a call may wait here.
     pub(super) fn answer_lock(
         &mut self,
         group: GroupId,
@@ -58,7 +52,8 @@ impl Server {
     ) {
         match (what, open) {
             (Happened::Stepped(it), _) => {
-                // A shard that is on its way gets it like any write. Nobody waits for that: the record comes with the last piece.
+                // Mirror the write without waiting: the transaction record travels with the
+                // handoff.
                 if let Some((item, _)) = it.written() {
                     let outcome = Outcome::Written(Rc::new(item));
                     let done = Happened::Done { shard: it.shard, again: false, outcome };
@@ -76,7 +71,6 @@ impl Server {
         }
     }
 
-    /// Looks for locks that have outlived their time.
     pub(super) fn tend_locks(&mut self, turn: &mut ProcessTurn<'_>) {
         let locks = self.locks();
         self.watched.retain(|it| locks.iter().any(|(_, lock)| *lock == it.lock));
@@ -85,7 +79,6 @@ impl Server {
         }
     }
 
-    /// Does what is due about a lock, which a call may have met just now.
     fn resolve(
         &mut self,
         group: GroupId,
@@ -109,7 +102,7 @@ impl Server {
             let back = call(lock, &lock.key, Step::RollBack);
             return self.work.push_back(Work::Call(turn.id, group, back));
         }
-        // Nobody tells this machine who leads the primary's group. While that one awaits the shard, any owner before may serve it.
+        // The primary's leader is unknown, and any previous owner may still serve its shard.
         let check = call(lock, &lock.primary, Step::Check);
         let owners = self.known.iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));
         let mut asked = Vec::new();
@@ -124,7 +117,7 @@ impl Server {
         }
     }
 
-    /// The answer to a step of this machine has come. If it tells the fate of a primary, the secondary follows.
+    /// Resolves a secondary according to its primary's status.
     pub(super) fn checked(&mut self, it: &Stepped, own: NodeId) {
         let step = match (it.call.step.as_deref(), it.fate) {
             (Some(Step::Check), Fate::Committed(at, _)) => Step::RollForward(at),

@@ -1,8 +1,8 @@
-//! How a new owner takes a shard: piece by piece, each an entry of its log.
+//! The target side of a migration.
 //!
-//! Whoever leads it proposes a piece if the copy goes on with it, and says how far the copy is once that is
-//! committed: also to who asks late, and whoever leads by then. A client that wants a key which has not come waits
-//! here, and the old owner is asked for that key.
+//! The leader proposes each chunk that continues the copy and acknowledges it with the committed
+//! cursor, which any later leader can also report. Requests for missing keys block while those keys
+//! are fetched.
 
 use super::{AGAIN, Server, Work};
 use crate::app::{Command, Happened};
@@ -18,10 +18,9 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::host::GroupId;
 
-/// A client that waits longer has asked again.
+/// By then the client is expected to have retried.
 const PATIENCE: Span = Span::seconds(1);
 
-/// A client's call that waits for its key.
 #[derive(Clone, Debug)]
 pub(super) struct Held {
     group: GroupId,
@@ -30,12 +29,11 @@ pub(super) struct Held {
     call: Rc<Call>,
     since: Time,
     asked: Time,
-    /// It waits for the whole shard, which comes with this configuration.
+    /// If set, the request waits for the whole shard at this epoch.
     number: Option<u32>,
 }
 
 impl Server {
-    /// A piece of a shard has come.
     pub(super) fn piece(&mut self, from: NodeId, piece: &Rc<Piece>, turn: &mut ProcessTurn<'_>) {
         let group = piece.to;
         let Some(member) = self.led(group) else {
@@ -63,7 +61,7 @@ impl Server {
         self.install(group, &store, turn.now);
     }
 
-    /// Proposes the pieces that have come. What ends a copy waits until the group awaits the shard.
+    /// A handoff chunk is deferred until the group has adopted its epoch.
     pub(super) fn install(&mut self, group: GroupId, store: &Store, now: Time) {
         let is_due = |piece: &Piece| {
             piece.to == group
@@ -77,7 +75,6 @@ impl Server {
         }
     }
 
-    /// What was taken is confirmed to who sent it.
     pub(super) fn confirm(&mut self, group: GroupId, what: &Happened, turn: &mut ProcessTurn<'_>) {
         if self.config.manner.forwards && matches!(what, Happened::Adopted(_) | Happened::Kept(..))
         {
@@ -115,7 +112,6 @@ impl Server {
         }
     }
 
-    /// A single write of the old owner is in the log here: who sent it may know.
     fn confirm_double(&mut self, piece: &Rc<Piece>, turn: &mut ProcessTurn<'_>) {
         let Some(member) = self.host.member(piece.to) else { return };
         let mark = member.state().store.mark(piece.shard, piece.number);
@@ -131,7 +127,6 @@ impl Server {
         }
     }
 
-    /// Says how far a copy is.
     fn tell_copied(
         &mut self,
         to: NodeId,
@@ -153,7 +148,7 @@ impl Server {
         self.post(to, message, turn);
     }
 
-    /// Forgets pieces that nobody waits for any more: this machine leads no longer, or the shard came otherwise.
+    /// Drops chunks made obsolete by a leader change or by progress.
     pub(super) fn forget_arrived(&mut self) {
         let mut arrived = core::mem::take(&mut self.arrived);
         arrived.retain(|(shard, number), (_, piece)| {
@@ -169,9 +164,8 @@ impl Server {
         self.doubling = doubling;
     }
 
-    // --- Keys that have not come -----------------------------------------------------------------
+    // --- Blocked requests ---
 
-    /// A client wants a key that the old owner still has: it waits, and the key is asked for.
     pub(super) fn hold(
         &mut self,
         client: NodeId,
@@ -191,7 +185,6 @@ impl Server {
         self.held.push(held);
     }
 
-    /// A client wants a shard that a group is to have by a configuration: it waits for that.
     pub(super) fn wait(
         &mut self,
         client: NodeId,
@@ -219,7 +212,6 @@ impl Server {
         }
     }
 
-    /// Calls whose keys have come have their turn.
     fn go_on_with_held(&mut self, group: GroupId) {
         if self.held.is_empty() {
             return;
@@ -237,7 +229,6 @@ impl Server {
         self.work.extend(free.into_iter().map(|it| Work::Call(it.client, it.group, it.call)));
     }
 
-    /// Asks again for keys that have not come.
     pub(super) fn ask_again(&mut self, turn: &mut ProcessTurn<'_>) {
         let now = turn.now;
         self.held.retain(|it| now.since(it.since) < PATIENCE);
@@ -250,10 +241,9 @@ impl Server {
         }
     }
 
-    /// Says something to a machine, which may be this one.
     pub(super) fn post(&mut self, to: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
         match message {
-            // Its own replica did not know who leads: it tries again later.
+            // A redirect to self adds nothing; a later retry handles it.
             Message::Elsewhere { .. } if to == turn.id => {}
             _ if to == turn.id => self.receive(to, message, turn),
             _ => turn.send(to, message),

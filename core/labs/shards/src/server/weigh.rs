@@ -1,8 +1,7 @@
-//! How the controller learns what groups bear, and what it makes of that.
+//! Collects load reports and plans rebalancing.
 //!
-//! Leaders count the operations of their shards. The machine that leads the controller asks all others a few times a
-//! second, and orders what its plan says. An order is an entry of its log like any other, so it counts once, whoever leads
-//! by then.
+//! The controller's leader polls the servers several times per second. Its decisions go through the
+//! log, so each applies once even across leader changes.
 
 use super::Server;
 use super::replica::lacking;
@@ -25,40 +24,31 @@ use shardlab_base::{NodeId, Span, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
 
-/// The controller asks so often.
 const ASKED: Span = Span::millis(250);
-/// What a group said is worth something for so long.
 const FRESH: Span = Span::seconds(1);
-/// After something was moved by its load, loads are counted anew for so long.
+/// Wait after a change before balancing by load again.
 const COUNTED: Span = Span::seconds(2);
 
-/// A machine that has not answered for so long loses its replicas, where these move.
+/// A node that is silent for this long loses its replicas, if replicas can move.
 const AWAY: Span = Span::seconds(5);
-/// One that did not take the lead gets nothing for so long.
+/// A node that failed a leadership transfer is not a target for this long.
 const SHUNNED: Span = Span::seconds(20);
 
-/// What the leader of the controller remembers. A new one begins anew.
+/// Volatile state of the controller's leader.
 #[derive(Clone, Debug)]
 pub(super) struct Planner {
     reports: BTreeMap<GroupId, (Time, Rc<Report>)>,
-    /// Who has said that, and when each machine has answered last.
     leaders: BTreeMap<GroupId, NodeId>,
     heard: BTreeMap<NodeId, Time>,
-    /// When each was asked first.
     asked_first: BTreeMap<NodeId, Time>,
-    /// Who was to lead which group last; and who did not, and when that was seen.
     handed: Option<(GroupId, NodeId)>,
     shunned: Option<(NodeId, Time)>,
     asked: Time,
-    /// It has looked at the configurations up to this one.
     number: u32,
-    /// When something was done to a shard.
     changed: BTreeMap<ShardId, Time>,
-    /// When something was done to any, or the machine began.
     since: Time,
-    /// What it said last.
     opinions: Rc<[Opinion]>,
-    /// It has ordered something by that configuration, and when.
+    /// Epoch and time of the latest command.
     ordered: (u32, Time),
 }
 
@@ -83,7 +73,6 @@ impl Planner {
         }
     }
 
-    /// A machine has said what a group bears, or that it leads none.
     pub(super) fn hear(&mut self, from: NodeId, report: Option<&Rc<Report>>, now: Time) {
         self.heard.insert(from, now);
         let Some(report) = report else { return };
@@ -94,7 +83,7 @@ impl Planner {
         }
     }
 
-    /// Remembers what new configurations have done to shards. Who has just begun to lead takes it for new.
+    /// Starts cooldowns for changed shards. A new leader treats all history as recent.
     fn look(&mut self, controller: &Controller, now: Time) {
         let from = self.number.saturating_sub(1);
         let list = controller.after(from);
@@ -103,7 +92,7 @@ impl Planner {
             let mut all: Vec<ShardId> = moves.iter().map(|it| it.0).collect();
             match pair[1].reason {
                 Reason::Split(one, other, _) => all.extend([one, other]),
-                // What is joined may be joined again at once.
+                // Colocation must not delay the merge that it prepares.
                 Reason::Gather(..) => all.clear(),
                 Reason::Replace(..) => self.since = now,
                 _ => {}
@@ -114,13 +103,12 @@ impl Planner {
             }
         }
         if self.number as usize != controller.after(0).len() {
-            // What was left as it is may have other reasons now.
+            // The reasons may be outdated.
             self.opinions = Rc::default();
         }
         self.number = controller.last().map_or(0, |last| last.number);
     }
 
-    /// Gives each shard a group, and spreads leaders and replicas once loads were counted anew.
     fn drive(
         &mut self,
         controller: &Controller,
@@ -162,7 +150,7 @@ impl Planner {
             Some(Next::Order(Order::Replace(.., Ground::Load(_) | Ground::Away)))
                 if !is_counted => {}
             Some(Next::Order(order)) => plan.orders.push(order),
-            // A machine that is drained waits for no count of loads, but for the last leader that was to hand over.
+            // Draining waits only for the previous transfer, not for load measurements.
             Some(Next::Lead(step, seen))
                 if is_counted
                     || seen == Ground::Drained
@@ -177,7 +165,7 @@ impl Planner {
         }
     }
 
-    /// Shards with what their owners say, in the order of their keys: those whose owners have the last configuration.
+    /// Shards in key order whose owners have a fresh, settled report at the latest epoch.
     fn known(&self, last: &Configuration, now: Time) -> Vec<Known> {
         let known = |shard: ShardId| {
             let group = last.owner(shard)?;
@@ -195,7 +183,6 @@ impl Planner {
 }
 
 impl Server {
-    /// An operation on a shard that is led here.
     pub(super) fn tally(&mut self, of: (GroupId, ShardId), key: &Key, turn: &mut ProcessTurn<'_>) {
         let Some(policy) = self.config.policy else { return };
         let (now, busy) = (turn.now, policy.limits.load);
@@ -203,14 +190,13 @@ impl Server {
         tally.count(&key.text().into(), now, busy, turn.rng);
     }
 
-    /// A group has cut or joined regions: what was counted before is about other keys.
+    /// A split or merge invalidates the measured load.
     pub(super) fn count_anew(&mut self, group: GroupId, next: &Configuration) {
         if let Reason::Split(one, other, _) | Reason::Merge(one, other) = next.reason {
             self.tallies.retain(|(of, shard), _| *of != group || *shard != one && *shard != other);
         }
     }
 
-    /// The controller asks what the groups bear that are led here.
     pub(super) fn weigh(&mut self, from: NodeId, number: u32, turn: &mut ProcessTurn<'_>) {
         if (self.known.len() as u32) < number {
             self.ask(turn);
@@ -219,7 +205,7 @@ impl Server {
         let led = self.host.members().map(|(group, _)| group);
         let led: Vec<GroupId> =
             led.filter(|it| *it != CONTROLLER && self.led(*it).is_some()).collect();
-        // Who leads again later begins to count anew.
+        // Start afresh if leadership returns.
         self.tallies.retain(|(group, _), _| led.contains(group));
         if led.is_empty() && self.is_apart() {
             turn.send(from, Message::Idle);
@@ -254,7 +240,6 @@ impl Server {
         }
     }
 
-    /// The leader of the controller asks what groups bear, and orders what its plan says.
     pub(super) fn decide(&mut self, turn: &mut ProcessTurn<'_>) {
         let Some(policy) = self.config.policy else { return };
         let Some(member) = self.led(CONTROLLER) else {
@@ -277,7 +262,7 @@ impl Server {
             machines.dedup();
             for machine in machines {
                 if self.is_apart() {
-                    // One that has just come is not away yet.
+                    // Give a new node time to reply before declaring it down.
                     self.planner.asked_first.entry(machine).or_insert(turn.now);
                 }
                 turn.send(machine, Message::Weigh(last.number));
@@ -292,7 +277,7 @@ impl Server {
             self.planner.opinions = plan.opinions.into();
             turn.note(Note::Left(self.planner.opinions.clone()));
         }
-        // One at a time, or one round of moves: what comes next is decided by what came of it.
+        // Issue one command, or one round of size moves, and then observe the effect.
         let Some(first) = plan.orders.first() else { return };
         let count = if matches!(first, Order::Level(..)) { plan.orders.len() } else { 1 };
         let by_load = matches!(first, Order::Relieve(..)) && policy.even == Even::Load;

@@ -1,22 +1,20 @@
-//! What both owners of a shard enter when its move is cancelled.
+//! Replicated state changes for cancelled migrations.
 
 use super::{Phase, Shard, Store};
 use crate::configuration::ShardId;
 
 impl Store {
-    /// True if it will never take a shard with that configuration.
     #[must_use]
     pub fn has_forgone(&self, shard: ShardId, number: u32) -> bool {
         self.forgone.contains_key(&(shard, number))
     }
 
-    /// True if a shard does not change hands with that configuration, as both owners know.
     #[must_use]
     pub fn is_cancelled(&self, shard: ShardId, number: u32) -> bool {
         self.kept.contains_key(&(shard, number)) || self.has_forgone(shard, number)
     }
 
-    /// Gives up a shard that it would get with a configuration; false if it serves it by now.
+    /// Returns false if the shard is already served or the migration already aborted.
     pub fn forgo(&mut self, shard: ShardId, number: u32) -> bool {
         let is_awaited = self.number() < number || self.number() == number && self.awaits(shard);
         if !is_awaited || self.has_forgone(shard, number) {
@@ -30,8 +28,7 @@ impl Store {
         true
     }
 
-    /// Keeps a shard that it would have given away with a configuration; true if it had stopped to serve it. Nothing if
-    /// that is known.
+    /// Retains the shard. Returns whether serving resumes, or `None` for a duplicate.
     pub fn keep(&mut self, shard: ShardId, number: u32) -> Option<bool> {
         if let Some(parcel) = self.parcels.remove(&(shard, number)) {
             let held = Shard { phase: Phase::Serving, data: parcel.data.clone() };
@@ -60,7 +57,6 @@ mod tests {
 
     const SHARD: ShardId = ShardId(0);
 
-    /// The only shard belongs to that group by that configuration.
     fn owned(number: u32, owner: u32) -> Rc<Configuration> {
         let owners = Rc::from([Some(GroupId(owner))]);
         let (reason, groups) = (Reason::Founded, Rc::default());
@@ -110,7 +106,7 @@ mod tests {
         assert!(old.adopt(&owned(2, 2)).is_some() && new.adopt(&owned(2, 2)).is_some());
         assert!(!old.serves(SHARD) && new.awaits(SHARD));
         assert!(new.forgo(SHARD, 2) && new.is_settled());
-        // It may have gone on to the configuration that brings the shard back.
+        // The source may already have adopted the configuration that returns the shard.
         assert!(old.adopt(&owned(3, 1)).is_some() && old.awaits(SHARD));
         assert_eq!(old.keep(SHARD, 2), Some(true));
         assert!(old.serves(SHARD) && old.is_settled() && old.parcels().next().is_none());

@@ -1,4 +1,4 @@
-//! A copy at a new owner that is not whole: how far it is, and single writes that came beyond that.
+//! A partial copy of a shard at the target.
 
 use crate::copy::{Mark, Piece};
 use crate::data::{Data, is_next};
@@ -6,33 +6,30 @@ use alloc::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use shardlab_storage::Key;
 
-/// A copy that a new owner has, as far as it has come.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Copy {
     pub(super) mark: Mark,
-    /// Until the shard is served.
+    /// Staging area until the shard is served.
     pub(super) data: Data,
-    /// Keys that came out of turn, or that there are not.
+    /// Keys fetched on demand, including absent ones.
     pub(super) fetched: BTreeMap<Key, ()>,
-    /// The checksum of what has come in turn since the shard is served.
+    /// Covers the in-order chunks received since serving began.
     pub(super) came: u64,
-    /// Versions of single writes that came beyond the mark.
+    /// Dual writes beyond the cursor.
     doubled: BTreeMap<u64, ()>,
-    /// There have been such writes.
     is_doubled: bool,
 }
 
 impl Copy {
-    /// True if it goes on with a piece.
     pub(super) fn goes_on(&self, piece: &Piece) -> bool {
         if piece.clients.is_some() {
-            // Single writes may have brought the keys on meanwhile.
+            // Dual writes may have advanced the cursor's versions.
             return (self.mark.round, self.mark.client) == (piece.after.round, piece.after.client);
         }
         self.mark == piece.after || self.is_doubled && self.mark.is_within(piece)
     }
 
-    /// A single write has come. In what order they come does not matter.
+    /// Dual writes may arrive in any order.
     pub(super) fn double(&mut self, piece: &Piece, keeps: bool) {
         self.data.merge(&piece.items, &piece.backdated, keeps);
         self.is_doubled = true;
@@ -42,7 +39,7 @@ impl Copy {
         self.join();
     }
 
-    /// Single writes that follow upon what is there bring the mark on.
+    /// Advances over contiguous dual writes.
     pub(super) fn join(&mut self) {
         if self.mark.round == 0 || self.mark.cursor.is_some() || !self.is_doubled {
             return;

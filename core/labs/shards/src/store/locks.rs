@@ -1,4 +1,4 @@
-//! What a group does about locks: the steps of pairs, and reads that meet a lock.
+//! Transaction steps and read-lock conflicts.
 
 use super::{Snapshot, Store};
 use crate::app::Happened;
@@ -9,21 +9,17 @@ use serde::{Deserialize, Serialize};
 use shardlab_runtime::client::{Op, Outcome, Verb};
 use shardlab_storage::{Item, Key};
 
-/// What a step of a pair came to.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Stepped {
-    /// In which shard.
     pub shard: ShardId,
-    /// The step.
     pub call: Rc<Call>,
-    /// What has become of its key.
     pub fate: Fate,
-    /// The lock that it has set or ended, if any.
+    /// The lock acquired or released.
     pub lock: Option<Rc<Lock>>,
 }
 
 impl Stepped {
-    /// What it has written, and as of which moment.
+    /// The committed item and its commit timestamp.
     #[must_use]
     pub fn written(&self) -> Option<(Item, Stamp)> {
         let (Fate::Committed(at, version), Some(lock)) = (self.fate, &self.lock) else {
@@ -32,7 +28,7 @@ impl Stepped {
         Some((Item { key: lock.key.clone(), version, value: lock.value.clone() }, at))
     }
 
-    /// True if a leader has ended a lock by it, and not the client.
+    /// True if a leader, rather than the client, released the lock.
     #[must_use]
     pub fn resolves(&self) -> bool {
         let step = self.call.step.as_deref();
@@ -40,7 +36,7 @@ impl Stepped {
     }
 }
 
-/// True if the outcome of a read says what a key holds.
+/// True if the read observed `key` or its absence.
 fn covers(what: &Op, outcome: &Outcome, key: &Key) -> bool {
     match (outcome, what.verb) {
         (Outcome::Rows(rows), Verb::Scan(count)) => {
@@ -53,7 +49,6 @@ fn covers(what: &Op, outcome: &Outcome, key: &Key) -> bool {
 }
 
 impl Snapshot {
-    /// True if it says what a key held.
     #[must_use]
     pub fn covers(&self, key: &Key) -> bool {
         self.outcome != Outcome::Refused && covers(&self.what, &self.outcome, key)
@@ -61,7 +56,6 @@ impl Snapshot {
 }
 
 impl Store {
-    /// The locks of the shards that it serves.
     pub fn locks(&self) -> impl Iterator<Item = &Rc<Lock>> {
         let locked = self
             .shards()
@@ -69,7 +63,6 @@ impl Store {
         locked.flat_map(|(_, it)| it.data.locks())
     }
 
-    /// Does a step of a pair, if its key is here.
     pub fn step(&mut self, call: &Rc<Call>, step: &Step) -> Happened {
         let shard = self.meant(call);
         let is_here = self.serves(shard) && self.lacks(shard, &call.what.key).is_none();
@@ -85,7 +78,8 @@ impl Store {
         }
     }
 
-    /// A scan or a read of a moment does not count if it came by a lock. One that is younger than the moment hides nothing.
+    /// Turns a scan or snapshot read that covers a lock into a conflict. Snapshots ignore locks
+    /// above their timestamp.
     #[must_use]
     pub fn unless_locked(&self, call: &Call, done: Happened) -> Happened {
         let met = match &done {

@@ -1,4 +1,4 @@
-//! What a group does with the versions of its regions: it reads them as of a moment, and collects them.
+//! Snapshot reads and MVCC garbage collection.
 
 use super::{Phase, Store};
 use crate::configuration::ShardId;
@@ -7,18 +7,13 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_runtime::client::{Op, Outcome, Rows, Verb};
 
-/// A read of a moment.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Snapshot {
-    /// In which region.
     pub shard: ShardId,
-    /// What was wanted.
     pub what: Op,
-    /// Of which moment.
     pub at: Stamp,
-    /// What was found. It is refused if the versions of that moment are not kept.
+    /// Refused if `at` is below the GC horizon.
     pub outcome: Outcome,
-    /// The first moment of which the region has them.
     pub horizon: Stamp,
 }
 
@@ -29,8 +24,7 @@ impl core::hash::Hash for Snapshot {
 }
 
 impl Store {
-    /// Reads a key or a part of a region as of a moment; nothing if that is not here. It changes no key, so a second try
-    /// needs no memory of the first.
+    /// Fails with the shard ID if the data is not here. Snapshot reads need no deduplication.
     pub fn read(&mut self, call: &Call, at: Stamp) -> Result<Snapshot, ShardId> {
         let (shard, key) = (self.meant(call), &call.what.key);
         let next = self.key_behind(shard);
@@ -48,13 +42,12 @@ impl Store {
         Ok(Snapshot { shard, what: call.what.clone(), at, outcome, horizon })
     }
 
-    /// True if a region has old versions, and was not collected up to a moment.
     #[must_use]
     pub fn has_garbage(&self, horizon: Stamp) -> bool {
         self.shards.values().any(|it| it.data.kept().0 > 0 && it.data.window().horizon < horizon)
     }
 
-    /// Lets go of what no read from a moment on finds, and says how many versions these were.
+    /// Returns the number of versions dropped.
     pub fn collect(&mut self, horizon: Stamp) -> u64 {
         let window = Window { horizon, sealed: horizon };
         let old = self.shards.values_mut().filter(|it| it.data.kept().0 > 0);

@@ -1,5 +1,5 @@
-//! A group cuts its region, or joins two, at the entry that brings the configuration which says so. So all its replicas
-//! do it at the same place of the log, and no call lies between both.
+//! Splits and merges apply atomically with the entry that adopts their configuration, so every
+//! replica performs them at the same log index.
 
 use super::{Shard, Store};
 use crate::bugs::Bug;
@@ -8,7 +8,6 @@ use crate::data::Call;
 use alloc::rc::Rc;
 
 impl Store {
-    /// The shard that a call is about.
     #[must_use]
     pub fn meant(&self, call: &Call) -> ShardId {
         let by_hash = || self.configuration().is_some_and(|it| it.regions.is_none());
@@ -18,7 +17,6 @@ impl Store {
         }
     }
 
-    /// Does with its regions what a configuration says.
     pub(super) fn reshape(&mut self, next: &Configuration) {
         match next.reason {
             Reason::Split(old, new, _) => self.cut(old, new, next),

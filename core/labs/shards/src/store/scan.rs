@@ -1,5 +1,5 @@
-//! What a group answers to a scan: the region in which it begins, or, where keys go by their hashes, all shards that the
-//! group has whole. A scan changes nothing, so its answer is not kept for a second try.
+//! Scans cover one region or, under hash sharding, all of the group's complete shards. They are
+//! read-only and not deduplicated.
 
 use super::{Phase, Store};
 use crate::configuration::ShardId;
@@ -9,13 +9,13 @@ use shardlab_runtime::client::{Outcome, Rows, scan};
 use shardlab_storage::Key;
 
 impl Store {
-    /// Where the next region begins; nothing behind the last, or where keys go by their hashes.
+    /// `None` for the last region and under hash sharding.
     pub(super) fn key_behind(&self, shard: ShardId) -> Option<Key> {
         let regions = self.configuration()?.regions.as_ref()?;
         regions.stretch(shard)?.1.map(|first| Key::new(first))
     }
 
-    /// The first so many keys from one on; nothing if the shard that is meant is not all here.
+    /// Returns `None` unless `shard` is complete here.
     pub(super) fn scan(&mut self, shard: ShardId, from: &Key, count: u16) -> Option<Outcome> {
         let regions = self.configuration()?.regions.as_ref();
         let next = self.key_behind(shard);

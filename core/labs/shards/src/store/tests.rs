@@ -1,4 +1,4 @@
-//! A new owner ends with just what the old one had, whether the shard is served meanwhile or not.
+//! The target must end up with exactly the source's data.
 
 use super::*;
 use crate::configuration::Reason;
@@ -10,7 +10,6 @@ use shardlab_storage::{Item, Value, Version};
 
 const SHARD: ShardId = ShardId(0);
 
-/// A new owner that awaits the shard.
 fn awaiting() -> Store {
     let configuration = |number, owner| {
         let (owners, groups) = (Rc::from([Some(GroupId(owner))]), Rc::default());
@@ -37,7 +36,6 @@ fn awaiting() -> Store {
     store
 }
 
-/// Thirty keys.
 fn loaded() -> Data {
     let item = |at: u64| Item {
         key: Key::new(&alloc::format!("k{at}")),
@@ -47,7 +45,6 @@ fn loaded() -> Data {
     Data::loaded((1..=30).map(item).collect::<Vec<_>>().iter())
 }
 
-/// What an old owner that has stopped sends next.
 fn next(store: &Store, data: &Data, way: Way, room: u64) -> Piece {
     let (after, source) = (store.mark(SHARD, 2), Source { data, stream: None, doubled: None });
     let load = way.migration().next(source, &after, true, room).expect("it goes on");

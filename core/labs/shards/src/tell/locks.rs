@@ -1,4 +1,4 @@
-//! What happens to locks, in words.
+//! Formats transaction steps.
 
 use crate::data::{Call, Fate, Step};
 use crate::store::Stepped;
@@ -6,7 +6,6 @@ use alloc::format;
 use alloc::string::String;
 use shardlab_base::told::Lane;
 
-/// What a call wants.
 pub(super) fn call(call: &Call) -> String {
     let key = call.what.key.text();
     match call.step.as_deref() {
@@ -21,7 +20,6 @@ pub(super) fn call(call: &Call) -> String {
     }
 }
 
-/// What a step came to.
 pub(super) fn fate(it: &Stepped) -> String {
     let fate = match it.fate {
         Fate::Locked(_) => "is locked",
@@ -34,7 +32,7 @@ pub(super) fn fate(it: &Stepped) -> String {
     format!("{} {fate}", it.call.what.key.text())
 }
 
-/// The event of the language that a step is.
+/// The `when` keyword that a step triggers.
 pub(super) fn happening(it: &Stepped) -> Option<&'static str> {
     match (it.fate, it.lock.as_ref()?.is_primary()) {
         _ if it.resolves() => Some("lock-resolved"),
@@ -44,7 +42,7 @@ pub(super) fn happening(it: &Stepped) -> Option<&'static str> {
     }
 }
 
-/// A step that a group has applied. Only what leaves the usual course is a note.
+/// Only resolutions and rollbacks are highlighted.
 pub(super) fn applied(group: &str, it: &Stepped) -> (Lane, &'static str, String) {
     let lane = if it.resolves() || it.fate == Fate::RolledBack { Lane::Note } else { Lane::Wire };
     (lane, happening(it).unwrap_or("applied"), format!("{group}, s{}: {}", it.shard.0, fate(it)))

@@ -1,8 +1,7 @@
-//! The tests that others hold a sharded store to, by their names, as texts of ours: MIT 6.5840's shardkv of 2025, the fourth
-//! lab of DSLabs, and the ends that TiKV's pd-simulator waits for.
+//! Ports of MIT 6.5840's shardkv tests (2025), DSLabs lab 4 and TiKV's pd-simulator cases.
 //!
-//! Their limits are kept; runs of 20 or 50 seconds are shorter. A join takes two configurations here. Where DSLabs searches
-//! states, seeds order the messages.
+//! The original limits apply, but long runs are shortened. A join takes two configurations here,
+//! and seeded message orders replace DSLabs' state search.
 
 use std::fmt::Write;
 use std::rc::Rc;
@@ -19,13 +18,12 @@ use crate::LABS;
 const RELIABLE: &str = "network latency 1ms..3ms\n";
 /// MIT's network loses a tenth of all messages and holds each back for up to 27 ms.
 const UNRELIABLE: &str = "network latency 1ms..27ms, loss 10%\n";
-/// That of DSLabs loses a fifth.
+/// The unreliable network of DSLabs.
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
-/// What holds in every run of a store.
 const LAWS: &str = "expect linearizable\nexpect durable\nexpect one-owner\nexpect settled\n";
 const MIX: &str = "40% get 20% put 20% cas 20% append";
 
-/// Plays a text. Every expectation holds, but for laws that it does not put to the test.
+/// Asserts all expectations, allowing unexercised migration invariants.
 fn played(text: &str) -> Session {
     let session = run(LABS, text);
     for verdict in session.verdicts() {
@@ -40,7 +38,7 @@ fn played(text: &str) -> Session {
     session
 }
 
-/// A store of 12 shards and 60 keys that begins with one group, and has machines for so many. It ends a second behind its clients.
+/// Runs 12 shards and 60 keys, starting with one group and nodes for `groups`.
 fn store(network: &str, groups: u32, clients: u32, seconds: u32, story: &str) -> Session {
     let (machines, rate) = (3 * groups, clients * if network == RELIABLE { 30 } else { 3 });
     played(&format!(
@@ -51,12 +49,11 @@ fn store(network: &str, groups: u32, clients: u32, seconds: u32, story: &str) ->
     ))
 }
 
-/// The machines of a group, where each has its own; behind those of all groups come the controllers.
+/// A group's dedicated nodes. The controllers follow the last group.
 fn of(group: u32) -> String {
     format!("n{} n{} n{}", 3 * group - 2, 3 * group - 1, 3 * group)
 }
 
-/// A metric at a moment.
 fn at(session: &mut Session, millis: u64, name: &str) -> i64 {
     session.seek(Time(millis * 1_000));
     while !session.compute(1_000_000) {}
@@ -64,7 +61,7 @@ fn at(session: &mut Session, millis: u64, name: &str) -> i64 {
     found.unwrap_or_else(|| panic!("there is no {name}")).value / 1_000_000
 }
 
-/// All configurations of a run, each as the number of shards that its groups own, and itself.
+/// Each configuration with its shard count per group.
 fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
     session.seek(session.end());
     while !session.compute(1_000_000) {}
@@ -87,7 +84,6 @@ fn last(session: &mut Session) -> Vec<usize> {
     configurations(session).pop().expect("there is one").0
 }
 
-/// Lines for groups, one each so many milliseconds.
 fn each(order: &str, groups: std::ops::RangeInclusive<u32>, (from, step): (u32, u32)) -> String {
     (0..)
         .zip(groups)
@@ -95,7 +91,7 @@ fn each(order: &str, groups: std::ops::RangeInclusive<u32>, (from, step): (u32, 
         .collect()
 }
 
-/// The keys of `user:0` and so on that are read once a group is off, each by a client of its own, and those that are not.
+/// Reads every key while `group` is down. Returns the success and failure counts.
 fn read_without(group: u32, shards: u32, story: &str) -> (Session, [i64; 2]) {
     let reads: String = (0..60).map(|key| format!("at 4s c{key}: get user:{key}\n")).collect();
     let mut session = played(&format!(
@@ -128,7 +124,7 @@ mod mit {
 
     #[test]
     fn static_one_shard_group_5a() {
-        // Whoever leads, the client is cut off from it once.
+        // Partition the client from each possible leader in turn.
         let cuts = (1..=3).map(|it| format!("at {it}s cut c1 | n{it}\nat {it}900ms heal\n"));
         store(RELIABLE, 1, 1, 5, &(cuts.collect::<String>() + "expect operations > 50"));
     }
@@ -175,7 +171,6 @@ mod mit {
         assert_eq!((last(&mut session), at(&mut session, 7_000, "shard-moves")), (vec![6, 6], 18));
     }
 
-    /// Eight groups join, and leave again.
     fn many(network: &str, clients: u32) {
         let seconds = if network == RELIABLE { 6 } else { 24 };
         let story = each("join", 2..=9, (1_000, 100)) + &each("leave", 2..=9, (seconds * 500, 100));
@@ -218,7 +213,7 @@ mod mit {
         assert_eq!([3_400, 7_000].map(|millis| at(&mut session, millis, "unserved")), [12, 0]);
     }
 
-    /// Reads in four seconds from 3 s on, of a key whose shard never moves in a story.
+    /// Counts reads between 3 s and 7 s of a key whose shard never moves.
     fn reads_at_rest(story: &str) -> i64 {
         let text = format!(
             "{RELIABLE}shards 18 machines, 5 groups, 12 shards\nload 60 keys \"user:{{n}}\"\n{story}end 7s\n"
@@ -228,7 +223,7 @@ mod mit {
             let key = shardlab_storage::Key::new(key);
             all.iter().map(|(_, it)| it.owner(it.shard(&key)).map(|it| it.0)).collect::<Vec<_>>()
         };
-        // The first group has most shards, so it gives one to whoever joins.
+        // The first group has the most shards, so it donates one on each join.
         let key = (0..60)
             .map(|it| format!("user:{it}"))
             .find(|key| owners(key).iter().all(|it| *it == Some(1)));
@@ -263,12 +258,12 @@ mod mit {
         assert_eq!(moves, [0, 6, 6, 12]);
     }
 
-    /// Groups join and leave, and right behind each order something befalls the controllers, which are n7 to n9.
+    /// Injects a controller fault (n7 to n9) right after each join or leave.
     fn controllers(network: &str, clients: u32, harm: impl Fn(u32) -> [String; 2]) {
         let mut story = String::new();
         for turn in 0..6 {
             let (millis, [harm, mend]) = (1_000 + 3_000 * turn, harm(7 + turn % 3));
-            // An order that no disk has is gone when all of them fall.
+            // A command is lost if all controllers crash before persisting it.
             let first = if harm.starts_with("crash") { 15 } else { 1 };
             let order = ["join", "leave"][turn as usize % 2];
             let (soon, later) = (millis + first + 4 * turn, millis + 1_000);
@@ -286,7 +281,7 @@ mod mit {
         [format!("cut n{node}"), "heal".to_owned()]
     }
 
-    /// All of them stand still, so each may take itself for the leader afterwards, and has the order.
+    /// After resuming, each controller has the command and may believe it leads.
     fn rivals(_: u32) -> [String; 2] {
         ["pause", "resume"].map(|word| format!("{word} {}", of(3)))
     }
@@ -489,7 +484,6 @@ mod dslabs {
         constant_movement(LOSSY);
     }
 
-    /// Messages overtake each other and come twice.
     const UNORDERED: &str = "network latency 1ms..40ms, duplicate 20%, reorder 50%\n";
 
     #[test]
@@ -540,7 +534,7 @@ mod pd_simulator {
     #[test]
     fn hot_regions_end_as_many_in_each_group() {
         for (mix, apart) in [("100% get", 1), ("100% put", 2)] {
-            // Six of eighteen regions are hot, and lie in one group at first.
+            // Six of eighteen regions are hot and start in one group.
             let story = format!(
                 "traffic c: 300/s, {mix}, keys hot 33% 95% of 600, values 100B, 10 clients"
             );

@@ -11,7 +11,7 @@ use shardlab_testkit::{assert_holds, metric, run_headless, scale};
 
 use crate::LABS;
 
-/// The day, without the fall. The shard has several pieces.
+/// Fault-free baseline. The shard spans several chunks.
 const DAY: &str = "\
 seed     3
 network  latency 1ms..2ms
@@ -27,12 +27,12 @@ expect   one-owner
 expect   settled
 ";
 
-/// The move is cancelled while the shard is copied, and some copies are at their end by then.
+/// Timed to race with the end of the copy.
 const CANCELLED: &str = "at 1030ms cancel-move s0\n";
 
 const WAYS: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
-/// When something happens between the order and the end of the move, and who leads what.
+/// Event times during the migration, and the source, target and controller leaders.
 fn moments(session: &Session) -> (Vec<Time>, [String; 3]) {
     let events = session.events(0, session.event_count());
     let leads = |group: &str| {

@@ -6,11 +6,11 @@ use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
 use crate::LABS;
 use crate::region_sweep;
 
-/// What must have happened, or the laws would hold for nothing.
+/// Coverage counters that guard against vacuous passes.
 const COUNTS: [&str; 6] =
     ["committed-pairs", "locks-met", "locks-forward", "locks-back", "locks-cut", "locks-moved"];
 
-/// A day of regions with pairs: in turn with snapshots and wrong clocks, with versions, and without. A client falls on each.
+/// Cycles through skewed snapshot reads, MVCC and no MVCC. A client always crashes.
 fn day(seed: u64, more: &str) -> String {
     let text = match seed % 3 {
         0 => region_sweep::day_with_versions(seed, more),
@@ -28,7 +28,6 @@ fn day(seed: u64, more: &str) -> String {
     format!("{text}at {falls}ms crash c2\nexpect whole-pairs\nexpect unlocked\n")
 }
 
-/// What a day came to, and the laws that were broken.
 fn play(text: &str) -> ([u64; 6], Vec<String>) {
     let session = run_headless(LABS, text);
     let mut broken = violations(&session);
@@ -72,13 +71,12 @@ fn a_cut_that_forgets_locks_is_found() {
     };
     let seed = (1..=60).find(shows).expect("60 days show it");
     println!("failing scenario:\n{}---", text(seed));
-    // It is the mistake that fails, and not the day.
+    // The scenario must pass without the bug.
     assert_eq!(play(&day(seed, "")).1, Vec::<String>::new());
     let text = text(seed).replace("expect   linearizable\n", "");
     bugs::assert_shrinks(LABS, &text, 14);
 }
 
-/// The verdicts of a text.
 fn judged(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
     let mut session = Session::open(LABS, text);
     session.run_through();

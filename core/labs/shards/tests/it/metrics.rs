@@ -9,7 +9,6 @@ use shardlab_testkit::{events, metric_millionths, run, violations};
 
 use crate::LABS;
 
-/// Plays a text to its end, where all that it expects holds.
 fn held(text: &str) -> Session {
     let mut session = run(LABS, text);
     assert_eq!(violations(&session), Vec::<String>::new(), "{text}");
@@ -44,7 +43,7 @@ fn a_shard_is_reached_where_it_is_served_while_its_move_is_still_under_way() {
     let seconds = ["move s2 to g3", "move s0 to g3", "leave g2"];
     for way in ["catch-up", "dual-write", "atomic-slot", "on-demand", "catch-up, forward"] {
         for (second, asks) in seconds.into_iter().zip(["40% put", "30% put 10% scan", "40% put"]) {
-            // On demand a scan has to wait for all keys.
+            // With on-demand migration, scans block until all keys arrive.
             let asks = if way == "on-demand" { "40% put" } else { asks };
             held(&format!(
                 "network latency 1ms..3ms, bandwidth 2MB/s\n\
@@ -75,7 +74,7 @@ fn a_shard_is_reached_halfway_to_an_owner_that_lags_and_after_its_old_owner_was_
     ));
 }
 
-/// Each machine of the old owner is off for a while, so that clients ask for the configuration, and hear of the order.
+/// Rolling source crashes force clients to refresh their configuration.
 #[test]
 fn a_shard_that_is_ordered_to_a_group_that_is_off_is_reached_where_it_was() {
     let day = |seed: u32, way: &str, then: &str| {
@@ -89,7 +88,7 @@ fn a_shard_that_is_ordered_to_a_group_that_is_off_is_reached_where_it_was() {
     };
     for (seed, way) in (1..).zip(["catch-up", "atomic-slot", "catch-up, forward"]) {
         day(seed, way, "expect shard-moves = 0\nexpect failed = 0");
-        // The move ends after all, and the clients follow it: the old owner is not needed any more.
+        // Once the migration completes, clients no longer need the source.
         let back = "at 7s restart n4 n5 n6\nat 10s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
         day(seed, way, back);
     }
@@ -117,9 +116,9 @@ fn an_owner_of_long_ago_does_not_keep_a_client_from_the_one_that_serves() {
              end 8s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
         ))
     };
-    // The first owner passes calls on, and they do not arrive.
+    // Requests forwarded by the first owner are lost.
     day("catch-up, forward", "at 2s cut n1 | n2\nat 3s crash n2\nat 3500ms restart n2");
-    // The first owner is gone, the third is off, and the second serves.
+    // Only the second owner is up.
     day(
         "catch-up",
         "at 2s crash n1 n3\nat 2500ms move s0 to g3\nat 3s crash n2\nat 3500ms restart n2",
@@ -142,7 +141,7 @@ fn a_copy_in_the_dark_keeps_to_its_limit_and_stands_still_when_told() {
     );
 }
 
-/// In one piece, what they were told would keep the heartbeats of the new owner off the wire at each try.
+/// As one chunk, the deduplication table would starve the target's heartbeats on every attempt.
 #[test]
 fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
     for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
@@ -205,7 +204,7 @@ fn a_piece_that_nobody_answers_does_not_use_up_the_limit() {
     );
 }
 
-/// The last piece of s1 is not answered before s2 has come, so the leader of g2 seems to be away.
+/// The final chunk of s1 is not acknowledged until s2 arrives, so g2's leader appears down.
 #[test]
 fn a_piece_that_waits_for_the_limit_goes_to_the_leader_that_was_named() {
     held(
@@ -278,14 +277,14 @@ fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
 fn no_call_is_refused_where_calls_are_forwarded() {
     for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
         held(&(a_move(1, way) + "expect turned-away > 0\n"));
-        // No client has waited in vain, either.
+        // No request timed out either.
         let more = "expect turned-away = 0\nexpect forwarded > 0\nexpect retries = 0\n";
         held(&(a_move(1, &format!("{way}, forward")) + more));
     }
 }
 
-/// Five groups share three machines, their wires and their disks. Fifty clients wait for each answer, and 4 MB are copied all the
-/// time that is counted.
+/// Five groups share three nodes under 50 closed-loop clients, while a 4 MB copy spans the
+/// measurement.
 #[test]
 fn groups_that_do_not_move_lose_less_than_a_twentieth_of_their_throughput() {
     let done = |more: &str| {
@@ -344,7 +343,7 @@ fn a_read_of_the_past_is_not_stale_and_one_that_is_refused_has_failed() {
     let session =
         held(&format!("{store}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"));
     assert!(session.verdicts()[0].reason.contains("leaves out 1 read of the past"));
-    // Who means the present, and has a clock that is behind, does miss a write.
+    // A current-time snapshot on a slow clock does miss a write.
     held(&format!("{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect wrong = 1\n"));
 }
 
@@ -443,7 +442,8 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
     assert!(refused.iter().any(|it| it.message.contains("needs old versions")), "{refused:?}");
 }
 
-/// A trace keeps only the labels of envelopes. These two differ first in how a group begins, which no label tells.
+/// Traces retain only envelope labels. These runs first differ in the bootstrap payload, which
+/// labels omit.
 #[test]
 fn a_what_if_differs_at_the_first_envelope_with_another_content() {
     let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";

@@ -10,7 +10,6 @@ use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
-/// The text of a day; the seed makes the rest.
 const DAY: &str = "\
 network  latency 1ms..3ms
 traffic  c: 60/s, 45% get 25% put 10% cas 20% append, keys uniform of 12, 5 clients
@@ -23,7 +22,7 @@ expect   one-owner
 expect   settled
 ";
 
-/// The stores that the days befall, in turn, each with its number of groups and shards.
+/// Cluster declarations with their group and shard counts.
 const STORES: [(&str, u64, u64); 5] = [
     ("shards 5 machines, 3 groups, 10 shards, snapshot every 4kB", 3, 10),
     ("shards 4 machines, 4 groups, 16 shards, poll 20ms, timeout 100ms", 4, 16),
@@ -32,7 +31,6 @@ const STORES: [(&str, u64, u64); 5] = [
     ("shards 3 machines, 3 groups, 9 shards, 1 replica, 1 controller", 3, 9),
 ];
 
-/// What befalls them: everything, what the seed draws, or messages that get lost.
 const MIXES: [&str; 5] = [
     "crash blackout pause cut one-way lose duplicate reorder slow skew tear double join leave",
     "wipe crash cut join leave",
@@ -41,17 +39,15 @@ const MIXES: [&str; 5] = [
     "lose duplicate reorder double",
 ];
 
-/// How their shards move, in turn.
 const WAYS: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
-/// Behind a mistake: copies are verified all the same.
+/// Suffix that enables verification despite a planted bug.
 const CURED: &str = "# verified\n";
 
-/// Orders for groups and shards, drawn by the seed.
 fn orders(seed: u64, groups: u64, shards: u64) -> String {
     let mut rng = Rng::derive(seed, 0x7368);
     let (mut text, mut at) = (String::new(), 1_000);
-    // These two join first, as nobody can be told to go before the text knows him.
+    // A scenario must introduce a group before removing it.
     for group in groups + 1..=groups + 2 {
         at += rng.between(100, 1_000);
         writeln!(text, "at {at}ms join g{group}").expect("a string takes it");
@@ -70,7 +66,7 @@ fn orders(seed: u64, groups: u64, shards: u64) -> String {
             text += &second_thoughts(&mut rng, at, shard);
         }
     }
-    // An order is lost if no controller runs that could hear it.
+    // Resume again at the end: commands are lost while all controllers are down.
     let paused = |shard: &u64| text.contains(&format!("pause-move s{shard}\n"));
     let resumed: Vec<u64> = (0..shards).filter(paused).collect();
     for shard in resumed {
@@ -79,7 +75,7 @@ fn orders(seed: u64, groups: u64, shards: u64) -> String {
     text + "at 17500ms throttle-moves off\n"
 }
 
-/// Some moves are cancelled, stand still for a time, or go slowly.
+/// Sometimes cancels, pauses or throttles a migration.
 fn second_thoughts(rng: &mut Rng, at: u64, shard: u64) -> String {
     let soon = at + rng.between(1, 80);
     let later = soon + rng.between(50, 900);
@@ -95,14 +91,13 @@ fn second_thoughts(rng: &mut Rng, at: u64, shard: u64) -> String {
     }
 }
 
-/// The text of a day.
 fn day(seed: u64, more: &str) -> String {
     let (store, groups, shards) = STORES[(seed % STORES.len() as u64) as usize];
     let mix = MIXES[(seed / STORES.len() as u64 % MIXES.len() as u64) as usize];
-    // Each store has each way, whatever befalls it.
+    // Vary the strategy independently of cluster and faults.
     let way = WAYS[((seed + seed / 5 + seed / 25) % WAYS.len() as u64) as usize];
     let day = DAY.replace("MIX", mix);
-    // What a mistake loses would be copied again.
+    // Verification would mask planted bugs.
     let verify = if more.is_empty() && seed.is_multiple_of(2) || more.ends_with(CURED) {
         ", verify"
     } else {
@@ -115,7 +110,6 @@ fn day(seed: u64, more: &str) -> String {
     )
 }
 
-/// What a day came to: its counts of moves, operations and copies, and the laws that were broken.
 fn play(seed: u64, more: &str) -> ([u64; 5], Vec<String>) {
     let session = run_headless(LABS, &day(seed, more));
     let names = ["shard-moves", "operations", "cancelled-moves", "verified-moves", "bad-copies"];
@@ -147,7 +141,7 @@ fn each_mistake_is_found() {
         "cut-stream",
     ];
     for mistake in mistakes {
-        // What clients were told matters only where an answer is lost just before a move: on one day in a hundred otherwise.
+        // This bug needs a lost reply just before a migration: about 1% of runs without extra loss.
         let weather = if mistake == "lose-dedup" { "network loss 5%\n" } else { "\n" };
         let bug = format!("bug {mistake}\n{weather}");
         let found = (1..=120).find(|seed| !play(*seed, &bug).1.is_empty());

@@ -8,7 +8,6 @@ use shardlab_testkit::{bugs, counters, run, run_headless, scale, sweep, violatio
 
 use crate::LABS;
 
-/// The text of a day; the seed makes the rest.
 const DAY: &str = "\
 network  latency 1ms..3ms
 load     12 keys \"k{n2}\"
@@ -22,7 +21,6 @@ expect   one-owner
 expect   settled
 ";
 
-/// The stores that the days befall, in turn.
 const STORES: [&str; 4] = [
     "shards 5 machines, 3 groups, 1 region, split-load 15/s, snapshot every 4kB",
     "shards 4 machines, 4 groups, 6 regions, split-load 10/s, poll 20ms, timeout 100ms",
@@ -30,7 +28,6 @@ const STORES: [&str; 4] = [
     "shards 3 machines, 3 groups, 3 regions, 1 replica, 1 controller, split-load 20/s",
 ];
 
-/// What befalls them.
 const MIXES: [&str; 3] = [
     "crash blackout pause cut one-way lose duplicate reorder slow skew tear double join leave",
     "crash tear pause cut",
@@ -39,7 +36,6 @@ const MIXES: [&str; 3] = [
 
 const WAYS: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
-/// What somebody does by hand, drawn by the seed.
 fn orders(seed: u64) -> String {
     let mut rng = Rng::derive(seed, 0x7267);
     let (mut text, mut at) = (String::new(), 1_000);
@@ -57,7 +53,6 @@ fn orders(seed: u64) -> String {
     text
 }
 
-/// The text of a day.
 pub(crate) fn day(seed: u64, more: &str) -> String {
     let store = STORES[(seed % STORES.len() as u64) as usize];
     let mix = MIXES[(seed / STORES.len() as u64 % MIXES.len() as u64) as usize];
@@ -65,7 +60,7 @@ pub(crate) fn day(seed: u64, more: &str) -> String {
     format!("seed {seed}\n{store}, moves {way}\n{more}{}{}", DAY.replace("MIX", mix), orders(seed))
 }
 
-/// What a day came to: cuts, joins, moves and operations, and the laws that were broken.
+/// Returns split, merge, move and operation counts, and the violations.
 fn play(seed: u64, more: &str) -> ([u64; 4], Vec<String>) {
     played(&day(seed, more))
 }
@@ -90,7 +85,7 @@ fn whatever_the_seed_no_cut_loses_anything() {
 fn each_mistake_about_regions_is_found() {
     for mistake in ["split-forgets", "stale-route"] {
         let bug = format!("bug {mistake}\n");
-        // Days before these find one of them only.
+        // Lower seeds find only one of the bugs.
         let found = (30..=90).find(|seed| !play(*seed, &bug).1.is_empty());
         println!("{mistake}: found with seed {found:?}");
         let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 60 days"));
@@ -98,7 +93,7 @@ fn each_mistake_about_regions_is_found() {
     }
 }
 
-/// A day on which regions keep versions, and clients read snapshots and scan. Clocks are wrong.
+/// Adds snapshot reads, scans and clock skew.
 pub(crate) fn day_with_versions(seed: u64, more: &str) -> String {
     let (ago, verify) = ([0, 300, 900][(seed % 7 % 3) as usize], more.is_empty() && seed % 11 < 5);
     let options = format!(
@@ -153,7 +148,7 @@ fn what_comes_back_in_another_region_is_not_lost() {
     sweep(&scale::seeds(8, 1..=40), |seed| played(&format!("seed {seed}\n{BACK}")));
 }
 
-/// A region whose copy stands still is joined to another one, and cannot be named any more.
+/// A region with a paused migration is merged away and can no longer be resumed.
 const STILL: &str = "\
 network  latency 1ms..3ms
 shards   3 machines, 2 groups, 1 region, balance off
@@ -175,7 +170,7 @@ fn a_region_that_stands_still_can_be_joined() {
     assert_eq!((cuts, joins, moves, broken), (1, 1, 2, Vec::new()));
 }
 
-/// Regions with groups of their own, whose leaders and replicas move: in turn, each with how many replicas a group has.
+/// Cluster declarations with their replication factor.
 const APART: [(&str, usize); 3] = [
     ("shards 6 machines, 1 group, 3 regions, split-load 25/s, snapshot every 4kB", 3),
     ("shards 5 machines, 2 groups, 4 shards, poll 20ms, timeout 100ms", 3),
@@ -211,7 +206,7 @@ fn whatever_the_seed_leaders_and_replicas_move_and_nothing_is_lost() {
             leaders += if metric.name == "leader-moves" { metric.value / 1_000_000 } else { 0 };
             replicas += if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
         }
-        // In the end each group that takes part has one shard, and no replica too many.
+        // Every member group ends with one shard and no surplus replica.
         session.seek(session.end());
         let fact =
             session.views::<Process>().next().and_then(fact::store).expect("there is a store");

@@ -7,7 +7,6 @@ use crate::LABS;
 
 const CLIENTS: &str = "traffic c: 60/s, 50% get 50% put, keys uniform of 100, 5 clients";
 
-/// Plays lines, in which all expectations have to hold.
 fn holds(lines: &[&str]) -> Session {
     let text = format!(
         "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n{}\nexpect linearizable",
@@ -41,7 +40,7 @@ fn replicas_leave_a_machine_that_stays_off_and_are_not_made_again_when_it_starts
         "shards 4 machines, 1 group, 1 shard, balance apart",
         CLIENTS,
         "at 1s crash n1",
-        // The group would not outlive this with the replicas that it began with.
+        // The original replica set would lose its quorum here.
         "at 9s crash n2",
         "at 12s restart n1",
         "at 13s crash n1",

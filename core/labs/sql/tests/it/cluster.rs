@@ -158,7 +158,7 @@ fn sql_of_several_lines_is_written_so_that_it_reads_the_same() {
     let session = run_to_end(LABS, &text);
     let ended = completed(&session);
     assert_eq!(&*ended[0].outcome.text, "select id -- the key\nfrom t\nwhere id = 'a''b'");
-    // Double quotes end a text of the language, so others stand in their place.
+    // Double quotes would end the scenario literal, so backticks replace them.
     assert_eq!(order::checked("select \"Id\" from t"), Ok(1));
     assert_eq!(order::written("you", "select \"Id\""), "you: run \"select `Id`\"");
     assert!(order::checked(" ").is_err());
@@ -199,7 +199,7 @@ fn a_change_that_has_begun_is_done_in_the_end() {
     assert!(open > 3 && whole > 10 && none > 3, "{open} open, {whole} whole, {none} not done");
 }
 
-/// A day: statements all the time, and faults.
+/// A continuous workload under random faults.
 const DAY: &str = "\
 network  latency 1ms..3ms
 sql      SHAPE, timeout 150ms, row 1us
@@ -255,7 +255,7 @@ fn answers_are_right_on_bad_days() {
     println!("{days} days: {answered} statements answered, {silent} of one person not");
 }
 
-/// What happens besides on a day with global indexes: they are used and rebuilt, and the gateway falls too.
+/// Additional workload that uses and rebuilds global indexes.
 const RESHAPING: &str = "\
 at 300ms ann: run \"create index by_id on a (id) global; create index by_k on b (k) global\"
 every 60ms  from 500ms until 11s fay: run \"select * from a where id in (50, 100); select count(*) from b where k = 3\"
@@ -281,7 +281,6 @@ fn global_indexes_and_new_keys_are_right_on_bad_days() {
     }
 }
 
-/// What somebody's statements came to, one after the other.
 pub(crate) fn came(session: &Session, person: &str) -> Vec<String> {
     let ended = completed(session);
     let own = ended.iter().filter(|it| &*it.outcome.person == person);
@@ -346,12 +345,12 @@ fn a_shard_that_is_silent_ends_a_transaction_or_holds_it_up() {
     };
     let session = transfer("", "5s");
     assert_eq!(came(&session, "bob"), ["390"]);
-    // It has forgotten what was not prepared.
+    // The restarted shard has lost its unprepared writes.
     let session = transfer("at 3.5s crash n1\nat 3.6s restart n1", "5s");
     let ann = came(&session, "ann");
     assert!(ann[4].contains("was restarted"), "{ann:?}");
     assert_eq!(came(&session, "bob"), ["400"]);
-    // It does not say that it is ready, so nothing happens.
+    // The partitioned shard never votes, so the transaction aborts.
     let session = transfer("at 3.5s cut n1 | gateway\nat 5s heal", "6s");
     let ann = came(&session, "ann");
     assert!(ann[4].starts_with("Silent"), "{ann:?}");
@@ -399,7 +398,7 @@ fn who_waits_for_a_key_asks_again_when_something_has_ended() {
         assert!(bob[0].contains("already"), "{until}: {bob:?}");
         session.events(0, u32::MAX).len()
     };
-    // Whoever waits longer asks no more often.
+    // A longer wait causes no extra events.
     assert_eq!(wait("3s"), wait("8s"));
 }
 
@@ -425,7 +424,7 @@ fn what_a_transaction_sees_outlives_a_restart() {
     }
 }
 
-/// A day of transfers between accounts on different shards. Who was refused begins anew.
+/// Cross-shard transfers under faults. Each starts with ROLLBACK to clear a failed block.
 const TRANSFERS: &str = "\
 network  latency 1ms..3ms
 sql      SHAPE, timeout 150ms, row 1us
@@ -461,7 +460,7 @@ fn transfers_are_whole_on_bad_days() {
     }
 }
 
-/// A day on which some people have transactions with whatever statements, while `mix` happens.
+/// Generates a scenario of random concurrent transactions under random faults.
 fn day_of_sessions(seed: u64, prepares: bool) -> String {
     let mut rng = Rng::derive(seed, 21);
     let mixes = ["slow", "crash", "cut lose duplicate reorder", "crash pause cut slow"];
@@ -523,7 +522,7 @@ fn day_of_sessions(seed: u64, prepares: bool) -> String {
 fn sessions_are_right_on_bad_days() {
     let seeds = scale::seeds(8, 1..=40);
     let mut wrong = Vec::new();
-    // On day 441 statements found locks free that a transaction was still letting go.
+    // Regression: with seed 441, statements acquired locks that a transaction was still releasing.
     for seed in seeds.into_iter().chain([441]) {
         let text = day_of_sessions(seed, seed % 4 == 1);
         let session = run_to_end(LABS, &text);
@@ -581,7 +580,7 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
         at 2s crash n2\n\
         end 3s",
     );
-    // The shard that falls forgets what bob has changed.
+    // The crash loses Bob's uncommitted writes.
     let mut before = session.clone();
     before.seek(shardlab_base::Time(1_900_000));
     let tried = |person, text| {
@@ -594,7 +593,7 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
         (came.as_ref().map(said), WATCHED.get())
     };
     let says = |person, text| tried(person, text).0;
-    // All rows are there once, those of a node that is off too, and each sees what their transaction does.
+    // Each row appears once, even if its node is down, and sessions see their own writes.
     assert_eq!(says("ann", "select count(*) from t").as_deref(), Some("600"));
     assert_eq!(says("bob", "select count(*) from t").as_deref(), Some("100"));
     assert_eq!(says("ann", "delete from t where id = 200"), None, "it would wait for bob");
@@ -606,7 +605,7 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
     let (count, rows) = tried("ann", "select count(*) from t a, t b where a.id <> b.id");
     assert_eq!(count.as_deref(), Some("359400"));
     assert!((200_000..600_000).contains(&rows), "{rows} rows were told of");
-    // On shards, at the gateway, and round after round.
+    // Expensive on the shards, at the gateway, and across many rounds.
     for endless in [
         "select count(*) from t a, t b, t c where a.id <> b.id + c.id and c.id < 300",
         "select count(*) from generate_series(1, 150000000)",

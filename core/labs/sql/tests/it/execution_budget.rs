@@ -10,11 +10,10 @@ use shardlab_testkit::{files, run_to_end};
 use crate::LABS;
 
 thread_local! {
-    /// How many rows this test was told of.
     static TOLD: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Somebody for whom each row takes a microsecond.
+/// A budget whose clock advances one microsecond per row.
 fn impatient() -> &'static Patience {
     Box::leak(Box::new(Patience::new(|rows| {
         TOLD.set(TOLD.get() + rows);
@@ -26,7 +25,7 @@ const TABLE: &str = "sql 2 shards\nend 3s\nexpect right-answers\n\
     at 100ms ann: run \"create table t as select i from generate_series(1, 2200) i\"\n";
 const SERIES: &str = "select count(*) from generate_series(1, 2500000)";
 
-/// Works a session out; the most rows that one call went through.
+/// Computes until done or halted. Returns the most rows processed by one call.
 fn work_out(session: &mut Session) -> u32 {
     let mut most = 0;
     for _ in 0..100_000 {
@@ -44,7 +43,7 @@ fn work_out(session: &mut Session) -> u32 {
 fn a_run_waits_before_a_long_event_wherever_that_is_and_goes_on_as_if_nothing_had_been() {
     let product = "select count(*) from t a, t b where a.i <> b.i";
     for (line, from) in [
-        // At the start, at the gateway, on the one machine of the law, and where rows are written.
+        // Expensive at boot, at the gateway, in the reference database, and while writing.
         (format!("when gateway started bob: run \"{SERIES}\""), 0),
         (format!("at 0ms bob: run \"{SERIES}\""), 0),
         (format!("at 1s bob: run \"{SERIES}\""), 1_000_000),
@@ -64,7 +63,7 @@ fn a_run_waits_before_a_long_event_wherever_that_is_and_goes_on_as_if_nothing_ha
         let halt = session.halted().unwrap_or_else(|| panic!("it does not halt: {line}"));
         assert_eq!(session.preparing().is_some(), line.starts_with("when"), "{line}");
         assert!(halt.0 >= from && session.is_at_halt() && !session.is_complete(), "{line}");
-        // Nothing takes it beyond, and nothing of what was stopped is seen.
+        // No navigation passes the halt or exposes the interrupted event.
         TOLD.set(0);
         session.advance(Span::seconds(1));
         session.step_event();
@@ -96,7 +95,7 @@ fn an_edit_behind_a_halt_leaves_it_and_one_before_it_tries_anew() {
     session.edit(TABLE);
     work_out(&mut session);
     assert_eq!((session.halted(), session.hash()), (None, run_to_end(LABS, TABLE).hash()));
-    // Who has insisted on one text is asked again about another.
+    // An edit revokes the override of the budget.
     session.insist();
     session.edit(&long);
     work_out(&mut session);
@@ -105,7 +104,7 @@ fn an_edit_behind_a_halt_leaves_it_and_one_before_it_tries_anew() {
 
 #[test]
 fn few_rows_that_are_costly_halt_a_run_too() {
-    // By the clock alone.
+    // Few rows, but much elapsed time.
     static SLOW: Patience = Patience::new(|rows| {
         TOLD.set(TOLD.get() + rows);
         TOLD.get() / 10
@@ -115,7 +114,7 @@ fn few_rows_that_are_costly_halt_a_run_too() {
     let mut session = Session::open_for(LABS, &text.replace("2200", "2"), &SLOW);
     work_out(&mut session);
     assert_eq!(session.halted(), Some(Time(1_000_000)));
-    // And by the length of their texts.
+    // Few rows, but long strings.
     let long = "with recursive r (n, t) as (select 0, 'a' union all select n + 1, t || t from r where n < 17) \
         select count(*) from r, generate_series(1, 400) i where n = 17 and t like '%b' || i";
     let mut session =

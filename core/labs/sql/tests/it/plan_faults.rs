@@ -16,7 +16,7 @@ const TABLES: &str = "create table u (id int primary key, c int); create table r
 
 const MOVING: &str = "select o.id, c from o join u on o.n = u.id";
 
-/// An option, a statement, and words by which its plan is known; none for changes.
+/// Session option, statement and expected EXPLAIN fragment (empty for writes).
 const KINDS: [(&str, &str, &str); 23] = [
     ("", "select * from u where id = 7", "(1 of 3)"),
     ("", "select * from o", "(3 of 3)"),
@@ -55,7 +55,7 @@ const KINDS: [(&str, &str, &str); 23] = [
     ("", "alter table o shard by hash (n, u)", ""),
 ];
 
-/// What the statement was told first. The law holds all answers against one machine, those after the fault too.
+/// The statement's first reported outcome. Also checks all results against the reference database.
 fn told(option: &str, sql: &str, partial: &str, fault: &str) -> Outcome {
     let text = format!(
         "sql 3 shards, timeout 200ms{partial}\nnetwork latency 1ms\nat 1s ann: run \"{TABLES}; {option}\"\n\

@@ -11,14 +11,14 @@ use shardlab_testkit::{run_strict, scale};
 
 use crate::LABS;
 
-/// Engines so small that much goes on in them.
+/// Sized to flush, compact and checkpoint often.
 const ENGINES: [&str; 3] = [
     "lsm levelled, memtable 8kB, fanout 3",
     "lsm tiered, memtable 8kB, fanout 3",
     "btree, cache 64kB, log 50kB",
 ];
 
-/// A day on which the power goes every so often, in the middle of writes.
+/// Periodic crashes with torn writes.
 fn day(kind: &str, seed: u64, bug: &str) -> String {
     let mut text = format!(
         "seed {seed}\nend 2s\ndisk bandwidth 1MB/s\n\
@@ -32,7 +32,6 @@ fn day(kind: &str, seed: u64, bug: &str) -> String {
     text
 }
 
-/// What does not hold, in words.
 fn broken(text: &str) -> Vec<String> {
     let verdicts = run_strict(LABS, text).verdicts();
     let broken = verdicts.iter().filter(|verdict| verdict.holds != Some(true));
@@ -55,7 +54,7 @@ fn each_mistake_breaks_a_law() {
         let bug = format!("bug {word}\n");
         let found = |kind: &&str| (1..=6).any(|seed| !broken(&day(kind, seed, &bug)).is_empty());
         let kinds: Vec<&str> = ENGINES.into_iter().filter(found).collect();
-        // What an engine does not have it cannot do wrong.
+        // A bug must affect only engines that have the faulty component.
         let able = match *word {
             "no-journal" => &ENGINES[2..],
             "ack-before-sync" | "early-log-cut" => &ENGINES[..],
@@ -83,7 +82,7 @@ fn what_is_measured_is_near_what_the_literature_expects() {
         let measured = fact.measured.map(|number| number.expect("it was measured").millionths);
         let spans = [expected.write, expected.read, expected.space];
         for (measured, (low, high)) in measured.into_iter().zip(spans) {
-            // A rule of thumb, for an engine that is large and at rest.
+            // The estimates assume a large engine in steady state, so allow a margin.
             let fits = measured * 2 >= low && measured <= high * 3 / 2;
             assert!(fits, "{kind}: {measured} is not within {low} and {high}");
         }
@@ -123,7 +122,7 @@ fn what_cannot_be_meant_is_told_where_it_stands() {
 
 #[test]
 fn the_workloads_of_ycsb_have_their_mixes() {
-    // Of a hundred: reads, updates, inserts, scans, and reads with a write behind them.
+    // Percentages of reads, updates, inserts, scans and read-modify-writes.
     for (letter, mix) in [
         ("a", [50, 50, 0, 0, 0]),
         ("b", [95, 5, 0, 0, 0]),
@@ -153,7 +152,8 @@ fn the_workloads_of_ycsb_have_their_mixes() {
 #[test]
 fn versions_survive_crashes_and_a_snapshot_stays_unless_it_is_collected() {
     for (seed, kind) in (1..).zip(ENGINES) {
-        // A snapshot ends with each crash. The last one must live long enough to be read after a sweep.
+        // Each crash drops the snapshot. The last one must live long enough to be read after
+        // garbage collection.
         let day = |bug| {
             day(&format!("{kind}, snapshot 300ms..3500ms"), seed, bug)
                 .replace("end 2s", "end 4s")

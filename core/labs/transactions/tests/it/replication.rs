@@ -45,8 +45,6 @@ fn a_transaction_that_is_open_when_its_leader_falls_is_no_more() {
     assert_eq!(fact.transactions[0].fate, Fate::Aborted);
 }
 
-/// Clients under all that can befall machines and their network: nothing that was committed is lost, all is serializable, and
-/// they go on.
 #[test]
 fn money_stays_the_same_whatever_befalls_the_machines() {
     for seed in scale::seeds(4, 1..=12) {
@@ -58,14 +56,14 @@ fn money_stays_the_same_whatever_befalls_the_machines() {
              expect {total}\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 10s\n"
         ));
         for verdict in session.verdicts() {
-            // On a mild day nobody else ever leads.
+            // A mild fault schedule may cause no failover.
             let holds = verdict.holds == Some(true) || verdict.measured == "nothing lost";
             assert!(holds, "seed {seed}: {verdict:?}");
         }
     }
 }
 
-/// The leader falls while a commit is on its way to it, on its disk, with the others, or on its way back.
+/// Crashes the leader at each stage of a commit: request, disk write, replication and response.
 #[test]
 fn whoever_commits_while_the_leader_falls_learns_what_became_of_it() {
     let mut fates = [0; 2];
@@ -88,7 +86,6 @@ fn whoever_commits_while_the_leader_falls_learns_what_became_of_it() {
     assert!(fates.iter().all(|count| *count > 2), "{fates:?}");
 }
 
-/// A majority keeps what a machine has lost, and all of them keep it when all were off.
 #[test]
 fn a_lost_disk_and_a_dark_room_cost_nothing_that_was_committed() {
     for seed in 1..=8 {
@@ -103,7 +100,7 @@ fn a_lost_disk_and_a_dark_room_cost_nothing_that_was_committed() {
     }
 }
 
-/// Commits that are many enough for the first ones to be forgotten.
+/// Uses enough commits for the earliest transactions to be garbage-collected.
 #[test]
 fn every_commit_of_a_session_outlives_a_fall() {
     for replicas in [1, 3] {
@@ -125,7 +122,7 @@ fn every_commit_of_a_session_outlives_a_fall() {
     }
 }
 
-/// The one who leads is cut off while a commit waits for the others, and its step is sent again meanwhile.
+/// The leader is partitioned while a commit is replicating, and the step is retransmitted.
 #[test]
 fn no_step_is_answered_before_a_majority_has_it() {
     for seed in 1..=30 {
@@ -155,7 +152,6 @@ fn a_row_that_was_deleted_before_a_fall_has_not_vanished() {
     assert_eq!(verdicts[0].holds, Some(true), "{verdicts:?}");
 }
 
-/// Two of three are enough for as much as before, also for clients of whom one now and then hears nothing.
 #[test]
 fn a_machine_that_stays_off_costs_no_throughput() {
     let commits = |fault: &str| {
@@ -189,7 +185,7 @@ fn what_a_session_writes_beside_clients_is_no_drift() {
     }
 }
 
-/// The leader's clock is slow, so it still answers the terminals on its side when the others have elected another.
+/// The old leader's clock is slow, so it keeps serving after the majority has elected another.
 #[test]
 fn what_a_deposed_leader_answers_is_in_the_history() {
     let (session, fact) =
@@ -206,7 +202,7 @@ fn what_a_deposed_leader_answers_is_in_the_history() {
     assert!(fact.transactions.iter().all(|it| it.fate == Fate::Aborted));
 }
 
-/// One client meets no conflict, so only a statement without an answer aborts a transaction.
+/// A single client has no conflicts, so only a timeout aborts a transaction.
 #[test]
 fn a_commit_without_an_answer_is_unknown_and_no_abort() {
     let mut unknown = 0;
@@ -259,7 +255,7 @@ fn a_bank_keeps_its_total_under_the_full_nemesis() {
         assert_eq!(session.diagnostics(), []);
         while !session.compute(100_000) {}
         commits += metric(&session, "commits") as usize;
-        // On a mild day the database is never off.
+        // A mild fault schedule may never take the database down.
         let wrong = session
             .verdicts()
             .into_iter()

@@ -193,11 +193,11 @@ fn what_a_savepoint_takes_back_counts_for_nobody() {
     assert_eq!(fates(0), [(Some(1), Fate::Committed), (Some(2), Fate::Committed)]);
     let last = [(Some(1), Fate::Committed), (Some(2), Fate::Aborted), (Some(3), Fate::Committed)];
     assert_eq!(fates(1), last);
-    // The failure lets the row go, so the other one goes on at that step.
+    // The error releases the row lock, so t2 resumes at that step.
     assert_eq!((facts[0].steps[3].waited.len(), facts[0].steps[3].until), (1, Some(4)));
     assert!(facts[0].findings.is_empty(), "{:?}", facts[0].findings);
     assert_eq!(number(&session, "total"), 5);
-    // Whoever reads what was taken back has read dirt, though its writer was committed.
+    // Reading a rolled-back version is a dirty read even if its writer commits.
     let dirty = run_strict(
         LABS,
         "database like locking read-uncommitted, x = 1\nt1: savepoint a\nt1: write x = 2\nt2: read x\n\
@@ -219,7 +219,6 @@ const BANK: &str = "end 2s\nnetwork latency 1ms\n\
     database careless: read-committed, 20 rows = 100, 12 clients transfer\n\
     nemesis crash pause lose slow, every 100ms..500ms, lasting 20ms..200ms, from 200ms, until 1500ms\n";
 
-/// A number of a run, as a whole one.
 fn number(session: &Session, name: &str) -> i64 {
     let all = session.final_metrics();
     let found = all.iter().find(|metric| metric.name == name);
@@ -489,7 +488,7 @@ fn who_misses_an_earlier_commit_is_not_strictly_serializable() {
         assert_eq!(verdicts[0].holds, Some(true), "{text}");
         (verdicts[1].holds, verdicts[1].measured.clone())
     };
-    // They overlap, so the reader may come first.
+    // The transactions overlap, so the reader may serialize first.
     assert_eq!(
         holds("t0: read x\nt0: commit\nt1: write x = 11\nt2: read x\nt1: commit\n").0,
         Some(true)
@@ -506,7 +505,7 @@ fn who_misses_an_earlier_commit_is_not_strictly_serializable() {
 
 #[test]
 fn a_later_turn_overtakes_no_commit() {
-    // The commit of t1 frees t2, whose commit is in the same turn.
+    // t1's commit unblocks t2, which commits in the same machine step.
     let freed = "t1: write x = 1\nt2: write x = 2\nt2: commit\nat 4s t1: commit\nend 10s\n";
     for rest in [
         "database x = 0\nat 4s t3: write x = x + 10\nat 4s t3: commit\nat 6s crash n1\nat 7s restart n1\n\

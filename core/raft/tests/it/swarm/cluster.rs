@@ -15,34 +15,27 @@ use shardlab_sim::{DiskProfile, Event, Fault, Kind, LinkProfile, Power, World};
 
 use super::replica::{Numbers, Order, Replica, Sum};
 
-/// After the last fault a cluster whose nodes all run commits within this time.
 pub(crate) const PROGRESS_WITHIN: Span = Span::seconds(5);
 
-/// A day of more events than this is a storm: a calm one has a few thousand.
+/// More events indicate a message storm; a normal run has a few thousand.
 const EVENTS_MAX: u32 = 300_000;
 
-/// What came of a day.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outcome {
     pub(crate) broken: Vec<String>,
     pub(crate) sometimes: Sometimes,
-    /// Reads that were answered, and of these on a follower.
     pub(crate) reads: u32,
     pub(crate) follower_reads: u32,
     pub(crate) torn: u32,
     pub(crate) full: u32,
     pub(crate) wiped: u32,
     pub(crate) corrupted: u32,
-    /// More disks were lost than the protocol bears.
+    /// More disks were lost than Raft tolerates.
     pub(crate) beyond: bool,
-    /// Times that a leader lost its followers one after the other while one of them stood.
     pub(crate) isolated: u32,
-    /// Times that a snapshot was broken off, and that a piece of it came again late.
     pub(crate) broken_off: u32,
     pub(crate) late_pieces: u32,
-    /// Times that the power went while a start was written.
     pub(crate) fell_again: u32,
-    /// Nodes that stayed away while the others had to go on.
     pub(crate) away: u32,
     pub(crate) events: u32,
     pub(crate) hash: u64,
@@ -53,20 +46,17 @@ pub(crate) struct Day {
     rng: Rng,
     laws: Laws,
     out: Vec<Event<Replica>>,
-    /// What all have agreed on at a place.
+    /// The first state seen at each applied index.
     sums: BTreeMap<Index, (NodeId, Sum)>,
-    /// The greatest place that anybody has committed.
+    /// The highest index committed by any node.
     committed: Index,
-    /// Reads under way, and what was committed when they were asked.
+    /// Pending reads and the commit index when each was issued.
     reads: BTreeMap<RequestId, Index>,
-    /// Nodes whose disk lies, and which must not fall therefore.
+    /// A node whose disk lies about syncs, and which therefore must not crash.
     liar: Option<NodeId>,
     lease: bool,
-    /// Disks are lost without a thought of how many can be borne.
     reckless: bool,
-    /// Nodes whose disk was full.
     filled: Vec<NodeId>,
-    /// The longest wait between two things that happen, in milliseconds.
     pace: u64,
     outcome: Outcome,
 }
@@ -149,7 +139,7 @@ impl Day {
         (0..self.len()).map(NodeId).filter(|_| self.rng.chance(400_000)).collect()
     }
 
-    /// What memory holds the disk holds, once nothing is on its way to an honest disk.
+    /// Memory and an honest disk must agree when no write is in flight.
     fn check_disk(&mut self, node: NodeId) {
         if self.liar == Some(node) || self.world.unsafe_writes(node) > 0 {
             return;
@@ -160,7 +150,7 @@ impl Day {
         };
         let (memory, raft) = (replica.node.log(), &replica.node);
         if raft.is_sealed() {
-            // What came after a start waits for it to land, and has not been ordered.
+            // Later writes are still queued behind the barrier.
             return;
         }
         if (memory.base(), memory.last()) != (disk.log.base(), disk.log.last())
@@ -172,7 +162,7 @@ impl Day {
         }
     }
 
-    /// What a node says in a term, its disk has: a crash must not take back a term that others rely on.
+    /// A message's term must be durable before it is sent.
     fn check_term(&mut self, node: NodeId, message: &Message<Numbers>) {
         let binds = !matches!(
             message.body,
@@ -187,7 +177,6 @@ impl Day {
         }
     }
 
-    /// Reads what has happened.
     fn digest(&mut self) {
         for event in std::mem::take(&mut self.out) {
             match &event.kind {
@@ -249,7 +238,6 @@ impl Day {
         self.world.wait(until);
     }
 
-    /// Nodes keep each other busy without an end.
     fn stormed(&mut self) {
         if self.outcome.broken.last().is_none_or(|it| !it.starts_with("a storm")) {
             let flights: Vec<String> =
@@ -270,7 +258,7 @@ impl Day {
         if self.world.power(node) == Power::Down {
             return;
         }
-        // What was committed before it was asked; the answer may come at once.
+        // Capture the commit index first: the reply may be immediate.
         self.digest();
         let needed = self.committed;
         let mut out = Vec::new();
@@ -290,7 +278,6 @@ impl Day {
         }
     }
 
-    /// Plays the day to its end.
     pub(crate) fn play(mut self, faults: u32) -> Outcome {
         self.digest();
         self.run(Span::millis(400));
@@ -326,18 +313,15 @@ impl Day {
         self.outcome
     }
 
-    /// A disk may be lost while all others that matter are whole, or on any day without a thought.
     fn may_lose(&self, node: NodeId) -> bool {
         self.liar.is_none() && (self.reckless || !self.is_beyond_without(&[node], 1))
     }
 
-    /// True if more disks are lost, or away, than the protocol bears: then nothing wrong is committed,
-    /// but nothing new need be either.
+    /// Whether too many disks are lost or down. Safety must still hold, but liveness need not.
     fn is_beyond(&self, away: &[NodeId]) -> bool {
         self.is_beyond_without(away, 0)
     }
 
-    /// The same without some more, with so many to spare.
     fn is_beyond_without(&self, without: &[NodeId], spare: usize) -> bool {
         let holds = |node: NodeId, replica| {
             !without.contains(&node)
@@ -357,14 +341,14 @@ impl Day {
         })
     }
 
-    /// True if nobody's log has members that are not committed. Such members can tie a candidate to nodes
-    /// that are away, or that have heard a later leader as learners and may not stand themselves.
+    /// An uncommitted membership can make a candidate depend on nodes that are down, or on learners
+    /// that have followed a later leader and cannot campaign.
     fn members_are_agreed_on(&self) -> bool {
         let nodes = (0..self.len()).filter_map(|node| self.world.machine(NodeId(node)));
         nodes.into_iter().all(|it| it.node.members_since() <= self.committed)
     }
 
-    /// As many nodes as can be borne stay away, and the others go on.
+    /// Crashes as many nodes as Raft tolerates and checks progress.
     fn go_without_some(&mut self) {
         let mut away: Vec<NodeId> = Vec::new();
         let first = self.rng.below(u64::from(self.len())) as u32;
@@ -386,7 +370,7 @@ impl Day {
         self.digest();
     }
 
-    /// A healed cluster commits what is new within the stated time.
+    /// A healed cluster must commit within `LIVENESS_TIMEOUT`.
     fn progress(&mut self, away: &[NodeId]) {
         let before = self.committed;
         let until = self.world.now() + PROGRESS_WITHIN;
@@ -410,7 +394,7 @@ impl Day {
         }
     }
 
-    /// Every member of a healed cluster gets what is committed within the stated time.
+    /// Every member must apply the committed log within `LIVENESS_TIMEOUT`.
     fn catch_up(&mut self) {
         let committed = self.committed;
         let until = self.world.now() + PROGRESS_WITHIN;
@@ -432,7 +416,6 @@ impl Day {
         }
     }
 
-    /// How all stand, for a report.
     fn roles(&self) -> Vec<String> {
         let nodes = (0..self.len()).filter_map(|node| self.world.machine(NodeId(node)));
         let told = |it: &Replica| {

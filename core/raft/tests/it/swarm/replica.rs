@@ -1,5 +1,4 @@
-//! A Raft node with the smallest state behind it: how many commands there were, and one number for
-//! all of them in their order.
+//! A Raft node with a minimal state machine: a command count and an order-sensitive digest.
 
 use std::rc::Rc;
 
@@ -12,7 +11,6 @@ use shardlab_raft::{Config, Durable, Message, Node, Note, Payload, Timer, What, 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Numbers;
 
-/// How many commands, and one number for all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Sum {
     pub(crate) count: u64,
@@ -33,14 +31,12 @@ impl Payload for Numbers {
     }
 }
 
-/// The node and its state.
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
     pub(crate) node: Node<Numbers>,
     pub(crate) sum: Sum,
 }
 
-/// What comes from outside.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub(crate) enum Order {
     Raft(Request<Numbers>),

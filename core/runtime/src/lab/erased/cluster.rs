@@ -32,7 +32,7 @@ impl PartialEq for Spec {
 
 impl Eq for Spec {}
 
-/// Operations on a [`Spec`].
+/// Operations on a `Spec`. Undocumented methods forward to their namesakes in `Setup`.
 pub trait DynSpec: DynEq {
     /// Keywords and capabilities of the cluster's lab.
     fn lab(&self) -> &'static LabInfo;
@@ -42,34 +42,23 @@ pub trait DynSpec: DynEq {
     fn understands(&self, command: &Own) -> bool;
     /// Whether the planted bug belongs to this lab.
     fn can_have(&self, bug: Bug) -> bool;
-    /// See [`Setup::lacks`].
     fn lacks(&self, command: &Own) -> Option<String>;
-    /// See [`Setup::lacks_way`].
     fn lacks_way(&self, mode: &Way) -> Option<String>;
-    /// See [`Setup::restores`].
     fn restores(
         &self,
         command: &Own,
         head: &Head,
         resolve: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool>;
-    /// See [`Setup::check`].
     fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> Read<()>;
-    /// See [`Setup::strained`].
     fn strained(&self, clocks: (i32, i32), modes: &[Way]) -> Option<String>;
     /// Creates the cluster's empty metrics.
     fn new_metrics(&self) -> Folds;
-    /// See [`Setup::build`].
     fn build(&self, context: &mut dyn BuildContext) -> Built;
-    /// See [`Setup::change`].
     fn change(&self, built: &Built, change: &Change, context: &mut dyn BuildContext);
-    /// See [`Setup::client`].
     fn client(&self, name: &str, built: &Built, context: &mut dyn BuildContext) -> Option<Config>;
-    /// See [`Setup::operate`].
     fn operate(&self, operation: &Operation) -> Option<Request>;
-    /// See [`Setup::story_of`].
     fn story_of(&self, past: Past<'_>, seq: u32) -> Vec<Step>;
-    /// See [`Setup::lay`].
     fn lay(&self, durable: &mut Durable, batch: &Rc<Batch>);
 }
 
@@ -151,15 +140,11 @@ handle! {
     Built(Box<dyn DynBuilt>) for <L::Spec as Setup>::Built
 }
 
-/// Operations on a [`Built`] cluster.
+/// Object-safe forms of the `Setup` methods that read a built cluster's state.
 pub trait DynBuilt: Any + Debug + DynClone {
-    /// See [`Setup::desk`].
     fn desk(&self) -> NodeId;
-    /// See [`Setup::homes`].
     fn homes(&self, key: &Key) -> Owners;
-    /// See [`Setup::map`].
     fn map(&self, world: &World<Process>, nodes: &NodeTable, cluster: usize) -> Option<MapFact>;
-    /// See [`Setup::find`].
     fn find(
         &self,
         world: &World<Process>,
@@ -167,7 +152,6 @@ pub trait DynBuilt: Any + Debug + DynClone {
         cluster: usize,
         key: &str,
     ) -> Option<Found>;
-    /// See [`Setup::waits`].
     fn waits(
         &self,
         world: &World<Process>,
@@ -245,19 +229,15 @@ impl DerefMut for Own {
     }
 }
 
-/// Operations on a lab-specific command.
+/// Object-safe forms of the `Setup` methods on a lab-specific command.
 pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;
-    /// See [`Setup::doer`].
     fn doer(&self) -> Option<&str>;
-    /// See [`Setup::give`].
     fn give(&mut self, session: &str);
-    /// See [`Setup::made`].
     fn things(&self) -> Vec<&str>;
-    /// See [`Setup::names`].
     fn names(&self) -> (Vec<&str>, bool);
-    /// See [`Setup::obey`]. Returns `None` for a node of another lab.
+    /// Returns `None` for a node of another lab.
     fn asks(
         &self,
         built: &mut [Built],

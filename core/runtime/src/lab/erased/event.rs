@@ -51,7 +51,6 @@ pub trait DynMessage: Any + Debug {
     fn text(&self, nodes: &NodeTable) -> String;
     /// Role in serving client reads.
     fn errand(&self) -> Errand;
-    /// See [`Setup::forge`].
     fn forged(&self, forgery: &Forgery) -> Option<Message>;
 }
 
@@ -196,21 +195,15 @@ handle! {
     LabEvent(Rc<dyn DynEvent>) for L::Event
 }
 
-/// Operations on a [`LabEvent`].
+/// Operations on a `LabEvent`; see their namesakes on `TraceEvent`.
 pub trait DynEvent: Any + Debug {
     /// See [`Digest::digest`].
     fn write_digest(&self, state: &mut Fold);
-    /// See [`Note::begins_rounds`].
     fn begins_rounds(&self) -> bool;
-    /// See [`Measure::lead`].
     fn lead(&self) -> Option<Lead>;
-    /// See [`Measure::tried`].
     fn tried(&self) -> Option<Tried>;
-    /// See [`Note::told`].
     fn told(&self, nodes: &NodeTable) -> Told;
-    /// See [`Note::happening`].
     fn happening(&self, node: NodeId) -> Option<Trigger>;
-    /// See [`Note::mark`].
     fn mark(&self) -> Mark;
 }
 

@@ -37,7 +37,7 @@ impl DerefMut for Laws {
     }
 }
 
-/// Operations on [`Laws`].
+/// Object-safe form of `Monitor`.
 pub trait DynMonitor: Any + Debug + DynClone {
     /// Processes an event of the given cluster. Network faults only update the metrics.
     fn read(
@@ -102,19 +102,15 @@ impl Law {
     }
 }
 
-/// Operations on a [`Law`].
+/// Object-safe form of `Invariant`.
 pub trait DynInvariant: Any + Debug {
-    /// See [`Invariant::is_at_end`].
     fn is_at_end(&self) -> bool;
     /// Whether the invariant is vacuous without client operations.
     fn is_about_operations(&self) -> bool;
     /// See [`Invariant::holds`]. Always true for a cluster of another lab.
     fn holds(&self, cluster: &Party<'_>) -> bool;
-    /// See [`Invariant::idle`].
     fn idle(&self, cluster: &Party<'_>) -> Option<&'static str>;
-    /// See [`Invariant::measured`].
     fn measured(&self, clusters: &[Party<'_>], nodes: &NodeTable) -> String;
-    /// See [`Invariant::evidence`].
     fn evidence(&self, clusters: &[Party<'_>]) -> Vec<u32>;
 }
 

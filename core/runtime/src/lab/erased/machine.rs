@@ -119,23 +119,17 @@ fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
     })
 }
 
-/// Operations on a [`Process`].
+/// Operations on a `Process`. Undocumented methods forward to their namesakes in `Setup`.
 pub trait DynProcess: Any + Debug + DynClone {
     /// Steps the machine. Inputs that belong to another lab are ignored.
     fn handle(&mut self, input: Input<Process>, turn: &mut Turn<'_, Process>);
     /// Node state for the inspector.
     fn rows(&self, nodes: &NodeTable) -> Vec<Field>;
-    /// See [`Setup::prepare`].
     fn prepare(&mut self, request: &Request, work: &mut u64) -> bool;
-    /// See [`Setup::preparing`].
     fn preparing(&self) -> Option<(usize, usize)>;
-    /// See [`Setup::leads`].
     fn leads(&self) -> Option<u32>;
-    /// See [`Setup::leads_group`].
     fn leads_group(&self, name: &str) -> Option<u32>;
-    /// See [`Setup::in_line`].
     fn in_line(&self) -> u64;
-    /// See [`Setup::signs`].
     fn signs(&self) -> Vec<String>;
 }
 
@@ -182,21 +176,16 @@ handle! {
     Config(Rc<dyn DynConfig>) for L::Config
 }
 
-/// Operations on a [`Config`].
+/// Operations on a `Config`. Undocumented methods forward to `Machine` or `Setup`.
 pub trait DynConfig: Any + Debug {
-    /// See [`Machine::boot`].
     fn boot(&self, durable: &Durable, turn: &mut Turn<'_, Process>) -> Process;
-    /// See [`Machine::new_disk`].
     fn new_disk(&self) -> Durable;
-    /// See [`Machine::wiped_disk`].
     fn wiped_disk(&self) -> Durable;
     /// Creates the invariant checker for the node's cluster.
     fn new_monitor(&self) -> Laws;
     /// Summary of the node's disk.
     fn describe_disk(&self, durable: &Durable) -> Option<String>;
-    /// See [`Setup::preloaded`].
     fn preloaded(&self) -> Option<Vec<Item>>;
-    /// See [`Setup::order`].
     fn asked(&self, order: &Order) -> Option<Request>;
 }
 

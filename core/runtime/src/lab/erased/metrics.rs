@@ -30,23 +30,15 @@ impl DerefMut for Folds {
     }
 }
 
-/// Operations on [`Folds`].
+/// Object-safe form of `MetricsCollector` and `Setup::record_processing`.
 pub trait DynMetrics: Any + Debug + DynClone {
-    /// See [`Measure::fold`].
     fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Note, common: &mut Common);
-    /// See [`Measure::ended`].
     fn ended(&mut self, ended: &Ended, at: Time);
-    /// See [`Setup::worked`].
     fn worked(&mut self, message: &Message, took: Span, at: Time);
-    /// See [`Measure::alerts`].
     fn alerts(&self, now: Time) -> Vec<Alert>;
-    /// See [`Measure::of_node`].
     fn of_node(&self, word: &str, node: NodeId) -> Option<Number>;
-    /// See [`Measure::of_name`].
     fn of_name(&self, word: &str, name: &str) -> Option<Number>;
-    /// See [`Measure::nothing`].
     fn nothing(&self, word: &str) -> Option<&'static str>;
-    /// See [`Measure::evidence`].
     fn evidence(&self, word: &str, common: &Common) -> Option<u32>;
 }
 

@@ -1,17 +1,17 @@
-//! Since when keys are unavailable, and for how long they were.
+//! Tracks how long keys are unavailable.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
-/// Since when each key is unavailable, by its place.
+/// Ongoing outages by key position.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Dark {
     pub(super) since: Rc<BTreeMap<u64, Time>>,
-    /// How many have been so since each moment.
+    /// Number of ongoing outages per start time.
     moments: BTreeMap<Time, u32>,
-    /// The longest that one was until it came back.
+    /// Longest finished outage, in microseconds.
     longest: u64,
 }
 
@@ -33,7 +33,7 @@ impl Dark {
         }
     }
 
-    /// Just these are unavailable now.
+    /// Replaces the set of unavailable keys.
     pub(super) fn set(&mut self, positions: &BTreeSet<u64>, now: Time) {
         let back: Vec<u64> =
             self.since.keys().copied().filter(|position| !positions.contains(position)).collect();
@@ -47,7 +47,7 @@ impl Dark {
         }
     }
 
-    /// The longest time for which one of them was unavailable, or still is.
+    /// Longest outage of any key, finished or ongoing, in microseconds.
     pub(super) fn longest(&self, now: Time) -> u64 {
         let open = self.moments.keys().next().map_or(0, |since| now.since(*since).0);
         self.longest.max(open)

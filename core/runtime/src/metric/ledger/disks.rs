@@ -1,23 +1,22 @@
-//! What the disks of a replicated store hold.
+//! Durability tracking for log-replicated stores.
 
 use super::entry::Entry;
 use alloc::collections::BTreeMap;
 use shardlab_base::NodeId;
 use shardlab_storage::{CowMap, Version};
 
-/// The disks of a replicated store: a version is the place of the log at which it was written, so what a
-/// disk holds is told by one place, and what it lost too.
+/// A version is the log index of its write, so one index per node describes its disk contents.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disks {
-    /// Up to where each node's disk holds the log.
+    /// Last durable log index per node.
     pub(super) upto: BTreeMap<NodeId, u64>,
-    /// Every disk holds the log up to here.
+    /// Every disk holds the log up to this index.
     floor: u64,
-    /// Beyond that, the newest acknowledged versions of the keys that have a value, and of how many keys.
+    /// Number of live keys per latest acknowledged version, for versions above `floor`.
     versions: BTreeMap<u64, u32>,
 }
 
-/// What is there from the start carries this version and is part of every node's set-up, not of its disk.
+/// Preloaded keys belong to each node's configuration, so disk loss does not affect them.
 const FROM_THE_START: u64 = 1;
 
 impl Disks {
@@ -27,7 +26,6 @@ impl Disks {
         disks
     }
 
-    /// Counts a newest version in, or out.
     pub(super) fn count(&mut self, (version, gone): (Version, bool), more: bool) {
         let version = version.0;
         if version <= self.floor || gone {
@@ -40,7 +38,6 @@ impl Disks {
         }
     }
 
-    /// Counts all keys anew.
     fn collect(&mut self, entries: &CowMap<Entry>) {
         self.versions.clear();
         for entry in entries.iter() {
@@ -48,7 +45,7 @@ impl Disks {
         }
     }
 
-    /// A disk holds the log up to a place; true if that is news.
+    /// Returns true if the index changed.
     pub(super) fn store(&mut self, node: NodeId, upto: u64, entries: &CowMap<Entry>) -> bool {
         if self.upto.insert(node, upto) == Some(upto) {
             return false;
@@ -63,7 +60,7 @@ impl Disks {
         true
     }
 
-    /// Keys whose acknowledged version is on none of the disks that end there or before.
+    /// Number of live keys whose acknowledged version is above `index`.
     pub(super) fn beyond(&self, upto: u64) -> u64 {
         self.versions.range(upto.saturating_add(1)..).map(|(_, keys)| u64::from(*keys)).sum()
     }

@@ -1,23 +1,22 @@
-//! What is known of one key, and of its copies.
+//! Per-key state of the replica ledger.
 
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Item, Key, Keyed, Version};
 use smallvec::SmallVec;
 
-/// What is known of one key.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) key: Key,
     pub(super) acknowledged: Version,
     pub(super) gone: bool,
-    /// When the last of its writes began that are acknowledged.
+    /// The latest start time among the key's acknowledged writes.
     pub(super) began: Time,
-    /// The change of the map that moved it last, counted from one.
+    /// One-based epoch of the last rebalance that moved the key; zero if none has.
     pub(super) moved: u32,
     pub(super) copies: SmallVec<[Held; 3]>,
 }
 
-/// One node's copy of a key: its newest version there, and how many bytes that takes.
+/// The newest version of a key on one node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Held {
     pub(super) version: Version,
@@ -33,7 +32,7 @@ impl Held {
 }
 
 impl Entry {
-    /// Something is acknowledged of the key, and it has a value.
+    /// Whether the key has an acknowledged version that is not a tombstone.
     pub(super) fn counts(&self) -> bool {
         self.acknowledged > Version(0) && !self.gone
     }
@@ -45,7 +44,6 @@ impl Keyed for Entry {
     }
 }
 
-/// How a key stands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Stand {
     pub(super) counts: bool,

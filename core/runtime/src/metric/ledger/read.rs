@@ -1,4 +1,4 @@
-//! What the ledger tells.
+//! Queries on the replica ledger.
 
 use super::entry::Entry;
 use super::{Holding, Ledger, Newest, Passage};
@@ -8,13 +8,12 @@ use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Key, Version};
 
 impl Ledger {
-    /// True once something was acknowledged, whether it is there still or not.
+    /// Whether any write was ever acknowledged, even if since deleted or lost.
     #[must_use]
     pub fn has_acknowledged(&self) -> bool {
         self.entries.iter().any(|entry| entry.acknowledged > Version(0))
     }
 
-    /// What is acknowledged of a key.
     #[must_use]
     pub fn newest(&self, key: &Key) -> Option<Newest> {
         let entry = self.entries.get(key)?;
@@ -22,25 +21,24 @@ impl Ledger {
         (version > Version(0)).then_some(Newest { version, gone, began })
     }
 
-    /// Acknowledged keys that have a value.
+    /// Number of live keys: acknowledged and not deleted.
     #[must_use]
     pub fn keys(&self) -> u64 {
         self.keys
     }
 
-    /// Of those, how many have no copy left.
+    /// Live keys with no up-to-date replica left.
     #[must_use]
     pub fn lost(&self) -> u64 {
         self.lost
     }
 
-    /// Of those, how many no running node holds.
+    /// Live keys with no up-to-date replica on a running node.
     #[must_use]
     pub fn unavailable(&self) -> u64 {
         self.unavailable
     }
 
-    /// The most that were ever unavailable at once.
     #[must_use]
     pub fn unavailable_most(&self) -> u64 {
         self.unavailable_most
@@ -52,31 +50,30 @@ impl Ledger {
         self.dark.longest(now)
     }
 
-    /// Keys that changes of the map have moved.
+    /// Keys moved by rebalancing.
     #[must_use]
     pub fn moved(&self) -> u64 {
         self.moved
     }
 
-    /// Everything that streams have carried.
+    /// Total data streamed, including repairs.
     #[must_use]
     pub fn copied(&self) -> Passage {
         self.copied
     }
 
-    /// What streams have carried from each node to each other one.
+    /// Data streamed per `(source, destination)`.
     #[must_use]
     pub fn passages(&self) -> &BTreeMap<(NodeId, NodeId), Passage> {
         &self.passages
     }
 
-    /// What a node holds.
     #[must_use]
     pub fn holding(&self, node: NodeId) -> Holding {
         self.holdings.get(&node).copied().unwrap_or_default()
     }
 
-    /// Keys with a value that have fewer copies of their acknowledged version than so many.
+    /// Live keys with fewer than `replicas` up-to-date replicas.
     #[must_use]
     pub fn short_of(&self, copies: usize) -> u64 {
         if let Some(disks) = &self.disks {
@@ -93,7 +90,7 @@ impl Ledger {
         self.entries.iter().filter(short).count() as u64
     }
 
-    /// Up to so many keys with their holders, evenly picked along the circle.
+    /// Up to `limit` keys with their holders, sampled evenly in ring order.
     #[must_use]
     pub fn sample(&self, most: usize) -> Vec<(Key, Vec<NodeId>)> {
         let every = (self.entries.len() as usize).div_ceil(most.max(1)).max(1);
@@ -106,7 +103,7 @@ impl Ledger {
             .collect()
     }
 
-    /// How many keys each node holds first, in equal stretches of the circle.
+    /// Key counts in `buckets` equal arcs of the ring.
     #[must_use]
     pub fn density(&self, stretches: usize) -> Vec<u32> {
         let mut counts = alloc::vec![0; stretches.max(1)];

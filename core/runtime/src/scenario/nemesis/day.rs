@@ -1,4 +1,4 @@
-//! What a nemesis does on one day: each calamity with what mends it, never more than the cluster promises to bear.
+//! Generates a fault schedule: faults and their recoveries, within the cluster's fault tolerance.
 
 use super::prey::Prey;
 use super::{CALAMITIES_MAX, MIX, NemesisSpec};
@@ -8,32 +8,26 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Rng, Span, Time};
 
-/// How things stand with one node.
 #[derive(Clone, Copy, Debug, Default)]
 struct Plight {
-    /// Until when it is off or stands still.
+    /// Crashed or paused.
     down: Time,
-    /// Until when its disk counts as lost.
     lost: Time,
-    /// Until when its disk may have called something safe that is not.
+    /// The disk may hold acknowledged writes that are not durable.
     lies: Time,
 }
 
-/// What is being written.
 struct Day {
     orders: Vec<(Time, u32, String)>,
     nodes: Vec<Plight>,
-    /// Until when the network and the links are in trouble already.
     cut: Time,
     wire: Time,
-    /// Until when messages are lost.
     loses: Time,
-    /// Nodes that have joined and not left, and how many have ever joined.
+    /// Nodes that have joined and not left.
     guests: Vec<String>,
     joined: usize,
-    /// The fewest members that were ever asked for.
+    /// The smallest membership ever requested.
     fewest: usize,
-    /// Until when a leader is in trouble that was aimed at.
     aimed: Time,
 }
 
@@ -44,13 +38,12 @@ impl Day {
 
     /// True if one more disk may be lost now.
     fn bears_loss(&self, prey: &Prey, place: usize, at: Time) -> bool {
-        // Who was away has missed writes until the cluster has made that good.
+        // A node that was down lacks writes until it has caught up.
         let behind = CATCHES_UP;
         let away =
             |node: &Plight| prey.goes_on && node.down + behind > at && node.down > Time::ZERO;
         let gone = |node: &Plight| node.lost > at || node.lies > at || away(node);
-        // Each side of a cut acknowledges without the other one; and where heartbeats are lost, any node may be
-        // taken to be away, and writes are acknowledged without it.
+        // During a partition or heartbeat loss, writes may be acknowledged without any given node.
         let hidden = |until: Time| until > Time::ZERO && until + behind > at;
         if prey.goes_on && (hidden(self.cut) || hidden(self.loses)) {
             return false;
@@ -63,7 +56,6 @@ impl Day {
         self.nodes[place].lies <= at && lost.count() < bears
     }
 
-    /// A node goes off, by a word, and comes back.
     fn fell(&mut self, place: usize, at: Time, end: Time, words: [String; 2]) {
         let [first, last] = words;
         self.say(at, first);
@@ -76,7 +68,7 @@ impl Day {
     }
 }
 
-/// The statements that a nemesis stands for, in the order of their times.
+/// The statements that a nemesis expands to, in time order.
 pub(super) fn lines(spec: &NemesisSpec, seed: u64, number: u64, prey: &Prey) -> Vec<String> {
     let nodes = &prey.nodes;
     let mut rng = Rng::derive(seed, 0x6e65_6d65 + number);
@@ -113,7 +105,7 @@ pub(super) fn lines(spec: &NemesisSpec, seed: u64, number: u64, prey: &Prey) -> 
     orders.into_iter().map(|(at, _, text)| format!("at {} {text}", written(at))).collect()
 }
 
-/// The calamities of a nemesis: those that it names, and for a mix those that the seed draws.
+/// The named fault kinds, plus a nonempty random subset for `mix`.
 fn mixed(spec: &NemesisSpec, prey: &Prey, rng: &mut Rng) -> Vec<&'static str> {
     let mut calamities: Vec<&'static str> =
         spec.calamities.iter().copied().filter(|word| *word != MIX).collect();
@@ -134,11 +126,10 @@ fn mixed(spec: &NemesisSpec, prey: &Prey, rng: &mut Rng) -> Vec<&'static str> {
     calamities
 }
 
-/// Who was away has what it missed after so long, where writes are acknowledged without it.
+/// Assumed time for a replica to receive the writes that it missed.
 const CATCHES_UP: Span = Span::millis(5_000);
 
-/// Writes a calamity down that befalls whoever leads by then; false if it is none that can be aimed, or if the last
-/// one that was is not over.
+/// Returns false if the fault cannot target the leader, or overlaps an earlier one.
 fn aim(what: &str, (at, end): (Time, Time), day: &mut Day, rng: &mut Rng) -> bool {
     if day.aimed > at || (matches!(what, "cut" | "one-way") && day.cut > at) {
         return false;
@@ -163,8 +154,7 @@ fn aim(what: &str, (at, end): (Time, Time), day: &mut Day, rng: &mut Rng) -> boo
     true
 }
 
-/// Writes one calamity down, unless it would come on top of another of its kind, or be more than the
-/// cluster promises to bear.
+/// Adds a fault, unless it overlaps one of its kind or exceeds the cluster's fault tolerance.
 fn bring(
     what: &str,
     (at, end): (Time, Time),
@@ -176,7 +166,7 @@ fn bring(
     let nodes = &prey.nodes;
     let node = &nodes[place];
     let free = day.nodes[place].down <= at;
-    // A disk that lies must not be found out: that is more than any protocol bears.
+    // Never crash a node whose disk lies about fsync: no protocol tolerates that.
     let falls = free && day.nodes[place].lies <= at;
     match what {
         "crash" if falls => {
@@ -201,7 +191,7 @@ fn bring(
             day.fell(place, at, end, [format!("wipe {node}"), format!("restart {node}")]);
             day.lose(prey, place, end);
         }
-        // What is damaged is found at the next start.
+        // Corruption is detected on restart.
         "corrupt" if falls && day.bears_loss(prey, place, at) => {
             day.fell(place, at, end, [format!("corrupt {node}"), format!("restart {node}")]);
             day.lose(prey, place, end);
@@ -270,7 +260,7 @@ fn bring(
         "members" => {
             let kept: Vec<usize> =
                 (0..nodes.len()).filter(|other| *other == place || rng.chance(700_000)).collect();
-            // As many as are asked for must be able to decide, whatever disks are lost.
+            // A majority of the new membership must have intact disks.
             let gone = |other: &&usize| {
                 let node = &day.nodes[**other];
                 node.lost > at || node.lies > at
@@ -298,10 +288,8 @@ fn bring(
     }
 }
 
-/// A nemesis lets so many nodes join.
 const GUESTS_MAX: usize = 2;
 
-/// A time as it can be read back, to the millisecond.
 fn written(at: Time) -> String {
     format!("{}ms", at.0 / 1_000)
 }

@@ -1,4 +1,4 @@
-//! Remarks on words of a nemesis that can do nothing in this text, whatever the seed draws.
+//! Warns about nemesis faults that have no effect under any seed.
 
 use super::prey::Prey;
 use super::{MIX, NemesisSpec};
@@ -8,8 +8,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::text::{Diagnostic, Line};
 
-/// Remarks each word of a nemesis that can do nothing here, with the reason. What is told elsewhere, as it
-/// stands for statements that nobody understands, is left out.
+/// Faults that expand to unsupported commands are reported by `check` instead.
 pub(in crate::scenario) fn remarks(
     scenario: &Scenario,
     lines: &[Line<'_>],
@@ -41,7 +40,7 @@ pub(in crate::scenario) fn remarks(
 }
 
 impl Prey {
-    /// Why a calamity can do nothing to them; nothing if it can, or if that is not certain.
+    /// Returns `None` unless the fault certainly has no effect.
     fn idle(&self, spec: &NemesisSpec, word: &str) -> Option<&'static str> {
         let alone = self.nodes.len() == 1;
         let names = |word: &str| spec.calamities.contains(&word);

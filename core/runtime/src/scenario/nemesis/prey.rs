@@ -1,4 +1,4 @@
-//! The nodes that a nemesis may harm, and what harms them.
+//! The nodes that a nemesis targets, and their fault tolerance.
 
 use super::{MIX, NemesisSpec};
 use crate::client::Verb;
@@ -9,26 +9,21 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Span;
 
-/// The nodes that a nemesis may harm, and how much they promise to bear.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Prey {
-    /// The names of the nodes that are there from the start.
+    /// Names of the initial nodes.
     pub(super) nodes: Vec<String>,
-    /// Faults that mean something to some of them only.
+    /// The supported subset of `LAB_SPECIFIC_FAULTS`.
     pub(super) own: Vec<&'static str>,
-    /// Nodes may come and go.
     pub(super) grows: bool,
-    /// So many disks may be lost at once.
     pub(super) bears: usize,
-    /// A lost disk is made good after so long by the cluster itself.
+    /// Time to re-replicate a lost disk; `None` without automatic repair.
     pub(super) heals: Option<Span>,
-    /// Writes are acknowledged without nodes that are away.
+    /// Writes are acknowledged without replicas that are down.
     pub(super) goes_on: bool,
-    /// The wall clocks of some of them can matter.
     pub(super) reads_wall: bool,
-    /// Something can turn a node off, or does in some seed.
     pub(super) falls: bool,
-    /// How much fits on each node's disk, by the words of the text for what is so at the start.
+    /// Initial capacity of each node's disk, in bytes.
     pub(super) sizes: Vec<Option<u64>>,
 }
 
@@ -68,7 +63,6 @@ impl Prey {
         prey
     }
 
-    /// True if a calamity means something to them.
     pub(super) fn knows(&self, calamity: &str) -> bool {
         match calamity {
             "join" | "leave" => self.grows,
@@ -77,7 +71,6 @@ impl Prey {
     }
 }
 
-/// What a text does, or lets a nemesis do, that can make the wall clocks of nodes matter.
 fn deeds(scenario: &Scenario) -> Deeds {
     let mut deeds = Deeds::default();
     for statement in &scenario.statements {
@@ -106,7 +99,7 @@ fn deeds(scenario: &Scenario) -> Deeds {
     deeds
 }
 
-/// True if a text turns a node off, or lets a nemesis do so with some seed.
+/// Whether a node crashes explicitly, or through a nemesis under some seed.
 fn falls(scenario: &Scenario) -> bool {
     let nemeses = scenario.statements.iter().filter_map(|it| match &it.what {
         Command::Nemesis(spec) => Some((it.line, spec)),
@@ -115,7 +108,7 @@ fn falls(scenario: &Scenario) -> bool {
     let nemeses: Vec<(u32, &NemesisSpec)> = nemeses.collect();
     let words = || nemeses.iter().flat_map(|(_, spec)| &spec.calamities);
     let by_hand = |statement: &Statement| match &statement.what {
-        // What the seed draws may be something else with another one.
+        // Generated statements depend on the seed.
         _ if nemeses.iter().any(|(line, _)| *line == statement.line) => false,
         Command::Crash(_) | Command::Restart(_) | Command::Wipe(_) => true,
         Command::Disk(_, change) => {
@@ -126,8 +119,6 @@ fn falls(scenario: &Scenario) -> bool {
     words().any(|word| FALLS.contains(word)) || scenario.statements.iter().any(by_hand)
 }
 
-/// Faults that turn a node off.
 const FALLS: [&str; 7] = ["crash", "tear", "full", "wipe", "corrupt", "blackout", MIX];
 
-/// Faults that mean something to some tenants only.
 const OF_SOME: [&str; 4] = ["transfer", "members", "snapshot", "campaign"];

@@ -1,4 +1,5 @@
-//! A history for a screen: bars by client, the order that was found, and what fits into none.
+//! View model of a checked history: one bar per operation, with the linearization or
+//! counterexample.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -7,73 +8,66 @@ use shardlab_base::text::direction::isolated;
 use shardlab_check::model::{self, Entry, Held};
 use shardlab_check::{History, Input, Judgement, Operation, Output, Symbol, Verdict, Violation};
 
-/// A history, or what of it is asked for.
+/// A history's verdict and the operations on one key or key group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HistoryFact {
-    /// `linearizable`, `not linearizable`, `unknown`; of transactions, their isolation.
+    /// `linearizable`, `not linearizable` or `unknown`; an isolation level for transactions.
     pub verdict: String,
-    /// Whether it is linearizable, or strictly serializable, if that is known.
+    /// Whether the history is linearizable (strictly serializable for transactions); `None` if
+    /// unknown.
     pub holds: Option<bool>,
-    /// A sentence about it.
     pub reason: String,
-    /// How many operations there are in all.
+    /// Operation count across all keys.
     pub operations: u32,
-    /// How many keys there are.
     pub keys: u32,
-    /// The keys with the most operations, at most [`KEYS_MAX`], that of a violation first.
+    /// Up to `MAX_LISTED_KEYS` keys by descending operation count, a violated key first.
     pub busiest: Vec<(String, u32)>,
-    /// The key whose operations these are, or the keys that batches join.
+    /// The selected key, or group of keys connected by batches.
     pub key: String,
-    /// How many keys these are.
+    /// Number of keys in the selection.
     pub joined: u32,
-    /// How many operations of that key there are, of which `bars` may be the first.
+    /// Operation count of the selection. May exceed `bars.len()`.
     pub of_key: u32,
-    /// How many operations prove the violation, if there is one.
+    /// Operations in the minimal counterexample; zero without a violation.
     pub smallest: u32,
-    /// The bars, in the order of their calls; at most [`BARS_MAX`].
+    /// Up to `MAX_HISTORY_BARS` operations in invocation order.
     pub bars: Vec<BarFact>,
 }
 
-/// One operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BarFact {
-    /// Its client.
     pub client: String,
-    /// What it asked for and what it was told, in the shortest words.
+    /// Short form of the request and response.
     pub told: String,
-    /// The answer alone: what the client believes.
+    /// The response alone.
     pub answer: String,
-    /// When it was called, in the unit of the history.
+    /// Invocation time, in the history's unit.
     pub from: u64,
-    /// When it returned; nothing if it stays open.
+    /// Return time; `None` if the operation never returned.
     pub to: Option<u64>,
-    /// What its call is known by: an event, or a line.
+    /// Event or line number of the invocation.
     pub called: u32,
-    /// What its end is known by.
+    /// Event or line number of the return.
     pub returned: u32,
-    /// Its place in the order that was found, from one.
+    /// One-based position in the linearization.
     pub number: Option<u32>,
-    /// What the key holds after it, in that order; of joined keys, each: `x = 1, y = 0`.
+    /// State after this operation in the linearization; `x = 1, y = 0` for key groups.
     pub state: String,
-    /// It fits no order.
+    /// Whether this is the operation that cannot be linearized.
     pub culprit: bool,
-    /// It is one of those that prove the violation.
     pub proves: bool,
-    /// It only reads.
     pub reads: bool,
 }
 
-/// Why a history is linearizable.
 pub(super) const IN_ORDER: &str = "One order of all operations on a key, or on keys that batches join, explains what every client saw.";
 
-/// A screen is given at most so many bars.
 pub const BARS_MAX: usize = 240;
-/// A screen may choose among at most so many keys.
 pub const KEYS_MAX: usize = 24;
 
-/// The fact of a judgement: of one key, the one of a violation or the busiest if none is named; only what
-/// proves the violation if `smallest`. `time` gives the moment of a call or a return: what it is known
-/// by, and its place in the order of all.
+/// Builds the view for `key`, defaulting to the violated or else the busiest key.
+///
+/// `time` maps an invocation or return, given as its event or line number and its logical
+/// timestamp, to a display time.
 pub fn of(
     judgement: &Judgement,
     key: Option<&str>,
@@ -139,23 +133,24 @@ pub fn of(
     fact
 }
 
-/// The bars that are shown of too many: those up to the culprit, or the first.
+/// Up to `MAX_HISTORY_BARS` operations, ending shortly after the culprit or else starting at the
+/// beginning.
 fn around(operations: &[u32], culprit: Option<u32>) -> &[u32] {
     let last = culprit.and_then(|culprit| operations.iter().position(|at| *at == culprit));
     let end = last.map_or(BARS_MAX, |last| (last + 20).max(BARS_MAX)).min(operations.len());
     &operations[end.saturating_sub(BARS_MAX)..end]
 }
 
-/// Of more joined keys than these, only what an operation is about is told.
+/// For larger key groups, a state lists only the keys that the operation accesses.
 const HELD_MAX: usize = 4;
 
-/// What the keys hold after each operation of an order.
+/// The formatted state after each operation in `order`.
 fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
     let mut held = Held::new();
     let mut states = Vec::new();
     for at in order {
         let operation = history.operations[*at as usize];
-        // What returned only after a violation is in its order as one that may have happened.
+        // An operation that returned after the violation was linearized with an unknown output.
         let open = Operation { output: Output::Unknown, ..operation };
         let next = model::after(&Entry, history, &held, &operation);
         held = next.or_else(|| model::after(&Entry, history, &held, &open)).unwrap_or(held);
@@ -190,7 +185,7 @@ fn short(text: &str) -> String {
     format!("…{end}")
 }
 
-/// Whether a verdict is a yes, a no, or neither.
+/// Whether the verdict is linearizable; `None` if unknown.
 #[must_use]
 pub fn holds(verdict: Option<Verdict>) -> Option<bool> {
     match verdict {

@@ -1,4 +1,4 @@
-//! A run's trace, read as histories: what the clients of each cluster asked, and what they were told.
+//! Extracts one operation history per cluster from the trace.
 
 use crate::client::{self, Outcome, Rows, Verb};
 use crate::lab::{Note, Process, ScriptNote};
@@ -11,35 +11,35 @@ use shardlab_check::{ABSENT, Access, History, Input, OPEN, Operation, Output, Sy
 use shardlab_sim::{Event, Kind, Trace};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
-/// The name of the writer of keys that are there before the start.
+/// Name of the synthetic client that writes preloaded keys.
 pub(super) const LOADER: &str = "loaded";
 
-/// One cluster's history while it is read.
 #[derive(Clone, Debug, Default)]
 struct Page {
     history: History,
-    /// The operation that a client has open under its number for it, and which access of a batch it is.
+    /// Maps `(client, request ID)` to `(operation index, index within the batch)`.
     open: BTreeMap<(NodeId, u32), (u32, u32)>,
-    /// Who asked last, and in which turn: what a client asks in one turn is one operation.
+    /// Client and causing event of the last invocation. Invocations from the same step form one
+    /// batch.
     turn: Option<(NodeId, u32)>,
-    /// What keys held at the start, and by which event, until somebody asks for them.
+    /// Initial value and load event of each key not yet accessed.
     loaded: BTreeMap<Symbol, (Symbol, u32)>,
     clients: BTreeMap<NodeId, u32>,
-    /// Scans that are open: how many keys they want, and the events that began them.
+    /// Row limit and invocation event of each pending scan.
     scans: BTreeMap<(NodeId, u32), (u16, u32)>,
-    /// Where somebody scans: the keys that were loaded, with their values until somebody writes them, and all that were written.
+    /// All loaded or written keys, tracked only if the run has scans. Written keys map to a
+    /// tombstone.
     keys: CowMap<Item>,
-    /// How many reads of the past were left out.
+    /// Number of historical reads excluded from the history.
     of_past: u64,
 }
 
-/// The histories of all clusters, while a trace is read.
 #[derive(Clone, Debug)]
 pub(super) struct Reader {
     pages: Vec<Page>,
-    /// Whether anybody has scanned. The trace is read once for that, and then again for the histories.
+    /// Whether the trace contains a scan. `None` during the first pass, which determines only this.
     scans: Option<bool>,
-    /// The next event.
+    /// Sequence number of the next event to read.
     next: u32,
 }
 
@@ -52,7 +52,7 @@ impl Reader {
         Self { pages: alloc::vec![Page::default(); clusters], scans: None, next: 0 }
     }
 
-    /// Reads so many events more; true once there are none.
+    /// Reads up to `max_events` events. Returns true at the end of the trace.
     pub(super) fn read(&mut self, trace: &Trace<Process>, run: &Run, most: u32) -> bool {
         let mut events = trace.since(self.next).take(most as usize);
         self.next = self.next.saturating_add(most);
@@ -68,12 +68,12 @@ impl Reader {
         is_through
     }
 
-    /// True if anybody has scanned.
     pub(super) fn has_scans(&self) -> bool {
         self.scans == Some(true)
     }
 
-    /// Gives up the history of the last cluster that still has one, with its place and how many reads of the past it leaves out.
+    /// Removes the last cluster's history, as `(cluster index, history, excluded historical
+    /// reads)`.
     pub(super) fn pop(&mut self) -> Option<(usize, History, u64)> {
         let page = self.pages.pop()?;
         let of_past = page.of_past;
@@ -96,7 +96,7 @@ impl Reader {
         }
         let Note::Client(note) = note else { return };
         match note {
-            // A read of the past has a judge of its own.
+            // Historical reads are checked by the `true-past` invariant.
             client::Note::Asked(asked) if asked.is_of_past => page.of_past += 1,
             client::Note::Asked(asked) if actor.role == Role::Client => {
                 let client::Asked { op, verb, key, value, expected, .. } = &**asked;
@@ -116,7 +116,7 @@ impl Reader {
                     Verb::Put => Input::Put(written),
                     Verb::Delete => Input::Delete,
                     Verb::Cas => Input::Cas(expected, written),
-                    // What is appended is a text, also where somebody wrote null.
+                    // An appended value is always a string, even `null`.
                     Verb::Append => Input::Append(
                         value
                             .as_ref()
@@ -140,7 +140,7 @@ impl Reader {
 }
 
 impl Page {
-    /// The history, what was loaded at its beginning.
+    /// Sorts by invocation time, which moves the initial writes to the front.
     fn done(mut self) -> History {
         self.history.operations.sort_by_key(|it| (it.call, it.key));
         self.history
@@ -178,7 +178,8 @@ impl Page {
         self.open.insert((turn.0, op), (at, place));
     }
 
-    /// What was there at the start was written before anybody asked.
+    /// On first access to a preloaded key, records its value as a write that completed at load
+    /// time.
     fn load(&mut self, key: Symbol) {
         if let Some((value, loaded)) = self.loaded.remove(&key) {
             let client = self.client(NodeId::WORLD, LOADER);
@@ -187,13 +188,13 @@ impl Page {
         }
     }
 
-    /// A key may hold something else than at the start.
+    /// Records that `key` may no longer have its initial value.
     fn know(&mut self, key: &Key) {
         self.keys.put(Item { key: key.clone(), version: Version(0), value: Value::Gone });
     }
 
-    /// A scan is a read of each key that it came by, found or not. A key that nobody has written, and that it found as it
-    /// was loaded, is right in every order and left out, but for the one at which it begins.
+    /// Records a scan as one read per covered key, present or not. Unwritten keys found with their
+    /// initial value fit any linearization and are omitted, except for the start key.
     fn scanned(&mut self, whose: (NodeId, u32), name: &str, rows: &Rows, seq: u32) {
         let Some((wanted, called)) = self.scans.remove(&whose) else { return };
         for item in &rows.items {
@@ -218,7 +219,7 @@ impl Page {
         }
     }
 
-    /// Another access of the operation that was asked last; its place in the batch.
+    /// Adds an access to the latest operation and returns its index in the batch.
     fn join(
         &mut self,
         node: NodeId,
@@ -237,7 +238,7 @@ impl Page {
         };
         accesses.push(Access { key, input, output });
         operation.input = Input::Batch(first, count + 1);
-        // Something that was loaded may have come before it.
+        // An initial write may have been inserted ahead of the batch, shifting its index.
         let at = self.history.operations.len() as u32;
         for before in op.saturating_sub(count)..op {
             if let Some(open) = self.open.get_mut(&(node, before)) {
@@ -248,7 +249,8 @@ impl Page {
         count
     }
 
-    /// A call or a return has its moment: twice its event, so that what was loaded lasts a moment too.
+    /// Logical timestamps are `2 * seq`, so that an initial write can return one tick after its
+    /// invocation.
     fn push(&mut self, client: u32, key: Symbol, input: Input, seq: u32) {
         self.history.operations.push(Operation {
             client,
@@ -262,7 +264,7 @@ impl Page {
         });
     }
 
-    /// The operation that was written down last ends with an event.
+    /// Completes the most recently pushed operation at event `seq`.
     fn end(&mut self, output: Output, seq: u32) {
         if let Some(last) = self.history.operations.last_mut() {
             (last.output, last.back, last.returned) = (output, seq * 2 + 1, seq);
@@ -295,7 +297,6 @@ impl Page {
         }
     }
 
-    /// What an outcome tells to who asked.
     fn output(&mut self, asked: Input, outcome: &Outcome) -> Output {
         let output = match outcome {
             Outcome::Found(item) => Output::Found(self.value(&item.value)),
@@ -305,7 +306,7 @@ impl Page {
             Outcome::Refused | Outcome::RolledBack => Output::Never,
             Outcome::Unknown | Outcome::Rows(_) => Output::Unknown,
         };
-        // An answer that tells nothing of the question leaves it open.
+        // A response of the wrong type leaves the outcome unknown.
         let fits = match (asked, output) {
             (Input::Get, Output::Done) => false,
             (Input::Get | Input::Cas(..), _) => true,
@@ -326,7 +327,7 @@ impl Page {
     }
 }
 
-/// What came of a batch: it is done once all of it is, and never happened if any of it did not.
+/// A batch failed if any access failed, and succeeded once all have succeeded.
 fn whole(accesses: &[Access]) -> Output {
     let any = |output: Output| accesses.iter().any(|access| access.output == output);
     if any(Output::Never) {

@@ -1,7 +1,8 @@
-//! What clients saw in a run, as one history a cluster, and what the judge says of it.
+//! Linearizability checking of each cluster's client history.
 //!
-//! A run is judged once it has ended, at most once, and only if somebody asks: an expectation, or a
-//! screen. The work is bounded, so a run with a hard history ends with "not known", and that is no yes.
+//! The check runs at most once, after the run ends, and only if an expectation or the UI requests
+//! it. Work is bounded; an exhausted budget gives an unknown result, which does not count as a
+//! pass.
 
 pub mod fact;
 mod fold;
@@ -20,28 +21,27 @@ use fact::HistoryFact;
 use shardlab_check::{Budget, History, Input, Judgement, OPEN, Object, Operation, Violation};
 use shardlab_sim::Trace;
 
-/// The law that no number tells.
+/// Keyword of the invariant checked here.
 pub const LAW: &str = "linearizable";
 
-/// What a run's history may cost: about half a second in a browser.
+/// Checker budget per history: about half a second in a browser.
 pub const BUDGET: Budget = Budget { work: 60_000_000, memory: 16 << 20 };
 
-/// One cluster's history, judged.
 #[derive(Clone, Debug)]
 pub struct Judged {
-    /// The cluster's place in the text.
+    /// Cluster index.
     pub cluster: usize,
     judgement: Judgement,
-    /// Somebody in the run has scanned.
+    /// Whether any client in the run issued a scan.
     scans: bool,
-    /// So many reads of the past are not in it.
+    /// Number of historical reads excluded from the history.
     of_past: u64,
 }
 
-/// To read an event takes as long as so many looks at operations, at worst.
+/// Worst-case cost of reading one event, in checker work units.
 const LOOKS_AN_EVENT: u64 = 20;
 
-/// What the clients of every cluster saw in a run that has ended, while it is read and judged.
+/// Incrementally extracts and checks the histories of a finished run.
 #[derive(Clone, Debug)]
 pub struct Judging {
     reader: fold::Reader,
@@ -49,13 +49,12 @@ pub struct Judging {
 }
 
 impl Judging {
-    /// Nothing is read yet.
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
         Self { reader: fold::Reader::new(scenario.clusters.len()), judged: Vec::new() }
     }
 
-    /// Goes on for about so much work; the judgements once all is judged.
+    /// Spends about `work` units. Returns the results once every history is checked.
     pub fn advance(
         &mut self,
         trace: &Trace<Process>,
@@ -94,21 +93,19 @@ impl Judging {
 }
 
 impl Judged {
-    /// The history.
     #[must_use]
     pub fn history(&self) -> &History {
         self.judgement.history()
     }
 
-    /// The judgement.
     #[must_use]
     pub fn judgement(&self) -> &Judgement {
         &self.judgement
     }
 
-    /// True if some client got an answer: without one there is nothing that an order could contradict.
+    /// Whether any client got a response. Otherwise the history is vacuously linearizable.
     fn is_tested(&self) -> bool {
-        // What was loaded lasts for one moment.
+        // Only initial writes last exactly one tick.
         let own = |it: &&Operation| it.back != it.call + 1;
         self.history().operations.iter().filter(own).any(|it| it.back != OPEN)
     }
@@ -118,7 +115,6 @@ impl Judged {
         holds.map(|holds| holds && self.is_tested())
     }
 
-    /// The history for a screen.
     #[must_use]
     pub fn fact(&self, key: Option<&str>, smallest: bool, trace: &Trace<Process>) -> HistoryFact {
         let time = |event: u32, _| trace.get(event).map_or(0, |event| event.at.0);
@@ -155,10 +151,9 @@ impl Judged {
         }
     }
 
-    /// How many operations clients asked for, counted as the measures count them: each key of a batch is
-    /// one, and what was there at the start is none.
+    /// Counts operations as the metrics do: one per key of a batch, excluding initial writes.
     fn asked(&self) -> u64 {
-        // What was loaded lasts for one moment; what a client asks ends by another event.
+        // Only initial writes last exactly one tick.
         let own = self.history().operations.iter().filter(|it| it.back != it.call + 1);
         let keys = own.map(|operation| match operation.input {
             Input::Batch(_, keys) => u64::from(keys),
@@ -179,13 +174,12 @@ impl Judged {
     }
 }
 
-/// True if an expectation is about the law of this room.
 #[must_use]
 pub fn is_asked(expectation: &Expectation) -> bool {
     matches!(&expectation.claim, Claim::Law(law, _) if law == LAW)
 }
 
-/// What became of an expectation of the law; `judged` once the run has ended.
+/// The verdict on a linearizability expectation. `checked` is `None` until the check completes.
 #[must_use]
 pub fn verdict(
     expectation: &Expectation,
@@ -210,7 +204,7 @@ pub fn verdict(
         .filter(|judged| of.is_some() || !judged.history().operations.is_empty())
         .collect();
     verdict.at = run.ended;
-    // The first that fails tells why; else the first that is not known; else the first of all.
+    // Report the first violation, else the first unknown result, else the first untested history.
     let told = asked.iter().find(|it| it.judgement.violation().is_some());
     let told = told.or_else(|| asked.iter().find(|it| it.holds().is_none()));
     let told = told.or_else(|| asked.iter().find(|it| !it.is_tested())).or(asked.first());
@@ -228,8 +222,8 @@ pub fn verdict(
         return verdict;
     };
     verdict.measured = told.measured();
-    // What is not known is neither: no claim holds by it.
-    // Nor does what nobody was told anything about: a history without answers is in order, and tells nothing.
+    // An unknown result or a history without responses satisfies neither the expectation nor its
+    // negation.
     let holds = told.holds().is_some_and(|holds| holds != expectation.negated);
     verdict.holds = Some(told.is_tested() && holds);
     verdict.reason = told.reason(trace);
@@ -239,7 +233,7 @@ pub fn verdict(
         None => Ground::Budget,
     };
     if let Some(truncated) = run.truncated.filter(|_| told.judgement.violation().is_none()) {
-        // The beginning of a history that has an order may go on without one.
+        // A linearizable prefix says nothing about the rest of the run.
         verdict.holds = None;
         verdict.at = None;
         verdict.ground = Ground::Truncated;
@@ -252,7 +246,7 @@ pub fn verdict(
     verdict
 }
 
-/// The events that prove a violation: first the answer that fits no order, then all others in turn.
+/// The counterexample's events: the offending response first, then the rest in trace order.
 fn evidence(history: &History, violation: &Violation) -> Vec<u32> {
     let operation = |at: u32| &history.operations[at as usize];
     let culprit = operation(violation.culprit);

@@ -1,4 +1,4 @@
-//! A violation in a sentence: who saw what, and what had been seen or answered before.
+//! Explains a linearizability violation in one sentence.
 
 use super::fold::LOADER;
 use crate::lab::Process;
@@ -9,7 +9,6 @@ use shardlab_base::Time;
 use shardlab_check::{Access, History, Input, Output, Symbol, Violation};
 use shardlab_sim::Trace;
 
-/// The sentence.
 pub(super) fn of(history: &History, violation: &Violation, trace: &Trace<Process>) -> String {
     let culprit = &history.operations[violation.culprit as usize];
     if violation.keys.len() > 1 || culprit.is_batch() {
@@ -42,7 +41,7 @@ pub(super) fn of(history: &History, violation: &Violation, trace: &Trace<Process
         Input::Put(value) | Input::Cas(_, value) => Some(value),
         Input::Delete => Some(shardlab_check::ABSENT),
         Input::Batch(..) => {
-            // Of a batch that writes the key, what it writes last.
+            // A batch's last write to the key wins.
             let of_key = history.each(&history.operations[*at as usize]);
             let of_key = of_key.filter(|access| access.key == culprit.key);
             let write = |access: Access| match access.input {
@@ -60,7 +59,8 @@ pub(super) fn of(history: &History, violation: &Violation, trace: &Trace<Process
     {
         return format!("{saw}, and nobody had written that.");
     }
-    // The last thing that was sure before the culprit called, and that tells of another value.
+    // Find the last operation that completed before the culprit began and implies a different
+    // value.
     let before = violation.smallest.iter().filter(|at| {
         let operation = &history.operations[**at as usize];
         let found = match operation.output {
@@ -99,7 +99,7 @@ pub(super) fn of(history: &History, violation: &Violation, trace: &Trace<Process
     }
 }
 
-/// The sentence of a violation of joined keys: what each of two saw, and which batch they saw half of.
+/// Describes a violation across keys, naming the batch that was observed partially applied.
 fn of_joined(history: &History, violation: &Violation, trace: &Trace<Process>) -> String {
     let operation = |at: u32| &history.operations[at as usize];
     let when = |at: u32| trace.get(operation(at).returned).map_or(Time::ZERO, |event| event.at);
@@ -107,13 +107,13 @@ fn of_joined(history: &History, violation: &Violation, trace: &Trace<Process>) -
     let culprit = violation.culprit;
     let saw = format!("{} was answered at {}", told(culprit), when(culprit));
     let others = || violation.smallest.iter().copied().filter(|at| *at != culprit);
-    // The last thing that was sure before the culprit was called.
+    // The last operation that completed before the culprit began.
     let sure = others().filter(|at| operation(*at).back < operation(culprit).call);
     let last = sure.max_by_key(|at| operation(*at).back);
     let after = last.map_or_else(String::new, |last| {
         format!(" after {} had been at {}", told(last), when(last))
     });
-    // The last batch is the one of which somebody saw one half only.
+    // The last batch is the partially observed one.
     let is_batch = |at: &u32| operation(*at).is_batch() && violation.keys.len() > 1;
     let batch = others().rfind(|at| Some(*at) != last && is_batch(at));
     let batch = batch.or(Some(culprit).filter(is_batch));

@@ -1,4 +1,4 @@
-//! A history from a file, read and judged bit by bit, so that its progress can be shown.
+//! Checks an uploaded history file incrementally, so that the UI can show progress.
 
 use super::fact::{self, HistoryFact};
 use alloc::format;
@@ -9,30 +9,27 @@ use shardlab_check::isolation::{self, Isolation};
 use shardlab_check::reader::{self, Format, Wrong};
 use shardlab_check::{Budget, Judgement};
 
-/// A file's history before the judge.
 #[derive(Clone, Debug)]
 pub struct Trial {
     judgement: Judgement,
-    /// What was found in a history of transactions; the judgement then only holds their bars.
+    /// The result for a transactional history, in which case `checker` only supplies the bars.
     isolation: Option<Isolation>,
 }
 
-/// What a file's history may cost.
 const BUDGET: Budget = Budget { work: 2_000_000_000, memory: 24 << 20 };
 
-/// The words for what a history can be written in.
 pub fn kinds() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(word, _)| word)
 }
 
-/// Judges transactions: on lists if any of them appends, else on registers.
+/// Uses the list-append model if any transaction appends, and the register model otherwise.
 fn judge_transactions(bytes: &[u8]) -> Result<Isolation, (u32, String)> {
     let lists = bytes.windows(7).any(|word| matches!(word, b"\"append" | b":append"));
     let history = reader::transactions(bytes, lists).map_err(|it| (it.line, it.message))?;
     Ok(isolation::judge(&history))
 }
 
-/// The verdict on transactions, whether it is a good one, and its reason.
+/// Returns `(verdict, holds, reason)`.
 fn told(found: &Isolation) -> (String, Option<bool>, String) {
     let (verdict, holds, reason) = match found.anomalies.is_empty() {
         true if found.exhausted => ("unknown", None, "The search for cycles was given up."),
@@ -51,7 +48,7 @@ fn told(found: &Isolation) -> (String, Option<bool>, String) {
 }
 
 impl Trial {
-    /// Reads a history of a kind, or of the kind that it looks like; else the line and what is wrong.
+    /// Parses a history, detecting the format if `kind` names none. Errors are `(line, message)`.
     pub fn open(kind: &str, bytes: &[u8]) -> Result<Self, (u32, String)> {
         let head = String::from_utf8_lossy(&bytes[..bytes.len().min(4_000)]);
         let named = Format::ALL.into_iter().find(|(word, _)| *word == kind);
@@ -82,18 +79,18 @@ impl Trial {
         Ok(Self { judgement, isolation })
     }
 
-    /// Goes on for so much work; true once it is done.
+    /// Spends about `work` units. Returns true when done.
     pub fn advance(&mut self, work: u64) -> bool {
         self.judgement.advance(work)
     }
 
-    /// How many operations are decided, and how many there are.
+    /// Returns `(decided, total)` operations.
     #[must_use]
     pub fn progress(&self) -> (u32, u32) {
         self.judgement.progress()
     }
 
-    /// What is known; moments are places in the order of all calls and returns.
+    /// The result so far. Times are logical positions among all invocations and returns.
     #[must_use]
     pub fn fact(&self, key: Option<&str>, smallest: bool) -> HistoryFact {
         let history = &**self.judgement.history();
@@ -174,7 +171,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         assert_eq!((fact.verdict.as_str(), fact.bars.len()), ("strict-serializable", 2));
         assert!(fact.bars.iter().all(|bar| bar.number.is_none() && bar.to.is_some()));
         assert!(fact.bars[1].told.contains("[1]"), "{:?}", fact.bars[1]);
-        // The same read of a transaction that has failed.
+        // Aborting the writer turns the same read into G1a.
         let text = text.replacen("\"ok\"", "\"fail\"", 1);
         let fact = Trial::open("", text.as_bytes()).expect("transactions").fact(None, true);
         assert_eq!((&*fact.verdict, fact.holds), ("not read-committed", Some(false)));

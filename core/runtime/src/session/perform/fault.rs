@@ -1,4 +1,4 @@
-//! What befalls a node besides a crash.
+//! Node faults other than crashes.
 
 use super::super::build::{Out, change_disk};
 use super::super::run::Run;
@@ -7,7 +7,8 @@ use crate::scenario::Command;
 use alloc::string::String;
 use shardlab_base::NodeId;
 
-/// Does to the nodes of these names what the command says; to all if there are no names and it allows that.
+/// Applies `command` to the named nodes. Without names, `disk` targets all nodes and `node` all
+/// workers.
 pub(super) fn befall(
     run: &mut Run,
     means: &Means<'_>,

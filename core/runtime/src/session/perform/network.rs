@@ -1,4 +1,4 @@
-//! What happens to links and to messages under way.
+//! Network faults: partitions, link changes and tampering with in-flight messages.
 
 use super::super::build::Out;
 use super::super::run::Run;
@@ -8,7 +8,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sim::{Cut, Rule, Side};
 
-/// Changes the network as the command says.
 pub(super) fn change(run: &mut Run, means: &Means<'_>, command: &Command, out: Out<'_>) {
     let side = |run: &Run, names: &[String], other: &[String]| match names.is_empty() {
         false => Side::These(means.nodes(run, names)),
@@ -59,7 +58,7 @@ pub(super) fn change(run: &mut Run, means: &Means<'_>, command: &Command, out: O
     }
 }
 
-/// The names behind a side: they hold for nodes that enter later, too.
+/// The names that define a side, kept so that they also match nodes that join later.
 fn named<'n>(side: &'n [String], other: &'n [String]) -> &'n [String] {
     if side.is_empty() { other } else { side }
 }

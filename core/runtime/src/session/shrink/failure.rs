@@ -1,5 +1,4 @@
-//! What a failure is beyond the words of an expectation: a shorter text fails in the same way only if
-//! all of this is the same.
+//! The properties that a shrunk scenario must preserve to count as the same failure.
 
 use crate::scenario::Claim;
 use crate::session::fact::{Ground, Verdict};
@@ -9,46 +8,41 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sim::{Fault, Kind, Power};
 
-/// What a failure is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Failure {
-    /// On what the verdict rests.
     ground: Ground,
-    /// So many events show it, of the first two: where there were some, there must be some.
+    /// Number of evidence events, capped at two. Must not decrease.
     shown: usize,
-    /// Whether clients had operations under way, if the expectation is about those.
+    /// Whether the expectation concerns client operations and some completed.
     operations: bool,
-    /// Whether the measured number was zero: no throughput is not a low one.
+    /// Whether the metric was zero. Zero throughput is a different failure from low throughput.
     zero: Option<bool>,
-    /// Whether the claim was so at the end: what was only so for a while is another failure than what
-    /// never ended.
+    /// Distinguishes transient from permanent violations.
     at_end: Option<bool>,
-    /// Of a law that is made of others: those that are broken.
     parts: Vec<&'static str>,
-    /// How much was away at worst.
+    /// The worst outage of the run. Must not increase.
     away: Away,
-    /// What became of all that the text expects, in its order.
+    /// The status of every expectation, in source order.
     fates: Vec<Fate>,
-    /// Whether the expectation holds in the same text without what goes wrong in it. Then the text
-    /// fails by what goes wrong, and not because its world has become too small.
+    /// Whether the expectation holds without faults. Guards against candidates that fail only
+    /// because the cluster became too small.
     pub(super) caused: bool,
-    /// What the text is told; a shorter one must not be told anything else.
+    /// Diagnostic messages. A candidate must not add any.
     pub(super) problems: Vec<String>,
 }
 
-/// How much of a party was off or out of reach at the worst moment.
+/// The extent to which a cluster's nodes are down or unreachable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Away {
-    /// More than half of its nodes reached each other.
+    /// Some running node can reach a majority.
     #[default]
     Few,
-    /// Half of them or fewer did.
+    /// No running node can reach a majority.
     Most,
-    /// None ran.
+    /// No node is running.
     All,
 }
 
-/// What became of an expectation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
     Held,
@@ -67,20 +61,20 @@ impl Fate {
         }
     }
 
-    /// True if a shorter text may show that of an expectation of which this one showed the other.
+    /// Whether shrinking may change an expectation's status from `self` to `other`.
     fn may_become(self, other: Self) -> bool {
         match self {
             Self::Held => other == Self::Held,
             Self::Untested => matches!(other, Self::Held | Self::Untested),
             Self::Undecided => other != Self::Failed,
-            // A shorter text need not have every failure of the longer one.
+            // Other failures need not be preserved.
             Self::Failed => true,
         }
     }
 }
 
 impl Failure {
-    /// What a failed verdict of a run that has ended is beyond its words.
+    /// The signature of the failed expectation `number` in a finished run.
     pub(super) fn of(session: &Session, verdicts: &[Verdict], number: usize, away: Away) -> Self {
         let verdict = &verdicts[number];
         let claim = session.scenario().expectations.get(number).map(|it| &it.claim);
@@ -109,7 +103,6 @@ impl Failure {
         }
     }
 
-    /// True if another failure is of the same kind.
     pub(super) fn is_kept_by(&self, other: &Self) -> bool {
         self.ground == other.ground
             && self.shown <= other.shown
@@ -124,11 +117,11 @@ impl Failure {
     }
 }
 
-/// Who reaches whom is looked at in parties of at most so many nodes; in larger ones only who runs.
+/// The connectivity check is quadratic, so larger clusters only count running nodes.
 const REACH_MAX: usize = 64;
 
 impl Away {
-    /// Works a session out to its end and says how much was away at worst.
+    /// Runs the session to its end and returns the worst outage.
     pub(super) fn during(session: &mut Session) -> Self {
         let (mut worst, mut seen) = (Self::Few, 0);
         loop {
@@ -150,7 +143,7 @@ impl Away {
         }
     }
 
-    /// How much is away at a moment, of the party that lacks most.
+    /// The severity in the worst-affected cluster.
     fn now(run: &Run) -> Self {
         let mut parties: Vec<Vec<_>> = Vec::new();
         for node in run.nodes.workers() {

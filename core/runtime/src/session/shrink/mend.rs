@@ -1,9 +1,9 @@
-//! Which statements mend what others broke: `restart n3` mends `crash n3`, `heal` every cut before it,
-//! `lose 0%` what was lost before.
+//! Pairs recovery statements with their faults: `restart n3` undoes `crash n3`, and `heal` all
+//! earlier partitions.
 //!
-//! A shorter text must not leave a fault without the end that it had: what was away for a second would
-//! be away for ever, and the text would fail by that. So a mending statement goes only together with all
-//! that it mends, and then it must go: `restart n3` without its crash turns a running node off and on.
+//! The shrinker removes a recovery exactly when it removes all of its faults. Removing only the
+//! recovery would make a transient fault permanent; removing only the crash would turn `restart n3`
+//! into a power cycle.
 
 use crate::scenario::{ClusterSpec, Command, OwnOrder, Scenario, Statement, When};
 use crate::session::build::change_disk;
@@ -14,38 +14,32 @@ use alloc::vec::Vec;
 use shardlab_base::{Span, Time};
 use shardlab_sim::{DiskProfile, LinkProfile, WorkChange};
 
-/// What can be broken and mended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum What {
-    /// A node runs, and its disk can be read.
+    /// A crash, or a disk fault that requires a restart.
     Power,
-    /// A node goes on.
     Still,
-    /// Both sides of the network reach each other.
     Cut,
-    /// One of the numbers of a link, by its place.
+    /// A link setting, by index.
     Link(usize),
-    /// One of the settings of a disk.
+    /// A disk setting, by index.
     Disk(usize),
-    /// One of the costs of a node.
+    /// A processing cost, by index.
     Work(usize),
-    /// A clock shows the right time.
     Wall,
-    /// A clock runs as fast as it should.
     Rate,
-    /// What nodes were told in a word of their own is as it was at the start.
+    /// State changed by the lab-specific command with this keyword.
     Own(&'static str),
-    /// A node belongs to its cluster.
     Gone,
 }
 
-/// Something broken: what, and of which node or link; of all if there is no name.
+/// A fault kind and the affected node or link; `None` means all.
 type Ail = (What, Option<String>);
 
-/// What a statement does: to what, and whether it mends it.
+/// A target, and whether the statement recovers it (true) or breaks it (false).
 type Effect = (Ail, bool);
 
-/// For the line of each statement that mends something, the lines of what it mends.
+/// Each recovery statement's line, with the lines of the faults it undoes.
 pub fn mends(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
     let (mut timed, mut others): (Vec<(Time, usize)>, Vec<&Statement>) = (Vec::new(), Vec::new());
     for (number, statement) in scenario.statements.iter().enumerate() {
@@ -64,8 +58,7 @@ pub fn mends(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
         statements.iter().map(effects).collect()
     };
     let (timed, others) = (known(&timed), known(&others));
-    // Nobody knows beforehand when a statement without a fixed time happens, so it may come before or after
-    // any other.
+    // Repeated and triggered statements may run before or after any other.
     let breaks = |statements: &[(u32, Vec<Effect>)]| -> Vec<(Ail, u32)> {
         let each = statements.iter().flat_map(|(line, effects)| {
             effects.iter().filter(|(_, mends)| !mends).map(|(ail, _)| (ail.clone(), *line))
@@ -94,7 +87,7 @@ pub fn mends(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
     }
     found
         .into_iter()
-        // What also breaks something is a fault of its own.
+        // A statement that also injects a fault is not a recovery.
         .filter(|(_, faults, effects)| {
             !faults.is_empty() && effects.iter().all(|(_, mends)| *mends)
         })
@@ -110,7 +103,7 @@ fn mended_by<'a>(mended: &'a Ail, broken: &'a [(Ail, u32)]) -> impl Iterator<Ite
     broken.iter().filter(|(ail, _)| touches(mended, ail)).map(|(_, line)| *line)
 }
 
-/// True if what is mended is all that was broken.
+/// Whether the recovery undoes the whole fault.
 fn covers(mended: &Ail, broken: &Ail) -> bool {
     mended.0 == broken.0
         && match (&mended.1, &broken.1) {
@@ -120,12 +113,12 @@ fn covers(mended: &Ail, broken: &Ail) -> bool {
         }
 }
 
-/// True if what is mended is some of what was broken, or all of it.
+/// Whether the recovery undoes at least part of the fault.
 fn touches(mended: &Ail, broken: &Ail) -> bool {
     mended.0 == broken.0 && broken.1.is_none() || covers(mended, broken)
 }
 
-/// True if two names may stand for the same node: `n1` is one of `a.n1`.
+/// Whether two names can denote the same node, such as `n1` and `a.n1`.
 fn is_same(one: &str, other: &str) -> bool {
     let within = |short: &str, full: &str| {
         full.strip_suffix(short).is_some_and(|party| party.is_empty() || party.ends_with('.'))
@@ -133,7 +126,7 @@ fn is_same(one: &str, other: &str) -> bool {
     within(one, other) || within(other, one)
 }
 
-/// What a command breaks and mends. `offsets` is how far clocks have been moved so far.
+/// The faults that a command injects or undoes. `offsets` accumulates clock skew per node.
 fn effects(
     scenario: &Scenario,
     command: &Command,
@@ -205,7 +198,7 @@ fn effects(
                 change.fails.map(|it| it == base.fails || it == 0),
             ];
             let mut all = set(What::Disk, &some_or_all(nodes(names)), &settings);
-            // A write that does not fit or fails stops its process, until somebody starts it again.
+            // A failed write halts the process until it is restarted.
             if settings[6] == Some(false) || settings[7] == Some(false) {
                 let stopped = some_or_all(nodes(names)).into_iter();
                 all.extend(stopped.map(|name| ((What::Power, name), false)));
@@ -283,13 +276,14 @@ fn effects(
     }
 }
 
-/// Settings of some nodes or links, by their places: each is the one of the start again, or another one.
+/// One effect per target and specified setting. `Some(true)` means the setting returns to its
+/// baseline.
 fn set(what: fn(usize) -> What, of: &[Option<String>], settings: &[Option<bool>]) -> Vec<Effect> {
     let said = settings.iter().enumerate().filter_map(|(at, mends)| Some((at, (*mends)?)));
     said.flat_map(|(at, mends)| of.iter().map(move |of| ((what(at), of.clone()), mends))).collect()
 }
 
-/// Each of these names; no name for all nodes if there is none.
+/// An empty list becomes the wildcard target `None`.
 fn some_or_all(names: Vec<String>) -> Vec<Option<String>> {
     match names.is_empty() {
         true => Vec::from([None]),

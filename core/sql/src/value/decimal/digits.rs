@@ -1,4 +1,4 @@
-//! Whole numbers of any length: their digits nine by nine, the lowest first, without zeros before the first.
+//! Unsigned big integers: little-endian limbs in base 10^9, without leading zeros.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -6,10 +6,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// Nine digits each.
 pub(super) type Digits = Vec<u32>;
 
-/// How many digits stand together.
 const WIDTH: usize = 9;
 const BASE: u64 = 1_000_000_000;
 
@@ -35,14 +33,13 @@ pub(super) fn short(digits: &[u32]) -> Option<u128> {
     (digits.len() <= 4).then(|| digits.iter().rev().fold(0, next))
 }
 
-/// A number of digits alone.
 pub(super) fn read(text: &str) -> Digits {
     let groups = text.as_bytes().rchunks(WIDTH);
     let value = |group: &[u8]| group.iter().fold(0, |all, it| all * 10 + u32::from(it - b'0'));
     trimmed(groups.map(value).collect())
 }
 
-/// All digits; none of 0.
+/// Zero yields the empty string.
 pub(super) fn text(digits: &[u32]) -> String {
     let mut groups = digits.iter().rev();
     let mut text = groups.next().map_or_else(String::new, ToString::to_string);
@@ -50,7 +47,6 @@ pub(super) fn text(digits: &[u32]) -> String {
     text
 }
 
-/// How many digits there are.
 pub(super) fn length(digits: &[u32]) -> usize {
     let highest = digits.last().map_or(0, |it| it.checked_ilog10().unwrap_or(0) as usize + 1);
     digits.len().saturating_sub(1) * WIDTH + highest
@@ -73,7 +69,6 @@ pub(super) fn sum(one: &[u32], other: &[u32]) -> Digits {
     trimmed(all)
 }
 
-/// The greater number without the other one.
 pub(super) fn difference(greater: &[u32], other: &[u32]) -> Digits {
     let mut rest = greater.to_vec();
     let mut borrowed = 0;
@@ -99,14 +94,13 @@ pub(super) fn product(one: &[u32], other: &[u32]) -> Digits {
     trimmed(all)
 }
 
-/// With so many zeros behind it.
 pub(super) fn raised(digits: &[u32], by: usize) -> Digits {
     let mut all = vec![0; by / WIDTH];
     all.extend(product(digits, &[10_u32.pow((by % WIDTH) as u32)]));
     trimmed(all)
 }
 
-/// How often a number goes into another, and what is left. Nothing goes into anything by 0.
+/// A zero divisor yields quotient 0.
 pub(super) fn divided(digits: &[u32], by: &[u32]) -> (Digits, Digits) {
     if let [by] = by {
         return by_one(digits, *by);
@@ -114,7 +108,7 @@ pub(super) fn divided(digits: &[u32], by: &[u32]) -> (Digits, Digits) {
     if by.is_empty() || order(digits, by).is_lt() {
         return (Digits::new(), digits.to_vec());
     }
-    // Knuth's way (volume 2, 4.3.1, D): with a divisor that begins with a great digit, each guess is one or two too high.
+    // Knuth's Algorithm D (TAOCP 4.3.1): after normalization, each guess is at most two too high.
     let great = (BASE / (u64::from(by[by.len() - 1]) + 1)) as u32;
     let (mut rest, by) = (product(digits, &[great]), product(by, &[great]));
     let width = by.len();
@@ -132,7 +126,7 @@ pub(super) fn divided(digits: &[u32], by: &[u32]) -> (Digits, Digits) {
             }
         }
         if !takes(&mut rest[at..=at + width], &by, guess) {
-            // One too high still: it is given back once.
+            // Still one too high: add the divisor back.
             guess -= 1;
             let mut carry = 0;
             for (digit, more) in rest[at..=at + width].iter_mut().zip(by.iter().chain(&[0])) {
@@ -146,7 +140,7 @@ pub(super) fn divided(digits: &[u32], by: &[u32]) -> (Digits, Digits) {
     (trimmed(times), by_one(&trimmed(rest), great).0)
 }
 
-/// Takes so many times a number away, and says whether there was that much.
+/// Subtracts `by * quotient` in place; returns false on underflow.
 fn takes(rest: &mut [u32], by: &[u32], times: u64) -> bool {
     let mut owed = 0;
     for (digit, less) in rest.iter_mut().zip(by.iter().chain(&[0])) {
@@ -177,7 +171,7 @@ mod tests {
     use super::{Digits, difference, divided, length, of, order, product, raised, read, sum, text};
     use shardlab_base::Rng;
 
-    /// A number whose digits are often the least or the greatest: there guesses go wrong.
+    /// Favors extreme limbs, which exercise the quotient correction.
     fn drawn(random: &mut Rng, most: u64) -> Digits {
         let digit = |random: &mut Rng| match random.below(4) {
             0 => 0,

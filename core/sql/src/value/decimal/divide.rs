@@ -1,18 +1,16 @@
-//! Division: how many digits a quotient has, and the rest of one.
+//! Decimal division and remainder.
 
 use super::{Decimal, digits, ten};
 use crate::limit;
 use crate::problem::Outcome;
 
-/// How many digits of a quotient count at least.
 const LEAST: i64 = 16;
 
 impl Decimal {
-    /// Its first digits and their place, as PostgreSQL sees them: four digits stand together, counted from the point.
+    /// The leading digit and its weight in PostgreSQL's base 10,000.
     fn first(&self) -> (u64, i64) {
         let digits = self.digits();
         let Some((highest, rest)) = digits.split_last() else { return (0, 0) };
-        // Up to 18 digits, the first of which is none of the zeros.
         let (mut lead, mut length) = (u64::from(*highest), highest.ilog10() + 1);
         if let Some(next) = rest.last() {
             (lead, length) = (lead * 1_000_000_000 + u64::from(*next), length + 9);
@@ -28,7 +26,7 @@ impl Decimal {
         (first, place)
     }
 
-    /// The scale of a quotient: so that 16 digits count, and as fine as both.
+    /// At least 16 significant digits and the scale of either operand, as in PostgreSQL.
     fn scale_over(&self, other: &Self) -> usize {
         let ((one, place), (by, below)) = (self.first(), other.first());
         let place = place - below - i64::from(one <= by);
@@ -36,7 +34,7 @@ impl Decimal {
         scale.max(self.scale()).max(other.scale()).min(limit::DIGITS)
     }
 
-    /// One by another that is not 0, the last digit rounded.
+    /// Rounds half away from zero. `other` must be nonzero.
     pub(super) fn over(&self, other: &Self) -> Outcome<Self> {
         let scale = self.scale_over(other);
         let more = scale + other.scale() - self.scale();
@@ -57,7 +55,7 @@ impl Decimal {
         Self::made(self.is_negative() != other.is_negative(), times, scale)
     }
 
-    /// What is left of one when another that is not 0 went into it as often as it does.
+    /// `other` must be nonzero.
     pub(super) fn rest(&self, other: &Self) -> Outcome<Self> {
         if let Some((one, other, scale)) = self.level(other) {
             return Self::new(one % other, scale);

@@ -1,7 +1,7 @@
-//! Exact numbers, as PostgreSQL's NUMERIC has them: as many digits as are needed, and what operators make of them.
+//! Arbitrary-precision decimals with the semantics of PostgreSQL's NUMERIC.
 //!
-//! A number is a whole number of parts, and its scale says how small these are: 2 means hundredths. Most fit into 64
-//! bits; longer ones lie apart. `limit::DIGITS` says how many digits there may be.
+//! A value is `mantissa / 10^scale`. Mantissas beyond 64 bits are heap-allocated; `limit` bounds
+//! the number of digits.
 
 mod digits;
 mod divide;
@@ -19,16 +19,13 @@ use alloc::rc::Rc;
 use core::cmp::Ordering;
 use digits::Digits;
 
-/// An exact number with its scale.
 #[derive(Clone, Debug)]
 pub enum Decimal {
-    /// So many parts, and the scale.
+    /// Mantissa and scale.
     Short(i64, u16),
-    /// What does not fit there.
     Long(Rc<Long>),
 }
 
-/// A number that takes more than 64 bits.
 #[derive(Debug)]
 pub struct Long {
     negative: bool,
@@ -36,7 +33,6 @@ pub struct Long {
     scale: u16,
 }
 
-/// Ten to the power of some scale, if 128 bits hold it.
 fn ten(power: usize) -> Option<i128> {
     10_i128.checked_pow(u32::try_from(power).ok()?)
 }
@@ -53,7 +49,6 @@ impl From<i64> for Decimal {
 }
 
 impl Decimal {
-    /// So many parts of a scale.
     pub fn new(parts: i128, scale: usize) -> Outcome<Self> {
         match (i64::try_from(parts), u16::try_from(scale)) {
             (Ok(parts), Ok(scale)) if usize::from(scale) <= limit::DIGITS => {
@@ -76,7 +71,6 @@ impl Decimal {
         })
     }
 
-    /// How many digits stand behind the point.
     #[must_use]
     pub fn scale(&self) -> usize {
         match self {
@@ -85,7 +79,6 @@ impl Decimal {
         }
     }
 
-    /// Whether it is less than 0.
     #[must_use]
     pub fn is_negative(&self) -> bool {
         match self {
@@ -94,7 +87,6 @@ impl Decimal {
         }
     }
 
-    /// Whether it is 0.
     #[must_use]
     pub fn is_zero(&self) -> bool {
         matches!(self, Self::Short(0, _))
@@ -107,7 +99,7 @@ impl Decimal {
         }
     }
 
-    /// How many bytes PostgreSQL takes for it: two for four digits, and some that say how long it is.
+    /// PostgreSQL's storage size: a header plus two bytes per four digits.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let count = match self {
@@ -117,7 +109,6 @@ impl Decimal {
         3 + 2 * u64::from(count.div_ceil(4))
     }
 
-    /// With its sign turned.
     #[must_use]
     pub fn negated(&self) -> Self {
         match self {
@@ -129,7 +120,7 @@ impl Decimal {
         }
     }
 
-    /// What an operator makes of two numbers; it takes those that reckon. The second one is not 0 if it divides.
+    /// Arithmetic operators only. A divisor must be nonzero.
     pub fn operate(infix: Infix, one: &Self, other: &Self) -> Outcome<Self> {
         match infix {
             Infix::Add => one.plus(other),
@@ -141,7 +132,7 @@ impl Decimal {
         }
     }
 
-    /// Both as parts of the finer scale, if 128 bits hold them.
+    /// Both mantissas at the larger scale, if they fit in 128 bits.
     fn level(&self, other: &Self) -> Option<(i128, i128, usize)> {
         let (Self::Short(one, scale), Self::Short(other, next)) = (self, other) else {
             return None;
@@ -155,14 +146,12 @@ impl Decimal {
         Some((raised(one, *scale)?, raised(other, *next)?, finest))
     }
 
-    /// The sizes of both as parts of the finer scale.
     fn level_digits(&self, other: &Self) -> (Digits, Digits, usize) {
         let finest = self.scale().max(other.scale());
         let raised = |it: &Self| digits::raised(&it.digits(), finest - it.scale());
         (raised(self), raised(other), finest)
     }
 
-    /// Both together; the finer scale stays.
     pub fn plus(&self, other: &Self) -> Outcome<Self> {
         if let Some((one, other, scale)) = self.level(other)
             && let Some(sum) = one.checked_add(other)
@@ -191,7 +180,7 @@ impl Decimal {
 }
 
 impl Ord for Decimal {
-    /// By what they are worth: 1.0 and 1.00 are equal.
+    /// Compares numerically: 1.0 equals 1.00.
     fn cmp(&self, other: &Self) -> Ordering {
         if let Some((one, other, _)) = self.level(other) {
             return one.cmp(&other);

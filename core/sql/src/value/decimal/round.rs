@@ -1,24 +1,20 @@
-//! Fewer digits: rounding, and what fits into a column.
+//! Decimal rounding.
 
 use super::{Decimal, digits, ten};
 use crate::problem::{Outcome, Problem};
 use alloc::format;
 
-/// Where what lies between two numbers goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Toward {
-    /// To the nearer one; a half away from 0.
+    /// Ties round away from zero.
     Nearest,
-    /// To 0.
     Zero,
-    /// To the greater one.
     Greater,
-    /// To the lesser one.
     Lesser,
 }
 
 impl Decimal {
-    /// With so many digits behind the point, or with so many zeros before it if that is negative.
+    /// Rounds to `to` decimal places; negative values round left of the point.
     pub fn rounded(&self, to: i64, toward: Toward) -> Outcome<Self> {
         let scale = usize::try_from(to).unwrap_or(0);
         let fewer = self.scale() as i64 - to;
@@ -31,7 +27,7 @@ impl Decimal {
             }
             return Self::made(self.is_negative(), digits::raised(&self.digits(), more), scale);
         }
-        // Whatever has fewer digits than go away is less than a half of the next one.
+        // Dropping more digits than exist always leaves less than half, so cap the divisor.
         let length = digits::length(&self.digits()) as i64;
         let one = digits::raised(&[1], fewer.min(length + 1) as usize);
         let (mut kept, rest) = digits::divided(&self.digits(), &one);
@@ -51,7 +47,7 @@ impl Decimal {
         Self::made(self.is_negative(), digits::raised(&kept, zeros), scale)
     }
 
-    /// As a column of so many digits, some of them behind the point, holds it.
+    /// Coerces to `NUMERIC(precision, scale)`.
     pub fn fitted(&self, precision: u16, scale: i16) -> Outcome<Self> {
         let fit = self.rounded(scale.into(), Toward::Nearest)?;
         let before = digits::length(&fit.digits()) as i64 - fit.scale() as i64;
@@ -64,11 +60,9 @@ impl Decimal {
         Ok(fit)
     }
 
-    /// The number, if it is whole and 64 bits hold it.
     #[must_use]
     pub fn as_whole(&self) -> Option<i64> {
         let Self::Short(parts, scale) = self else {
-            // A long one with many zeros behind its point may be whole.
             return self.whole().filter(|it| *self == Self::from(*it));
         };
         let one = 10_i64.checked_pow(u32::from(*scale));
@@ -78,7 +72,6 @@ impl Decimal {
         }
     }
 
-    /// The nearest whole number, if 64 bits hold it.
     #[must_use]
     pub fn whole(&self) -> Option<i64> {
         match self.rounded(0, Toward::Nearest) {

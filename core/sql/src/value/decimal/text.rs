@@ -1,4 +1,4 @@
-//! Numbers as texts, and from and to those with a fraction of eight bytes.
+//! Conversions between decimals, strings and doubles.
 
 use super::{Decimal, beyond, digits};
 use crate::limit;
@@ -19,7 +19,7 @@ impl fmt::Display for Decimal {
 }
 
 impl Decimal {
-    /// The number that a text is; none if it is no number.
+    /// Returns `None` for invalid syntax and an error on overflow.
     pub fn read(text: &str) -> Outcome<Option<Self>> {
         let text = text.trim();
         let (negative, size) = match text.as_bytes().first() {
@@ -60,10 +60,10 @@ impl Decimal {
         Self::made(negative, size, usize::try_from(scale).unwrap_or(0)).map(Some)
     }
 
-    /// The nearest number with a fraction of eight bytes; it may be infinite.
+    /// The nearest double, possibly infinite.
     #[must_use]
     pub fn real(&self) -> f64 {
-        // Both are exact, so the quotient is the nearest one.
+        // Both operands are exact, so the quotient is correctly rounded.
         if let Self::Short(parts, scale @ ..=22) = self
             && parts.unsigned_abs() < 1 << 53
         {
@@ -74,7 +74,7 @@ impl Decimal {
         format!("{sign}{digits}e-{}", self.scale()).parse().unwrap_or(0.0)
     }
 
-    /// The first 15 digits of a number with a fraction, as PostgreSQL takes them; none if it has no digits.
+    /// Keeps 15 significant digits, as PostgreSQL does. `None` unless finite.
     #[must_use]
     pub fn of_real(number: f64) -> Option<Self> {
         if !number.is_finite() {

@@ -1,42 +1,33 @@
-//! A checkpoint: changed pages go to their places on the disk, so that the log before them can be deleted.
+//! Checkpoints flush dirty pages so that the WAL can be truncated.
 //!
-//! ```text
-//! all changed pages, as they are at one moment
-//!   ─▶ copies, one behind the other, into a journal ─▶ the root names the journal ─▶ the pages into their places
-//! ```
-//!
-//! The power may go in the middle of a page, or between two that belong together. Until the root names the journal no page
-//! has changed; from then on the journal has all of them whole (InnoDB calls it the doublewrite buffer).
+//! A snapshot of the dirty pages is written to a journal, the superblock is pointed at the journal,
+//! and only then are pages overwritten in place. As with InnoDB's doublewrite buffer, recovery
+//! repairs torn or missing page writes from the journal.
 
 use super::super::files::{Change, Place};
 use super::page::TreeRoot;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// So many pages are written at once, so that others have their turn at the disk.
+/// Bounded so that foreground I/O can interleave.
 const STRETCH: usize = 16;
 
-/// What is written next.
 #[derive(Clone, Debug)]
 pub enum Step {
-    /// Pages, into the journal or into their places.
+    /// Journal or in-place page writes.
     Pages(Vec<Change>),
-    /// The root.
     Root(TreeRoot),
 }
 
-/// A checkpoint under way.
 #[derive(Clone, Debug)]
 pub struct Checkpoint {
-    /// How many pages it writes.
     pub pages: u32,
-    /// How many steps it has.
     pub all: u32,
     steps: VecDeque<Step>,
 }
 
 impl Checkpoint {
-    /// Writes these pages. Without a journal, which is a mistake, they go to their places first.
+    /// Without a journal (a planted bug), in-place writes precede the superblock.
     #[must_use]
     pub fn new(pages: &[Change], root: TreeRoot) -> Self {
         let mut steps = VecDeque::new();
@@ -57,12 +48,10 @@ impl Checkpoint {
         Self { pages: count, all: steps.len() as u32, steps }
     }
 
-    /// What is written next; nothing if all is done.
     pub fn step(&mut self) -> Option<Step> {
         self.steps.pop_front()
     }
 
-    /// How many steps are left.
     #[must_use]
     pub fn left(&self) -> u32 {
         self.steps.len() as u32

@@ -1,17 +1,11 @@
-//! A B-tree of pages of one size, which are changed in their places.
+//! An update-in-place B+ tree with a buffer pool and a logical redo log.
 //!
-//! ```text
-//! put ─▶ log ─▶ its leaf, in memory ─▶ (checkpoint) journal ─▶ the leaf's place on the disk
-//! get ─▶ from the top down to the leaf, which may have to be read
-//! ```
+//! Full pages split; leaves are never merged. Disk pages change only during checkpoints, so
+//! recovery replays the WAL on the last checkpoint. Writes stall while the pool is full of dirty
+//! pages.
 //!
-//! A page that is full is cut in two. Deleted keys leave room in their leaf and nothing else: leaves are never merged, as in
-//! PostgreSQL, whose empty ones are reused.
-//!
-//! A page on the disk changes only in a checkpoint. So after a crash the pages are those of the last one, and the log tells
-//! what came later. Writes wait (*stall*) when memory is full of pages that have to be written first.
-//!
-//! **Invariant:** no page is written before the log has what is in it, nor before the journal has a copy.
+//! **Invariant:** a page is overwritten only after its changes are in the WAL and a copy is in the
+//! journal.
 
 pub mod checkpoint;
 pub mod page;
@@ -29,29 +23,26 @@ use checkpoint::{Checkpoint, Step};
 use page::{Kind, Page, PageId, TreeRoot};
 use pool::Pool;
 
-/// How a B-tree is set up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setting {
-    /// Bytes of a page.
+    /// Page size in bytes.
     pub page: u32,
-    /// Bytes of pages that stay in memory.
+    /// Buffer pool size in bytes.
     pub cache: u64,
-    /// With so many bytes in the log there is a checkpoint.
+    /// WAL size in bytes that triggers a checkpoint.
     pub log: u64,
 }
 
-/// What the changes of one call were.
+/// Describes a write batch, for handling its completion.
 #[derive(Clone, Copy, Debug, Default)]
 struct Saved {
-    /// The last write in the log.
+    /// Highest WAL sequence number in the batch.
     log: Option<u32>,
-    /// A step of the checkpoint.
+    /// Whether the batch contains a checkpoint step.
     step: bool,
-    /// The root.
     root: Option<TreeRoot>,
 }
 
-/// The tree.
 #[derive(Clone, Debug)]
 pub struct Btree {
     setting: Setting,
@@ -63,15 +54,14 @@ pub struct Btree {
     next_file: u32,
     root: TreeRoot,
     checkpoint: Option<Checkpoint>,
-    /// A step of the checkpoint is under way.
+    /// A checkpoint step is in flight.
     busy: bool,
     waiting: Waiting,
-    /// What is known of pages that are to be read: the keys that may be in them, and how high they stand.
+    /// Key range and parent height of each page being read, for validation.
     wanted: Vec<(PageId, (Key, Key), u32)>,
     saves: VecDeque<Saved>,
-    /// What the changes of this call are.
+    /// The batch being assembled.
     saved: Saved,
-    /// Writes that wait.
     stalled: VecDeque<Task>,
     /// Files that are to be deleted.
     garbage: Vec<Change>,
@@ -82,7 +72,7 @@ fn place(id: PageId) -> Place {
 }
 
 impl Btree {
-    /// Opens what lies on a disk, and says how many bytes had to be read for that.
+    /// Recovers the tree; also returns the number of bytes read.
     #[must_use]
     pub fn open(setting: Setting, mistakes: Mistakes, files: &Files) -> (Self, u64) {
         let root = |block| match files.block(Place { file: ROOTS, block }) {
@@ -96,7 +86,7 @@ impl Btree {
             pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), setting.page)), true);
         }
         let mut read = 32;
-        // The journal may have pages that did not come to their places.
+        // Redo in-place writes that may not have completed.
         for block in root.journal.into_iter().flat_map(|file| files.whole(file)) {
             if let Block::Page(page) = block {
                 read += block.bytes();
@@ -140,7 +130,7 @@ impl Btree {
         (tree, read)
     }
 
-    /// The leaf of a key with the highest key that may be in it, or the page that has to be read to find it.
+    /// Returns the key's leaf and its inclusive upper bound, or the page to read first.
     fn leaf(&mut self, key: Key, looked: &mut u32) -> Result<(Rc<Page>, Key), PageId> {
         let (mut id, mut keys, mut under) = (self.top, (0, Key::MAX), u32::MAX);
         loop {
@@ -151,7 +141,8 @@ impl Btree {
                 return Err(id);
             };
             if page.height >= under {
-                // Only a damaged disk leads to a page that stands elsewhere; the way down must end all the same.
+                // Only corruption breaks the height order. Replace the page so that the descent
+                // terminates.
                 self.pool.put(Rc::new(Page::leaf(id, keys, self.setting.page)), true);
                 continue;
             }
@@ -164,7 +155,7 @@ impl Btree {
         }
     }
 
-    /// Keeps a page that was read. One that is not what its parent says was damaged, and what it had is lost.
+    /// Caches a fetched page. One that contradicts its parent is corrupt and becomes an empty leaf.
     fn take_in(&mut self, id: PageId, block: Option<&Block>) {
         let at = self.wanted.iter().position(|(known, ..)| *known == id);
         let Some((_, keys, under)) = at.map(|at| self.wanted.swap_remove(at)) else { return };
@@ -179,7 +170,7 @@ impl Btree {
         self.pool.put(page, false);
     }
 
-    /// Puts an entry into its leaf, which is in memory; pages that are too full are cut in two.
+    /// Applies an entry to its leaf, which must be cached, and splits overfull pages.
     fn put(&mut self, entry: Entry) {
         let mut path = Vec::new();
         let mut id = self.top;
@@ -224,13 +215,12 @@ impl Btree {
         }
     }
 
-    /// Takes an operation.
     pub fn ask(&mut self, ticket: u32, op: Op, out: &mut Out) {
         self.go_on_with(Task::new(ticket, op), out);
         self.finish(out);
     }
 
-    /// Goes on with an operation as far as its pages are here.
+    /// Runs an operation until it completes or misses the buffer pool.
     fn go_on_with(&mut self, mut task: Task, out: &mut Out) {
         loop {
             let mut looked = 0;
@@ -266,7 +256,7 @@ impl Btree {
         }
     }
 
-    /// Writes into a leaf that is in memory, unless memory is full of pages that have to be written first.
+    /// Logs and applies a write, or stalls it if the pool is full.
     fn write(&mut self, task: Task, out: &mut Out) {
         if self.is_full() {
             if self.stalled.is_empty() {
@@ -282,12 +272,10 @@ impl Btree {
         self.log.answer(task.ticket, answer, task.cost, Some(entry.seq), out);
     }
 
-    /// True if so many pages have to be written that no other may be changed.
     fn is_full(&self) -> bool {
         self.checkpoint.is_some() && self.pool.dirty + self.pool.writing >= self.pool.room()
     }
 
-    /// What was to be read is here.
     pub fn fetched(&mut self, id: u32, blocks: &[Block], out: &mut Out) {
         if let Some((place, tasks)) = self.waiting.take(id) {
             self.take_in(place.block, blocks.first());
@@ -298,7 +286,6 @@ impl Btree {
         self.finish(out);
     }
 
-    /// The oldest changes that are under way are safe on the disk.
     pub fn landed(&mut self, out: &mut Out) {
         let Some(saved) = self.saves.pop_front() else { return };
         if let Some(seq) = saved.log {
@@ -313,7 +300,7 @@ impl Btree {
         self.finish(out);
     }
 
-    /// Takes the next step of a checkpoint, and writes what has come together.
+    /// Advances the checkpoint, retries stalled writes and emits the write batch.
     fn finish(&mut self, out: &mut Out) {
         let is_due = self.log.bytes >= self.setting.log || self.pool.dirty * 2 >= self.pool.room();
         if self.checkpoint.is_none() && is_due {
@@ -372,31 +359,28 @@ impl Btree {
         self.checkpoint = Some(Checkpoint::new(&pages, root));
     }
 
-    /// The pages in memory.
     #[must_use]
     pub fn pool(&self) -> &Pool {
         &self.pool
     }
 
-    /// The page at the top, and how many pages there are.
+    /// The root page and the page count.
     #[must_use]
     pub fn extent(&self) -> (PageId, u32) {
         (self.top, self.next_page)
     }
 
-    /// How many pages lie on the way from the top down to a leaf, without that.
+    /// Number of levels above the leaves.
     #[must_use]
     pub fn height(&self) -> u32 {
         self.pool.peek(self.top).map_or(0, |(page, _)| page.height)
     }
 
-    /// How it is set up.
     #[must_use]
     pub fn setting(&self) -> &Setting {
         &self.setting
     }
 
-    /// The checkpoint under way.
     #[must_use]
     pub fn checkpoint(&self) -> Option<&Checkpoint> {
         self.checkpoint.as_ref()

@@ -1,54 +1,47 @@
-//! Pages of a B-tree: entries in leaves, and above them the lowest keys of pages.
+//! B+ tree pages and the superblock.
 
 use super::super::entry::{self, Entry, Key};
 use alloc::vec::Vec;
 
-/// The number of a page, which is also its place on the disk.
+/// Block number in the page file.
 pub type PageId = u32;
 
 /// How many bytes a child takes in its parent.
 const CHILD_BYTES: usize = 24;
-/// How many bytes a page takes for itself.
 const HEAD: u64 = 32;
 
-/// What a page holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Entries in the order of their keys.
     Leaf(Vec<Entry>),
-    /// Pages below, each with the lowest key that may be in it.
+    /// Children with their inclusive lower bounds.
     Inner(Vec<(Key, PageId)>),
 }
 
-/// One page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// Its number.
     pub id: PageId,
-    /// How many pages lie below it on the way to a leaf.
+    /// 0 for leaves.
     pub height: u32,
-    /// The lowest key that may be in it.
+    /// Inclusive lower fence key.
     pub low: Key,
-    /// The highest key that may be in it.
+    /// Inclusive upper fence key.
     pub high: Key,
-    /// How many bytes it takes on the disk, however full it is.
+    /// On-disk size in bytes.
     pub room: u32,
-    /// What it holds.
     pub kind: Kind,
 }
 
-/// Where a tree begins, and what is needed to recover it.
+/// The starting point of recovery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TreeRoot {
-    /// The number of the checkpoint: the larger one counts.
+    /// Checkpoint number; recovery uses the highest.
     pub number: u32,
-    /// The page at the top.
     pub top: PageId,
-    /// The number of the next new page.
     pub next: PageId,
     /// The first file of the log that is still needed.
     pub log: u32,
-    /// The last write that may be in a page.
+    /// Highest sequence number covered by the checkpoint.
     pub seq: u32,
     /// The file with copies of the pages that this checkpoint has changed.
     pub journal: Option<u32>,
@@ -61,7 +54,6 @@ impl Page {
         Self { id, height: 0, low, high, room, kind: Kind::Leaf(Vec::new()) }
     }
 
-    /// How many bytes are in use.
     #[must_use]
     pub fn used(&self) -> u64 {
         HEAD + match &self.kind {
@@ -70,7 +62,6 @@ impl Page {
         }
     }
 
-    /// True if it holds more than it has room for, and can be cut.
     #[must_use]
     pub fn is_over(&self) -> bool {
         let count = match &self.kind {
@@ -80,8 +71,7 @@ impl Page {
         count > 1 && self.used() > u64::from(self.room)
     }
 
-    /// The page below in which a key lies or would lie, and the keys that may be in that, of those that may be in this
-    /// one.
+    /// The child covering `key` and its key range, given this page's range.
     #[must_use]
     pub fn child(&self, key: Key, (_, high): (Key, Key)) -> Option<(PageId, (Key, Key))> {
         let Kind::Inner(children) = &self.kind else { return None };
@@ -91,7 +81,8 @@ impl Page {
         Some((id, (low, high)))
     }
 
-    /// Cuts it in two; the new page has the upper half. A page that grows at its end stays full.
+    /// Splits off the upper half. With `at_end` only the last entry moves, so sequential inserts
+    /// leave full pages.
     #[must_use]
     pub fn split(&mut self, id: PageId, at_end: bool) -> Self {
         let cut = |count: usize| if at_end { count - 1 } else { count / 2 };

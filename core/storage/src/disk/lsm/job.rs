@@ -1,8 +1,5 @@
-//! What an LSM does in the background, step by step: a memtable becomes a table, tables become others.
-//!
-//! ```text
-//! read inputs ─▶ merge ─▶ write tables ─▶ write the manifest ─▶ delete what it no longer lists
-//! ```
+//! Incremental flush and compaction jobs: read the inputs, merge, write SSTables, write the
+//! manifest, delete the inputs.
 
 use super::super::engine::Mistakes;
 use super::super::entry::{Entry, newest};
@@ -13,25 +10,22 @@ use super::table::Table;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// So many blocks are read or written at once, so that others have their turn at the disk.
+/// Bounded so that foreground I/O can interleave.
 const STRETCH: u32 = 16;
 
-/// One piece of work.
 #[derive(Clone, Debug)]
 pub struct Job {
-    /// What is merged; nothing if it is a memtable that is written.
+    /// `None` for a flush.
     pub pick: Option<Pick>,
-    /// The tables that it makes.
     pub output: Run,
-    /// The first file of the log that is needed after it; nothing if that does not change.
+    /// For a flush, the first WAL segment still needed afterwards.
     pub log: Option<u32>,
-    /// A read or a write of it is under way.
+    /// An I/O is in flight.
     pub busy: bool,
-    /// Its tables are listed.
+    /// A durable manifest references the output.
     pub listed: bool,
-    /// How many bytes it has to read and write, and how many of them are done.
+    /// Bytes to read plus bytes to write.
     pub all: u64,
-    /// Those that are done.
     pub done: u64,
     reads: VecDeque<Read>,
     read: Vec<Entry>,
@@ -45,7 +39,7 @@ impl Job {
         Self { pick, output, log, busy: false, listed: false, all: 0, done: 0, reads, read, chunks }
     }
 
-    /// Writes a memtable, whose log ends before a file.
+    /// Flushes a memtable whose WAL ends before segment `log`.
     pub fn flush(
         entries: &[Entry],
         log: u32,
@@ -57,12 +51,11 @@ impl Job {
         job
     }
 
-    /// Merges tables.
     pub fn merge(pick: Pick) -> Self {
         let mut reads = VecDeque::new();
         let meets_nothing = pick.from > 0 && pick.inputs.len() == 1;
         if meets_nothing && pick.inputs.iter().all(|table| table.tombstones == 0) {
-            // Nothing is to be merged: the table only changes its level.
+            // Trivial move: the table changes level without a rewrite.
             let output = pick.inputs.clone();
             return Self { output, ..Self::new(Some(pick), None) };
         }
@@ -80,7 +73,7 @@ impl Job {
         Self { reads, all: all * 2, ..Self::new(Some(pick), None) }
     }
 
-    /// Cuts entries into tables, and these into chunks to be written.
+    /// Splits entries into SSTables and queues their writes.
     fn build(
         &mut self,
         mut entries: &[Entry],
@@ -91,7 +84,7 @@ impl Job {
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
-                // A memtable is one table, whatever it has grown to.
+                // A flush always produces a single table.
                 self.pick.is_none() || bytes <= setting.memtable
             };
             let count = entries.iter().take_while(fits).count().max(1);
@@ -107,12 +100,11 @@ impl Job {
         self.all = self.done + self.chunks.iter().map(bytes).sum::<u64>();
     }
 
-    /// What it reads next.
     pub fn next_read(&mut self) -> Option<Read> {
         self.reads.pop_front()
     }
 
-    /// What was read is here. Once that is all, it is merged.
+    /// Buffers input blocks and merges them after the last read.
     pub fn fetched(
         &mut self,
         blocks: &[Block],
@@ -140,7 +132,6 @@ impl Job {
         self.build(&entries, set, file);
     }
 
-    /// What it writes next.
     pub fn next_write(&mut self) -> Option<Vec<Change>> {
         let chunk = self.chunks.pop_front()?;
         self.done += chunk.iter().map(Change::bytes).sum::<u64>();

@@ -1,8 +1,8 @@
-//! The levels of an LSM: which runs there are, and which are to be merged next.
+//! LSM levels and compaction picking.
 //!
-//! Level 0 has a run for each memtable that was written. *Levelled*, every other level is one run, cut into tables, and a
-//! table goes down by being merged with those that it meets in the level below. *Tiered*, a level collects runs, and all of
-//! them together become one run of the next level.
+//! Level 0 has one run per flush. Under levelled compaction each deeper level is one run, and a
+//! table is merged with those it overlaps in the next level. Under tiered compaction all runs of a
+//! level merge into one run of the next.
 
 use super::super::entry::Key;
 use super::table::Table;
@@ -10,10 +10,10 @@ use super::{Compaction, Setting};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// Tables that have no key in common, in the order of their keys.
+/// Non-overlapping SSTables in key order.
 pub type Run = Vec<Rc<Table>>;
 
-/// How many runs of level 0 are merged at once if levels are single runs.
+/// Number of level-0 runs that triggers a levelled compaction.
 pub const GATHER: usize = 4;
 
 /// All levels, from the newest to the oldest data.
@@ -23,12 +23,10 @@ pub struct Levels {
     pub runs: Vec<Vec<Run>>,
 }
 
-/// What is to be merged.
 #[derive(Clone, Debug)]
 pub struct Pick {
-    /// The tables.
     pub inputs: Vec<Rc<Table>>,
-    /// From which level the newest of them are.
+    /// Source level.
     pub from: usize,
 }
 
@@ -37,24 +35,21 @@ fn bytes(run: &Run) -> u64 {
 }
 
 impl Levels {
-    /// All tables.
     pub fn tables(&self) -> impl Iterator<Item = &Rc<Table>> {
         self.runs.iter().flatten().flatten()
     }
 
-    /// How many bytes a level has.
     #[must_use]
     pub fn bytes(&self, level: usize) -> u64 {
         self.runs.get(level).map_or(0, |runs| runs.iter().map(bytes).sum())
     }
 
-    /// How many runs of level 0 wait to be merged.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.runs.first().map_or(0, Vec::len)
     }
 
-    /// By how many bytes levels are larger than they should be: what compactions are behind.
+    /// Total bytes by which levels exceed their targets.
     #[must_use]
     pub fn debt(&self, setting: &Setting) -> u64 {
         let over = |(level, runs): (usize, &Vec<Run>)| match setting.compaction {
@@ -70,8 +65,7 @@ impl Levels {
         self.runs.iter().enumerate().map(over).sum()
     }
 
-    /// What is to be merged next, if anything is. The last keys that went down are remembered, so that each table has
-    /// its turn.
+    /// `cursors` holds one key per level, so that tables are picked round-robin.
     #[must_use]
     pub fn pick(&self, setting: &Setting, turns: &mut Vec<Key>) -> Option<Pick> {
         let whole = |from: usize| {
@@ -103,7 +97,6 @@ impl Levels {
         }
     }
 
-    /// Adds the tables of the next level that have keys within those of the pick.
     fn add_met(&self, pick: &mut Pick) {
         let first = pick.inputs.iter().map(|table| table.first).min().unwrap_or(0);
         let last = pick.inputs.iter().map(|table| table.last).max().unwrap_or(0);
@@ -111,7 +104,8 @@ impl Levels {
         pick.inputs.extend(below.filter(|table| table.meets(first, last)).cloned());
     }
 
-    /// True if a table that is not merged may have an older value of a key, so that its tombstone must stay.
+    /// Whether a deeper table outside the plan may contain `key`, in which case its tombstone must
+    /// stay.
     #[must_use]
     pub fn lies_deeper(&self, key: Key, pick: &Pick) -> bool {
         let deeper = self.runs.iter().skip(pick.from + 1).flatten().flatten();
@@ -129,7 +123,7 @@ impl Levels {
         }
     }
 
-    /// Puts what came of a pick in its place, one level deeper.
+    /// Replaces the inputs with `output`, one level down.
     pub fn merge(&mut self, pick: &Pick, output: Run, setting: &Setting) {
         let to = pick.from + 1;
         if self.runs.len() <= to {

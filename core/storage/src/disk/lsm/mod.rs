@@ -1,15 +1,11 @@
-//! A log-structured merge tree: writes go into memory and a log, and to the disk in sorted runs that are merged later.
+//! A log-structured merge tree (O'Neil et al., 1996), structured like LevelDB.
 //!
-//! ```text
-//! put ─▶ log
-//!    └─▶ memtable ─▶ (full) frozen ─▶ level 0: a run each ─▶ level 1 ─▶ … each so many times as large as the one above
-//! get ─▶ memtable, frozen, then runs from the newest to the oldest; a filter says where a key is surely not
-//! ```
+//! Writes go to the WAL and the memtable. A full memtable is frozen and flushed to level 0;
+//! compaction moves data down. Writes stall if the memtable fills while a flush is running or level
+//! 0 has too many runs.
 //!
-//! Writes wait (*stall*) when a memtable is full while the one before it is still being written, or when too many runs of
-//! level 0 wait to be merged.
-//!
-//! **Invariant:** a table is listed after it is written, and what it replaces is deleted after that.
+//! **Invariant:** the manifest references an SSTable only after it is durable, and replaced files
+//! are deleted only after that manifest is durable.
 
 pub mod bloom;
 pub mod job;
@@ -32,12 +28,9 @@ pub use levels::Levels;
 pub use setting::{Compaction, Setting};
 use table::Manifest;
 
-/// The newest entries, in memory.
 #[derive(Clone, Debug, Default)]
 pub struct Memtable {
-    /// The entries.
     pub entries: BTreeMap<Key, Entry>,
-    /// How many bytes they take.
     pub bytes: u64,
 }
 
@@ -48,43 +41,39 @@ impl Memtable {
     }
 }
 
-/// What the changes of one call were.
+/// Describes a write batch, for handling its completion.
 #[derive(Clone, Copy, Debug, Default)]
 struct Saved {
-    /// The last write in the log.
+    /// Highest WAL sequence number in the batch.
     log: Option<u32>,
-    /// Something of these jobs.
+    /// Whether each job has a write in the batch.
     jobs: [bool; 2],
-    /// The manifest of this job.
     lists: Option<usize>,
 }
 
-/// The tree.
 #[derive(Clone, Debug)]
 pub struct Lsm {
     setting: Setting,
     mistakes: Mistakes,
     log: Log,
     memtable: Memtable,
-    /// The memtable before, while it is written.
+    /// The immutable memtable being flushed.
     frozen: Option<Rc<Memtable>>,
     levels: Levels,
-    /// The job that writes a memtable, and the one that merges.
+    /// Indexed by `FLUSH` and `COMPACTION`.
     jobs: [Option<Job>; 2],
-    /// A read of the second job.
+    /// ID of the compaction's in-flight read.
     job_read: Option<u32>,
-    /// Keys from which on levels go down next.
     turns: Vec<Key>,
     manifest: Manifest,
-    /// Levels as the manifest under way has them.
+    /// Levels to install once the in-flight manifest is durable.
     next_levels: Option<Levels>,
     next_file: u32,
     cache: Cache<Rc<[Entry]>>,
     waiting: Waiting,
     saves: VecDeque<Saved>,
-    /// What the changes of this call are.
+    /// The batch being assembled.
     saved: Saved,
-    /// Writes that wait.
     stalled: VecDeque<(u32, Op)>,
     /// Files that are to be deleted.
     garbage: Vec<Change>,
@@ -94,7 +83,7 @@ const FLUSH: usize = 0;
 const MERGE: usize = 1;
 
 impl Lsm {
-    /// Opens what lies on a disk, and says how many bytes had to be read for that.
+    /// Recovers the tree; also returns the number of bytes read.
     #[must_use]
     pub fn open(setting: Setting, mistakes: Mistakes, files: &Files) -> (Self, u64) {
         let root = |block| match files.block(Place { file: ROOTS, block }) {
@@ -151,7 +140,6 @@ impl Lsm {
         (lsm, read)
     }
 
-    /// Takes an operation.
     pub fn ask(&mut self, ticket: u32, op: Op, out: &mut Out) {
         if !op.writes() {
             self.read(Task::new(ticket, op), out);
@@ -173,7 +161,7 @@ impl Lsm {
         self.log.answer(ticket, Answer::Written(entry), Cost::default(), Some(entry.seq), out);
     }
 
-    /// True if the memtable takes another write; one that is full is laid aside.
+    /// Freezes the memtable if it is full. Returns false if the write must stall.
     fn has_room(&mut self, out: &mut Out) -> bool {
         if self.memtable.bytes < self.setting.memtable {
             return true;
@@ -181,7 +169,7 @@ impl Lsm {
         if self.jobs[FLUSH].is_some() || self.levels.waiting() >= self.setting.most_waiting() {
             return false;
         }
-        // What was written belongs to the log of the memtable that it went into.
+        // Buffered writes belong to the old memtable's segment.
         self.saved.log = self.log.write(out).or(self.saved.log);
         let mut next = self.next_file;
         let mut number = || {
@@ -202,7 +190,6 @@ impl Lsm {
         true
     }
 
-    /// What was to be read is here.
     pub fn fetched(&mut self, id: u32, blocks: &[Block], out: &mut Out) {
         if self.job_read == Some(id) {
             self.job_read = None;
@@ -213,7 +200,7 @@ impl Lsm {
                     self.cache.put(place, entries.clone(), entry::bytes(entries));
                     entries.clone()
                 }
-                // Its file is gone, and nobody looks there again; or it was never written.
+                // The file was compacted away, or the block was never written.
                 _ => Rc::default(),
             };
             for mut task in tasks {
@@ -237,7 +224,6 @@ impl Lsm {
         self.next_file = next;
     }
 
-    /// The oldest changes that are under way are safe on the disk.
     pub fn landed(&mut self, out: &mut Out) {
         let Some(saved) = self.saves.pop_front() else { return };
         if let Some(seq) = saved.log {
@@ -254,7 +240,7 @@ impl Lsm {
         self.go_on(out);
     }
 
-    /// The manifest with what a job has made is safe.
+    /// Installs a job's output once its manifest is durable.
     fn listed(&mut self, at: usize) {
         let Some(job) = &mut self.jobs[at] else { return };
         job.listed = true;
@@ -272,7 +258,7 @@ impl Lsm {
         }
     }
 
-    /// Goes on with everything that can go on, and writes what has come together.
+    /// Advances background jobs, retries stalled writes and emits the write batch.
     fn go_on(&mut self, out: &mut Out) {
         for at in [FLUSH, MERGE] {
             self.work(at, out);
@@ -297,7 +283,6 @@ impl Lsm {
         }
     }
 
-    /// Takes the next step of a job.
     fn work(&mut self, at: usize, out: &mut Out) {
         if at == MERGE && self.jobs[MERGE].is_none() {
             let Some(pick) = self.levels.pick(&self.setting, &mut self.turns) else { return };
@@ -333,7 +318,6 @@ impl Lsm {
         }
     }
 
-    /// Writes the manifest as it is with what a job has made.
     fn list(&mut self, at: usize, out: &mut Out) {
         let Some(job) = &self.jobs[at] else { return };
         let mut levels = self.levels.clone();
@@ -358,32 +342,30 @@ impl Lsm {
         self.saved.lists = Some(at);
     }
 
-    /// The memtable, and the one that is being written.
+    /// The active and the frozen memtable.
     #[must_use]
     pub fn memtables(&self) -> (&Memtable, Option<&Memtable>) {
         (&self.memtable, self.frozen.as_deref())
     }
 
-    /// The levels.
     #[must_use]
     pub fn levels(&self) -> &Levels {
         &self.levels
     }
 
-    /// How it is set up.
     #[must_use]
     pub fn setting(&self) -> &Setting {
         &self.setting
     }
 
-    /// What is merged, with how many bytes are done and how many there are.
+    /// The plan, bytes done and total bytes.
     #[must_use]
     pub fn merging(&self) -> Option<(&levels::Pick, u64, u64)> {
         let job = self.jobs[MERGE].as_ref()?;
         Some((job.pick.as_ref()?, job.done, job.all))
     }
 
-    /// How much of the frozen memtable is written, of how many bytes.
+    /// Bytes done and total bytes.
     #[must_use]
     pub fn flushing(&self) -> Option<(u64, u64)> {
         self.jobs[FLUSH].as_ref().map(|job| (job.done, job.all))
@@ -401,7 +383,6 @@ impl Lsm {
         self.log.bytes
     }
 
-    /// How many bytes of blocks are in memory.
     #[must_use]
     pub fn cached(&self) -> u64 {
         self.cache.bytes()

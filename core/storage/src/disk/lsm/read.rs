@@ -1,4 +1,4 @@
-//! How an LSM reads: from the newest place to the oldest, and no further than needed.
+//! The LSM read path: memtables first, then runs from newest to oldest.
 
 use super::super::engine::{Answer, Op, Out};
 use super::super::entry::{Entry, Key, newest};
@@ -8,13 +8,13 @@ use super::{Lsm, Memtable};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// A scan takes so many entries from memory at once.
+/// Entries taken from each memtable per scan round.
 const PART: usize = 64;
 
 type Held = [(Place, Rc<[Entry]>)];
 
 impl Lsm {
-    /// Goes on with a read; it waits if a block is missing.
+    /// Runs a read until it completes or misses the cache.
     pub(super) fn read(&mut self, mut task: Task, out: &mut Out) {
         let mut looked = 0;
         let missing = match task.op {
@@ -52,7 +52,7 @@ impl Lsm {
         self.cache.get(place).cloned().ok_or(place)
     }
 
-    /// The newest entry of a key, or the block that is needed to say it.
+    /// The key's newest entry, or the block to read first.
     fn find(&mut self, key: Key, held: &Held, looked: &mut u32) -> Result<Option<Entry>, Place> {
         let tables = [Some(&self.memtable), self.frozen.as_deref()];
         let in_memory = |table: &Memtable| table.entries.get(&key).copied();
@@ -73,8 +73,8 @@ impl Lsm {
         Ok(None)
     }
 
-    /// Goes on with a scan, part by part. In each part every run gives one block, and what lies up to the end of the
-    /// shortest of them is complete.
+    /// Each round merges one block per run. The result is complete up to the smallest upper bound
+    /// of those blocks.
     fn scan(&mut self, task: &mut Task, count: usize, looked: &mut u32) -> Result<(), Place> {
         loop {
             let from = task.next;

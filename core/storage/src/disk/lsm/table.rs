@@ -1,4 +1,4 @@
-//! Tables: sorted entries in blocks, with an index and a filter. A table is never changed once it is written.
+//! Immutable sorted tables (SSTables) and the manifest.
 
 use super::super::entry::{self, Entry, Key};
 use super::super::files::{Block, Change, Place};
@@ -6,38 +6,30 @@ use super::bloom::Bloom;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// What is known of a table without reading its entries.
+/// SSTable metadata, stored in the footer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
-    /// Its file.
     pub file: u32,
-    /// Its first key.
     pub first: Key,
-    /// Its last key.
     pub last: Key,
     /// The first key of each block.
     pub index: Vec<Key>,
-    /// Which keys are surely not in it.
     pub filter: Bloom,
-    /// How many entries it has.
     pub entries: u32,
-    /// How many of them say that a key is deleted.
     pub tombstones: u32,
-    /// How many bytes its entries take.
+    /// Total size of the entries.
     pub bytes: u64,
 }
 
-/// A table that is to be written.
 #[derive(Clone, Debug)]
 pub struct Built {
-    /// What is known of it.
     pub table: Rc<Table>,
-    /// Its blocks, with their places; the last one is the table's own.
+    /// Data blocks followed by the footer.
     pub changes: Vec<Change>,
 }
 
 impl Table {
-    /// Makes a table of entries, which are in the order of their keys and not none.
+    /// `entries` must be sorted and non-empty.
     #[must_use]
     pub fn build(file: u32, entries: &[Entry], setting: &super::Setting, blind: bool) -> Built {
         let mut changes = Vec::new();
@@ -75,25 +67,22 @@ impl Table {
         Built { table, changes }
     }
 
-    /// Where its own block lies, behind all others.
     #[must_use]
     pub fn place(&self) -> Place {
         Place { file: self.file, block: self.index.len() as u32 }
     }
 
-    /// How many bytes its own block takes.
     #[must_use]
     pub fn own_bytes(&self) -> u64 {
         32 + self.index.len() as u64 * 8 + self.filter.bytes()
     }
 
-    /// True if it has keys within these.
     #[must_use]
     pub fn meets(&self, first: Key, last: Key) -> bool {
         self.first <= last && first <= self.last
     }
 
-    /// The block in which a key lies or would lie.
+    /// The data block that covers `key`.
     #[must_use]
     pub fn block(&self, key: Key) -> Place {
         let behind = self.index.partition_point(|first| *first <= key);
@@ -101,21 +90,20 @@ impl Table {
     }
 }
 
-/// Which tables count, and where the log begins that tells what is in none of them.
+/// The live SSTables and the start of WAL replay.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Manifest {
-    /// The number of the manifest: the larger one counts.
+    /// Recovery uses the highest number.
     pub number: u32,
     /// The first file of the log that is still needed.
     pub log: u32,
-    /// The number of the last write that may be in a table.
+    /// Upper bound on the sequence numbers in the tables.
     pub seq: u32,
-    /// The levels, each with its runs, the newest one first; each run with the places of its tables' own blocks.
+    /// Footer addresses by level and run, newest run first.
     pub levels: Vec<Vec<Vec<Place>>>,
 }
 
 impl Manifest {
-    /// How many bytes it takes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         32 + self.levels.iter().flatten().map(|run| 8 + run.len() as u64 * 8).sum::<u64>()

@@ -1,4 +1,4 @@
-//! The power goes at every write, and whatever was under way is whole, torn or gone.
+//! Crash tests in which in-flight writes are applied, torn or lost.
 
 use super::driver::Driver;
 use super::model::draw;
@@ -21,7 +21,7 @@ enum Fate {
     Gone,
 }
 
-/// What each key may hold: what was acknowledged last, or a write that was not.
+/// A key may hold its last acknowledged write or a pending one.
 struct Allowed {
     known: BTreeMap<Key, Entry>,
     open: Vec<Op>,
@@ -55,7 +55,7 @@ fn after(driver: &Driver, fate: impl Fn(usize) -> Fate) -> Files {
     files
 }
 
-/// Opens what is left and compares it; what is wrong, if anything is.
+/// Recovers from `files` and validates every key.
 fn check(
     setting: Setting,
     mistakes: Mistakes,
@@ -81,8 +81,7 @@ fn check(
     Ok(driver)
 }
 
-/// Lets the power go after every step of a play, in every way that is tried here, and gives the first thing that is
-/// wrong, with how many crashes there were.
+/// Crashes after every step of a random workload. Returns the crash count and the first violation.
 fn crashes(setting: Setting, mistakes: Mistakes, seed: u64, steps: u32) -> (u32, Option<String>) {
     let mut rng = Rng::derive(seed, 3);
     let mut driver = Driver::open(setting, mistakes, Files::default());
@@ -101,7 +100,8 @@ fn crashes(setting: Setting, mistakes: Mistakes, seed: u64, steps: u32) -> (u32,
         let bits = rng.bits();
         let mut tries: Vec<Files> = Vec::from([after(&driver, |_| Fate::Gone)]);
         for this in 0..changes {
-            // Up to here all is whole; this one is torn, or alone in being gone.
+            // This write is torn after an intact prefix, the only one lost, or the only one
+            // applied.
             tries.push(after(&driver, |at| match at.cmp(&this) {
                 std::cmp::Ordering::Less => Fate::Whole,
                 std::cmp::Ordering::Equal => Fate::Torn,
@@ -119,7 +119,7 @@ fn crashes(setting: Setting, mistakes: Mistakes, seed: u64, steps: u32) -> (u32,
                 Ok(driver) => driver,
                 Err(wrong) => return (count, Some(format!("step {step}, try {number}: {wrong}"))),
             };
-            // Whoever has recovered writes on, and falls again.
+            // Continue after recovery and crash again.
             if number % 5 == step as usize % 5 {
                 let mut driver = again;
                 let mut rng = Rng::derive(seed, u64::from(count));
@@ -176,7 +176,7 @@ fn whatever_lies_on_a_disk_an_engine_comes_to_an_end() {
                     older = driver.safe.clone();
                 }
             }
-            // Some blocks are as they were long ago, others are torn.
+            // Mix in stale and torn blocks.
             let mut files = driver.safe.clone();
             for file in files.numbers() {
                 for block in 0..60 {

@@ -1,4 +1,4 @@
-//! An owner of an engine for tests: it has a disk on which everything takes as long as the test wants.
+//! A test driver with explicit control over I/O completion.
 
 use crate::disk::engine::{Answer, Engine, Mistakes, Op, Out, Setting, Work};
 use crate::disk::entry::{Entry, Key};
@@ -7,23 +7,19 @@ use shardlab_base::Rng;
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
 
-/// An engine, its disk, and what its clients know.
 #[derive(Clone)]
 pub(super) struct Driver {
     pub(super) engine: Engine,
-    /// What is safe.
     pub(super) safe: Files,
-    /// What was ordered: reads see that.
+    /// Includes in-flight writes; serves reads.
     seen: Files,
     pub(super) under_way: VecDeque<Vec<Change>>,
     reads: Vec<Read>,
-    /// Operations that are not answered yet, by their tickets.
     pub(super) open: BTreeMap<u32, Op>,
     /// The last acknowledged write of each key.
     pub(super) known: BTreeMap<Key, Entry>,
     next: u32,
     pub(super) answers: Vec<(u32, Answer)>,
-    /// What went on behind the operations.
     pub(super) work: Vec<Work>,
 }
 
@@ -70,7 +66,6 @@ impl Driver {
         ticket
     }
 
-    /// Ends the oldest write, or a read.
     pub(super) fn land(&mut self) -> bool {
         let Some(changes) = self.under_way.pop_front() else { return false };
         changes.into_iter().for_each(|change| self.safe.apply(change));
@@ -91,7 +86,6 @@ impl Driver {
         true
     }
 
-    /// Lets everything end that is under way.
     pub(super) fn settle(&mut self, rng: &mut Rng) {
         let mut left = 100_000;
         while left > 0 && (self.fetch(rng) || self.land()) {
@@ -101,7 +95,6 @@ impl Driver {
         assert!(self.open.is_empty(), "nothing is forgotten: {:?}", self.open);
     }
 
-    /// Does one thing, and gives its answer.
     pub(super) fn now(&mut self, op: Op, rng: &mut Rng) -> Answer {
         let ticket = self.ask(op);
         let mut left = 100_000;

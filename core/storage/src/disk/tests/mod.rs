@@ -1,4 +1,4 @@
-//! The engines against a map, and with the power going at every write.
+//! Model-based and crash tests for the disk engines.
 
 mod crash;
 mod driver;
@@ -7,7 +7,7 @@ mod model;
 use super::engine::{Mistakes, Setting};
 use super::{btree, lsm};
 
-/// Small settings, so that a few hundred writes fill levels and cut pages.
+/// Small enough that a few hundred writes fill levels and split pages.
 pub(crate) fn settings() -> [(&'static str, Setting); 3] {
     let lsm = |compaction| {
         let (memtable, fanout, filter, block, cache) = (400, 3, 10, 120, 600);
@@ -21,7 +21,6 @@ pub(crate) fn settings() -> [(&'static str, Setting); 3] {
     ]
 }
 
-/// No mistake, and each one alone.
 const NONE: Mistakes = Mistakes {
     early_ack: false,
     blind_filter: false,

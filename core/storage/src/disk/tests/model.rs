@@ -1,4 +1,4 @@
-//! Each engine against a map, with many operations at once.
+//! Compares each engine with a `BTreeMap` model.
 
 use super::driver::Driver;
 use super::{NONE, settings};
@@ -10,7 +10,6 @@ use std::format;
 use std::string::String;
 use std::vec::Vec;
 
-/// An operation by chance on so many keys.
 pub(super) fn draw(rng: &mut Rng, keys: u64) -> Op {
     let key = rng.below(keys) as Key;
     match rng.below(10) {
@@ -21,7 +20,7 @@ pub(super) fn draw(rng: &mut Rng, keys: u64) -> Op {
     }
 }
 
-/// Plays operations one after the other beside a map, and gives the first answer that differs, with what was done behind.
+/// Runs sequential operations; returns the first mismatch and the background events.
 fn play(setting: Setting, mistakes: Mistakes, seed: u64, keys: u64) -> (Option<String>, Vec<Work>) {
     let mut rng = Rng::derive(seed, 1);
     let mut driver = Driver::open(setting, mistakes, Files::default());

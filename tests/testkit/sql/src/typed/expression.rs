@@ -1,7 +1,8 @@
-//! Expressions of a type, as patterns with holes. None of them can fail.
+//! Generates typed expressions from templates. No expression can fail at run time.
 //!
-//! `$w`, `$e`, `$t`, `$d` and `$m` are holes of each type, `$x` one of the pattern's own type, `$v` a column of it and `$l` a
-//! literal; `$c` is a condition and `$o` a comparison's sign.
+//! Placeholders: `$w` integer, `$e` numeric, `$t` text, `$d` date, `$m` timestamp, `$c` condition
+//! and `$o` comparison operator. `$x`, `$v` and `$l` are an expression, a column and a literal of
+//! the template's own type.
 
 use super::{Kind, PARTS, Scope, Statements};
 
@@ -57,7 +58,7 @@ impl Statements {
         if fit.is_empty() { self.literal(kind) } else { self.one(&fit).0.clone() }
     }
 
-    /// One of some patterns, with its holes filled.
+    /// Picks one of the semicolon-separated templates and fills in its placeholders.
     pub(super) fn fill(&mut self, patterns: &str, kind: Kind, scope: &Scope, depth: u32) -> String {
         let mut pieces = self.one(&patterns.split("; ").collect::<Vec<_>>()).split('$');
         let mut text = pieces.next().unwrap_or_default().to_owned();
@@ -94,7 +95,7 @@ impl Statements {
         let tables: Vec<&str> = scope.iter().filter_map(|it| it.0.strip_suffix('k')).collect();
         match self.rng.below(if depth == 0 { 9 } else { 13 }) {
             0 if !tables.is_empty() => self.one(&PARTS).replace('@', self.one(&tables)),
-            // What composite keys are pruned by.
+            // Predicates that exercise shard pruning on composite keys.
             1 | 2 if !tables.is_empty() => {
                 let both = "@a = $l AND @b $o $l; @b IN ($l, $l) AND @a $o $l; @a IN ($l, $l) AND @b = $l AND @s $o 'a'; \
                     @a IS NULL AND @b BETWEEN $l AND $l; (@a = $l OR @a = $l) AND (@b = $l OR @b IS NULL)";

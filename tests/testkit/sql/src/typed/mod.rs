@@ -1,13 +1,13 @@
-//! Random statements by PostgreSQL's rules: every expression has a type, and every answer is determined.
+//! Generates well-typed PostgreSQL statements with deterministic results.
 //!
-//! Beyond `random` there are exact numbers, times, derived tables, LATERAL, windows, outer joins at any place, and changes.
+//! Compared with `random`, this adds numerics, dates and times, derived tables, LATERAL, window
+//! functions, outer joins in any position and DML.
 
 mod expression;
 mod query;
 
 use shardlab_base::Rng;
 
-/// The type of an expression.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Whole,
@@ -17,7 +17,7 @@ enum Kind {
     Moment,
 }
 
-/// Columns that an expression may name.
+/// The columns that an expression may reference.
 type Scope = [(String, Kind)];
 
 /// The tables, which all have the same columns.
@@ -33,7 +33,7 @@ const COLUMNS: [(&str, Kind); 7] = [
     ("z", Kind::Moment),
 ];
 
-/// What may stand behind SHARD BY for these tables.
+/// Valid SHARD BY clauses for these tables.
 pub const SHARDINGS: [&str; 16] = [
     "hash (k)",
     "hash (a)",
@@ -53,14 +53,12 @@ pub const SHARDINGS: [&str; 16] = [
     "hash (a, s) subpartition by list (b) in ((1), (2)) subpartitions 3",
 ];
 
-/// Conditions of partial indexes; `@` stands for the table. Queries ask for them, too.
+/// `@` stands for the table qualifier. Queries use the same predicates, so that the indexes apply.
 const PARTS: [&str; 4] = ["@a = 1", "@b > 1", "@b IS NOT NULL", "(@s = 'a' OR @a = 2)"];
 
-/// Makes statements.
 #[derive(Debug)]
 pub struct Statements {
     rng: Rng,
-    /// How many names were given.
     names: u32,
 }
 
@@ -69,13 +67,11 @@ fn columns(alias: &str) -> Vec<(String, Kind)> {
 }
 
 impl Statements {
-    /// Statements of a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { rng: Rng::derive(seed, 8), names: 0 }
     }
 
-    /// One of a list.
     pub fn one<T: Clone>(&mut self, list: &[T]) -> T {
         list[self.rng.below(list.len() as u64) as usize].clone()
     }
@@ -93,7 +89,7 @@ impl Statements {
         format!("x{}", self.names)
     }
 
-    /// Statements that make a table with indexes, and fill it.
+    /// Statements that create, index and populate a table.
     pub fn table(&mut self, name: &str) -> Vec<String> {
         let columns =
             "k int PRIMARY KEY, a int, b bigint, n numeric(12, 1), s text, d date, z timestamptz";
@@ -114,7 +110,7 @@ impl Statements {
         format!("INSERT INTO {table} VALUES ({}, {})", self.rng.below(40), values.join(", "))
     }
 
-    /// A change that gives its rows back. It may be refused for a key that is taken.
+    /// A random INSERT, UPDATE or DELETE, which may violate a unique constraint.
     pub fn change(&mut self) -> String {
         let table = self.one(&TABLES);
         let scope = columns(table);

@@ -1,15 +1,14 @@
-//! Queries whose columns have given types.
+//! Generates queries with given output types.
 
 use super::{Kind, Scope, Statements, TABLES, columns};
 use crate::random::Question;
 
-/// Frames that do not depend on the order among equal rows.
+/// Window definitions whose results do not depend on the order of peer rows.
 const WINDOWS: &str = "; PARTITION BY $v; PARTITION BY $v, $v ORDER BY $e DESC; ORDER BY $t, $v NULLS FIRST; \
     PARTITION BY $t ORDER BY $v RANGE BETWEEN 1 PRECEDING AND 1 FOLLOWING; \
     ORDER BY $d GROUPS BETWEEN 1 PRECEDING AND CURRENT ROW EXCLUDE TIES";
 
 impl Statements {
-    /// A query.
     pub fn question(&mut self) -> Question {
         self.names = 0;
         let kinds: Vec<Kind> = (0..=self.rng.below(3)).map(|_| self.kind()).collect();
@@ -33,7 +32,7 @@ impl Statements {
         Question { sql, is_ordered }
     }
 
-    /// A table, or a query that may name some columns.
+    /// A base or derived table, and its columns.
     pub(super) fn source(&mut self, seen: &Scope, depth: u32) -> (String, Vec<(String, Kind)>) {
         let alias = self.alias();
         if depth == 0 || self.chance(75) {
@@ -46,7 +45,7 @@ impl Statements {
         (format!("{lateral}({query}) AS {alias} (a, b, c)"), own)
     }
 
-    /// Equal columns of two sides, and perhaps another condition.
+    /// An equijoin condition, sometimes with a residual predicate.
     pub(super) fn link(&mut self, left: &Scope, right: &Scope) -> String {
         let mut source =
             |scope: &Scope| self.one(scope).0.split('.').next().unwrap_or_default().to_owned();

@@ -1,4 +1,4 @@
-//! A message under the glass: what it says, when it arrives, what can be done to it, and why it flies.
+//! Inspector panel for an in-flight message.
 
 use leptos::prelude::*;
 
@@ -9,12 +9,10 @@ use shardlab_ui::views::action::{Actions, action, kills};
 use shardlab_ui::views::event::Why;
 use shardlab_ui::views::row::Rows;
 
-/// One message in flight.
 #[component]
 pub fn FlightPanel(
-    /// The run.
     player: Player,
-    /// The event that sent it.
+    /// Sequence number of the send event.
     seq: u32,
 ) -> impl IntoView {
     let fact = player.see(move |scene| {

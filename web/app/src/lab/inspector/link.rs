@@ -1,4 +1,4 @@
-//! The way between two nodes under the glass: what streams along it, what flies on it, its actions.
+//! Inspector panel for the directed network link between two nodes.
 
 use leptos::prelude::*;
 
@@ -7,16 +7,8 @@ use shardlab_ui::player::{Chosen, Player};
 use shardlab_ui::views::action::{Actions, action};
 use shardlab_ui::views::row::Rows;
 
-/// The way from one node to another.
 #[component]
-pub fn LinkPanel(
-    /// The run.
-    player: Player,
-    /// Where it begins.
-    from: String,
-    /// Where it ends.
-    to: String,
-) -> impl IntoView {
+pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
     let title = format!("{from} → {to}");
     let (a, b) = (from.clone(), to.clone());
     let rows = player.see(move |scene| {

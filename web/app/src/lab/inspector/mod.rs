@@ -1,4 +1,4 @@
-//! The inspector: what the chosen thing is now, what it believes, what can be done to it, and why.
+//! The inspector: state, available actions and causes of the selected items.
 
 pub mod flight;
 pub mod link;
@@ -13,12 +13,9 @@ use shardlab_ui::views::action::kills;
 use shardlab_ui::views::event::{EventList, Why};
 use shardlab_ui::widgets::button::Button;
 
-/// The inspector of what is chosen; two things stand beside each other.
+/// Shows the selection; two selected items appear side by side.
 #[component]
-pub fn Inspector(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn Inspector(player: Player) -> impl IntoView {
     // A link may name the same item twice, and keys must be unique.
     let selection = move || {
         let mut selection = player.chosen.get();
@@ -68,10 +65,10 @@ fn ItemPanel(player: Player, item: Chosen) -> impl IntoView {
     }
 }
 
-/// An event, and why it happened.
+/// An event and its causal chain.
 #[component]
 fn EventPanel(player: Player, seq: u32) -> impl IntoView {
-    // A link may name an event that is not worked out yet.
+    // A link may name an event that has not been simulated yet.
     let event = player.watch_slowly(move |session| session.event(seq));
     move || event_panel(player, seq, event.get())
 }

@@ -1,4 +1,4 @@
-//! A node under the glass: its state, what it believes, what it last said and heard, its actions.
+//! Inspector panel for a node: state, recent events and actions.
 
 use leptos::prelude::*;
 
@@ -10,19 +10,11 @@ use shardlab_ui::views::event::{EventList, Why};
 use shardlab_ui::views::row::Rows;
 use shardlab_ui::views::word;
 
-/// How far back its last words are looked for.
 const BACK: u32 = 600;
-/// How many of them are shown.
 const WORDS: usize = 6;
 
-/// One node.
 #[component]
-pub fn NodePanel(
-    /// The run.
-    player: Player,
-    /// Its name in the text.
-    name: String,
-) -> impl IntoView {
+pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     let wanted = name.clone();
     let fact =
         player.see(move |scene| scene.nodes.iter().find(|node| node.name == wanted).cloned());
@@ -93,7 +85,7 @@ pub fn NodePanel(
     }
 }
 
-/// The newest event worth asking about: a note or a fault if there is one among the last.
+/// The latest annotation or fault, or else the latest event. `events` is ordered newest first.
 fn newest(events: &[EventFact]) -> Option<u32> {
     events
         .iter()
@@ -105,7 +97,7 @@ fn newest(events: &[EventFact]) -> Option<u32> {
 fn rows(node: &NodeFact) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
-    // Who lies in a shard or a table counts no keys.
+    // Nodes of the shard and SQL labs do not report key counts.
     if node.role == Role::Storage && (node.keys > 0 || node.share > 0) {
         add("Keys", unit::count(node.keys as f64));
         add("Bytes", unit::bytes(node.bytes as f64));

@@ -1,4 +1,4 @@
-//! The marks of a history: bars by client, places in the order, faults on the same axis.
+//! The history diagram: operations per client, linearization points and faults.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -12,16 +12,12 @@ use shardlab_layout::timeline::ticks;
 use shardlab_ui::widgets::focus::focusable;
 use shardlab_ui::widgets::measure::size_of;
 
-/// Room for names on the left, and for the axis above.
 const NAMES: f64 = 72.0;
 const AXIS: f64 = 28.0;
-/// A bar gets at least so much of the width, up to so much in all.
 const ROOM: f64 = 26.0;
 const WIDTH_MAX: f64 = 5_000.0;
-/// So few bars fit on every screen.
 const FEW: usize = 8;
 
-/// The diagram of a history.
 pub(super) fn bars(look: Look, story: Memo<Option<Story>>) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = size_of(node);
@@ -29,7 +25,7 @@ pub(super) fn bars(look: Look, story: Memo<Option<Story>>) -> impl IntoView {
     let picture = Memo::new(move |_| {
         let bars = bars.read();
         let wide = (bars.len() as f64 * ROOM).min(WIDTH_MAX);
-        // What proves a violation is few, and is seen whole; a long history is scrolled.
+        // A short counterexample fits on screen; a long history scrolls.
         let least = if bars.len() <= FEW { 200.0 } else { 420.0 };
         let width = (size.get().0 - NAMES - 12.0).max(wide).max(least);
         lay(&bars, width, AXIS)
@@ -69,7 +65,7 @@ pub(super) fn bars(look: Look, story: Memo<Option<Story>>) -> impl IntoView {
     }
 }
 
-/// The faults of the run that lie within the picture.
+/// Markers for the faults within the visible time range.
 fn faults(look: Look, picture: Memo<Picture>) -> impl IntoView {
     look.player.lanes.with(|lanes| {
         picture.with(|picture| {
@@ -90,7 +86,6 @@ fn faults(look: Look, picture: Memo<Picture>) -> impl IntoView {
     })
 }
 
-/// One operation: a bar and its words above it.
 fn mark(look: Look, place: &Place, bar: &Bar) -> impl IntoView + use<> {
     let (x, y, width) = (NAMES + place.x, place.y, place.width);
     let mut class = String::from("operation");
@@ -112,7 +107,7 @@ fn mark(look: Look, place: &Place, bar: &Bar) -> impl IntoView + use<> {
         (_, None, None) => format!("{}: {}, never returned", bar.client, bar.told),
         _ => format!("{}: {}", bar.client, bar.told),
     };
-    // What stays open has no end: its edge is left out.
+    // An operation that never returned has no right edge.
     let (end, low) = (x + width, y + BAR);
     let path = match bar.to {
         Some(_) => {
@@ -139,7 +134,8 @@ fn mark(look: Look, place: &Place, bar: &Bar) -> impl IntoView + use<> {
     }
 }
 
-/// The place of an operation in the order, on its bar. Its words say it too, so it is drawn apart.
+/// The operation's position in the linearization. Hidden from screen readers, since the bar's label
+/// includes it.
 fn number(place: &Place, bar: &Bar) -> Option<impl IntoView + use<>> {
     let (point, number) = place.point.zip(bar.number)?;
     let middle = format!("translate({},{})", short(NAMES + point), short(place.y + BAR / 2.0));
@@ -151,7 +147,7 @@ fn number(place: &Place, bar: &Bar) -> Option<impl IntoView + use<>> {
     })
 }
 
-/// The arrows walk from one operation to the next.
+/// Arrow keys move the focus between operations.
 fn walk(event: KeyboardEvent) {
     let Some(here) = event.current_target().and_then(|it| it.dyn_into::<web_sys::Element>().ok())
     else {

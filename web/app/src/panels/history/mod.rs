@@ -1,5 +1,5 @@
-//! What the clients saw: a bar an operation on one time axis with the faults, the order that the judge
-//! found, and what fits into no order; of the run, or of a history that somebody brought.
+//! The client history view: operations, and their linearization or a counterexample, for the
+//! current run or an imported history.
 
 mod import;
 mod marks;
@@ -22,20 +22,16 @@ use shardlab_worker::history::{ImportError, Selection, story};
 #[derive(Clone, Copy)]
 pub struct OpenHistoryImport(pub RwSignal<bool>);
 
-/// The state of the history view.
 #[derive(Clone, Copy)]
 struct Look {
     player: Player,
     import: Import,
-    /// Which cluster of the run.
     cluster: RwSignal<usize>,
-    /// Which key; that of the violation, or the busiest, if none.
+    /// `None` selects the key with a violation, or else the busiest.
     key: RwSignal<Option<String>>,
-    /// Only what proves the violation.
     smallest: RwSignal<bool>,
-    /// The bar that has the focus.
     bar: RwSignal<Option<Bar>>,
-    /// Somebody has come to bring a history: that of the run keeps out of the way.
+    /// The view was opened to import a history, so the run's own is hidden.
     brings: RwSignal<bool>,
 }
 
@@ -44,7 +40,6 @@ impl Look {
         self.import.is_open()
     }
 
-    /// Looks elsewhere.
     fn turn(self, key: Option<String>, smallest: bool) {
         self.bar.set(None);
         self.key.set(key.clone());
@@ -59,12 +54,8 @@ impl Look {
     }
 }
 
-/// The history view.
 #[component]
-pub fn HistoryView(
-    /// The run.
-    player: Player,
-) -> impl IntoView {
+pub fn HistoryView(player: Player) -> impl IntoView {
     player.quietly(Session::want_history);
     player.nudge();
     let open_import = use_context::<OpenHistoryImport>()
@@ -86,7 +77,7 @@ pub fn HistoryView(
         session.histories().into_iter().map(named).collect::<Vec<_>>()
     });
     Effect::new(move || {
-        // A run whose first cluster nobody asked is looked at where somebody did.
+        // Fall back to the first cluster that has a history.
         let first = clusters.with(|clusters| {
             let here = look.cluster.get_untracked();
             clusters
@@ -176,7 +167,7 @@ fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl Int
     }
 }
 
-/// The verdict, and what may be looked at.
+/// The verdict, the key selector and the counterexample toggle.
 fn told(look: Look, story: &Story) -> impl IntoView + use<> {
     let (class, sign) = match story.holds {
         Some(true) => ("state good", "✓"),
@@ -223,7 +214,6 @@ fn told(look: Look, story: &Story) -> impl IntoView + use<> {
     }
 }
 
-/// How much there is in all, if that is more than what is looked at.
 fn in_all(story: &Story) -> String {
     match story.keys {
         keys if keys <= story.joined.max(1) => "There is no other key".to_owned(),
@@ -235,7 +225,7 @@ fn in_all(story: &Story) -> String {
     }
 }
 
-/// One operation in words: what was asked and believed, when, and what the keys hold after it.
+/// An operation's invocation, response and resulting state.
 fn detail(look: Look, bar: &Bar, joined: bool) -> impl IntoView + use<> {
     let file = look.of_file();
     let moment =
@@ -261,7 +251,6 @@ fn detail(look: Look, bar: &Bar, joined: bool) -> impl IntoView + use<> {
     }
 }
 
-/// Where a history is brought in.
 #[component]
 fn Intake(look: Look) -> impl IntoView {
     let pasted = NodeRef::<html::Textarea>::new();

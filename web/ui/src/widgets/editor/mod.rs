@@ -1,7 +1,6 @@
-//! The script editor: a text field over its own highlighted print, with faults told in their place.
+//! The scenario editor: a text area over a highlighted copy, with inline diagnostics.
 //!
-//! It knows no language: its owner says which stretches of the text are what, what is wrong
-//! with them, and which words could follow.
+//! The editor is language-agnostic; the caller supplies highlighting, diagnostics and completions.
 
 pub mod offer;
 pub mod print;
@@ -18,33 +17,31 @@ pub use print::{Problem, Stretch};
 use offer::OfferList;
 use print::Print;
 
-/// How long the hand must rest before the run follows the text.
 const REST: Duration = Duration::from_millis(140);
 
-/// A text field with colors, problems and offers.
 #[component]
 pub fn Editor(
-    /// The text as it stands outside.
+    /// The committed text; a change replaces the draft.
     #[prop(into)]
     text: Signal<String>,
-    /// What is what in a text.
+    /// Computes highlight spans.
     #[prop(into)]
     stretches: Callback<String, Vec<Stretch>>,
-    /// What is wrong with the text that stands outside.
+    /// Diagnostics for the committed text.
     #[prop(into)]
     problems: Signal<Vec<Problem>>,
-    /// The words that could stand at a place of a text, given as a byte.
+    /// Computes completions at a byte offset.
     #[prop(into)]
     offers: Callback<(String, usize), Vec<Offer>>,
-    /// More bytes are not taken in at once: a browser would lay them all out first.
+    /// Maximum bytes per insertion, checked before the browser lays the text out.
     most: usize,
-    /// The line to mark as the present one.
+    /// One-based line to mark as current.
     #[prop(into)]
     current: Signal<Option<usize>>,
-    /// The text has changed under the hand.
+    /// Debounced.
     #[prop(into)]
     on_edit: Callback<String>,
-    /// Undo (`true`) or redo (`false`) was asked for.
+    /// Called with `true` for undo and `false` for redo.
     #[prop(into)]
     on_undo: Callback<bool>,
 ) -> impl IntoView {
@@ -240,7 +237,6 @@ pub fn Editor(
     }
 }
 
-/// The byte of a place that the browser counts in units of UTF-16.
 fn byte_of(text: &str, units: usize) -> usize {
     let mut seen = 0;
     for (byte, letter) in text.char_indices() {
@@ -252,7 +248,7 @@ fn byte_of(text: &str, units: usize) -> usize {
     text.len()
 }
 
-/// The line and the column of a byte, both from zero.
+/// Both results are zero-based.
 fn line_and_column(text: &str, byte: usize) -> (usize, usize) {
     let byte = (0..=byte.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
     let before = &text[..byte];

@@ -1,28 +1,22 @@
-//! The words that could follow, in a list under the caret.
+//! The completion popup.
 
 use leptos::prelude::*;
 
-/// A word that could stand in place of a stretch of the text.
+/// A replacement for the byte range `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offer {
-    /// The word.
     pub word: String,
-    /// What it is, in few words.
     pub note: String,
-    /// The first byte it would replace.
     pub start: usize,
-    /// The byte after the last.
     pub end: usize,
 }
 
-/// The list of offers with the chosen one marked.
 #[component]
 pub fn OfferList(
-    /// The offers and the index of the chosen one.
+    /// The items and the selected index.
     choice: RwSignal<(Vec<Offer>, usize)>,
-    /// The line and column under which the list stands.
+    /// Line and column to anchor the popup to.
     place: Memo<Option<(usize, usize)>>,
-    /// One was taken.
     on_take: Callback<Offer>,
 ) -> impl IntoView {
     view! {

@@ -1,54 +1,46 @@
-//! The highlighted print under the text field, with what is wrong told at the end of its line.
+//! The syntax-highlighted layer under the text area, with end-of-line diagnostics.
 
 use leptos::html;
 use leptos::prelude::*;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// A stretch of the text and what it is.
+/// A CSS class for the byte range `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stretch {
-    /// The first byte.
     pub start: usize,
-    /// The byte after the last.
     pub end: usize,
-    /// What it is: the class it is printed with.
     pub class: &'static str,
 }
 
-/// Something wrong with a stretch of the text.
+/// An error or warning for the byte range `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The line, from one.
+    /// One-based.
     pub line: usize,
-    /// The first byte.
     pub start: usize,
-    /// The byte after the last.
     pub end: usize,
-    /// What is wrong, in a sentence.
     pub message: String,
-    /// What could stand there instead.
+    /// Suggested replacement.
     pub fix: Option<String>,
-    /// Whether the statement runs all the same.
+    /// The statement still runs.
     pub mild: bool,
 }
 
-/// A piece of a line that is printed in one way.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Run {
     text: String,
     class: String,
 }
 
-/// A line as it is printed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Line {
     pieces: Vec<Run>,
-    /// What is wrong with it, and whether it runs all the same.
+    /// The message and whether it is a warning.
     said: Option<(String, bool)>,
 }
 
-/// Cuts a text into lines of pieces. Stretches that do not fit the text are left out.
+/// Splits text into styled segments, ignoring span edges that are not valid offsets.
 fn lines(text: &str, stretches: &[Stretch], problems: &[Problem]) -> Vec<Arc<Line>> {
     let mut result = Vec::new();
     let (mut start, mut at) = (0, 0);
@@ -87,16 +79,12 @@ fn lines(text: &str, stretches: &[Stretch], problems: &[Problem]) -> Vec<Arc<Lin
     result
 }
 
-/// The print of a text.
 #[component]
 pub fn Print(
-    /// The text.
     draft: RwSignal<String>,
-    /// What is what.
     stretches: Callback<String, Vec<Stretch>>,
-    /// What is wrong.
     problems: Signal<Vec<Problem>>,
-    /// The line of the present moment, from one.
+    /// One-based line to mark as current.
     current: Signal<Option<usize>>,
 ) -> impl IntoView {
     let node = NodeRef::<html::Pre>::new();
@@ -105,7 +93,7 @@ pub fn Print(
         let marks = stretches.run(text.clone());
         problems.with(|problems| lines(&text, &marks, problems))
     });
-    // One line of thousands is the present one: it is marked where it stands.
+    // Move the class directly, rather than have thousands of lines track `current`.
     Effect::new(move || {
         printed.with(|_| ());
         let Some(print) = node.get() else { return };

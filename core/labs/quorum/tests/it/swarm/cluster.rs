@@ -16,11 +16,10 @@ use shardlab_storage::{Key, Value};
 use super::LAWS;
 use super::faults::WEATHER;
 
-/// Things that happen on a day.
 const STEPS: u32 = 80;
 pub(super) const CLIENTS: u32 = 3;
 
-/// How often what makes days worth watching has happened.
+/// Counts that show whether a run exercised each mechanism.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Seen {
     pub(super) reads: u64,
@@ -35,9 +34,9 @@ pub(super) struct Seen {
     pub(super) collected: u64,
     pub(super) unmet: u64,
     pub(super) wiped: u64,
-    /// Reads by LOCAL_QUORUM that had to see the last write.
+    /// `LOCAL_QUORUM` reads required to observe the last write.
     pub(super) near: u64,
-    /// Of the weather of every second day: how often each kind came.
+    /// Injections per kind of extra fault.
     pub(super) weather: [u64; WEATHER],
     pub(super) events: u64,
 }
@@ -50,9 +49,7 @@ pub(super) struct Day {
     pub(super) nodes: u32,
     pub(super) spec: Spec,
     pub(super) regions: u32,
-    /// All weather comes.
     pub(super) is_wild: bool,
-    /// A disk may be lost yet.
     pub(super) may_lose: bool,
     pub(super) value: u32,
 }
@@ -191,14 +188,14 @@ impl Day {
             }
             7 | 8 => self.act(World::heal),
             9 if self.may_lose => {
-                // A write may be on W copies only, so fewer disks may be lost; that is one here.
+                // A write may be on only W disks, so lose at most one.
                 self.may_lose = false;
                 self.seen.wiped += 1;
                 self.act(|world, out| world.wipe(node, out));
                 self.start(node);
             }
             10 => {
-                // Somebody is away for longer than tombstones are kept.
+                // An outage longer than the tombstone grace period.
                 self.act(|world, out| world.crash(node, out));
                 for _ in 0..8 {
                     self.operate();
@@ -219,7 +216,7 @@ impl Day {
         }
     }
 
-    /// A whole day, with all well again at its end.
+    /// Runs the fault schedule, then heals the cluster and lets it converge.
     pub(super) fn live(seed: u64, bugs: &[Bug]) -> Self {
         let mut day = Self::new(seed, bugs);
         for _ in 0..STEPS {

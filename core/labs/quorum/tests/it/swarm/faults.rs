@@ -5,11 +5,9 @@ use shardlab_sim::{Change, Cut, DiskProfile, Rule, Side, World};
 
 use super::cluster::{CLIENTS, Day};
 
-/// So many kinds of weather befall every second day.
 pub(super) const WEATHER: usize = 13;
 
 impl Day {
-    /// Changes all links.
     fn links(&mut self, change: Change) {
         let all = || Side::AllBut(Vec::new());
         let rule = Rule { from: all(), to: all(), change };
@@ -20,7 +18,6 @@ impl Day {
         self.act(|world, out| world.set_disk(node, disk, out));
     }
 
-    /// A node falls while its clients work, and comes back.
     fn fall(&mut self, node: NodeId, meanwhile: impl FnOnce(&mut Self)) {
         self.act(|world, out| world.crash(node, out));
         meanwhile(self);
@@ -32,14 +29,13 @@ impl Day {
         self.run(Span::millis(millis));
     }
 
-    /// What befalls only every second day.
     pub(super) fn befall(&mut self, node: NodeId) {
         let kind = self.rng.below(WEATHER as u64);
         self.seen.weather[kind as usize] += 1;
         let calm = DiskProfile::default();
         match kind {
             0 => {
-                // Writes under way are torn, or done though later ones are not.
+                // Tear or partially apply the pending disk writes.
                 self.act(|world, out| world.loosen(node, out));
                 self.operate();
                 let wait = self.rng.below(4_000);
@@ -54,7 +50,7 @@ impl Day {
                 self.start(node);
             }
             2 => {
-                // A disk that lies loses nothing while nobody finds it out.
+                // A disk that lies about syncing loses data only on a crash.
                 self.disk(node, DiskProfile { lie: Some(Span::millis(50)), ..calm });
                 self.work(20);
                 self.work(20);
@@ -86,7 +82,8 @@ impl Day {
                 self.calm_links();
             }
             6 | 7 => {
-                // Under last write wins, clients whose clocks jump lose writes: that is no fault of the store.
+                // Client clock skew legitimately loses writes under last write wins, so spare the
+                // clients.
                 let who = match self.spec.lww {
                     true => node,
                     false => NodeId(self.rng.below(u64::from(self.nodes + CLIENTS)) as u32),
@@ -120,13 +117,13 @@ impl Day {
                 self.act(|world, out| world.start(client, out));
             }
             11 => {
-                // It stands still for longer than tombstones are kept.
+                // A pause longer than the tombstone grace period.
                 self.act(|world, out| world.pause(node, out));
                 (0..7).for_each(|_| self.work(350));
                 self.act(|world, out| world.resume(node, out));
             }
             _ => {
-                // All other nodes of a region, or of the store, are away.
+                // Isolate the node's region, or the node itself if there is only one region.
                 let far = |other: &NodeId| other.0 % self.regions != node.0 % self.regions;
                 let side: Vec<NodeId> = match self.regions {
                     1 => Vec::from([node]),

@@ -1,8 +1,8 @@
-//! Members change only as somebody asked, and what was asked once is done once.
+//! Checks that members are only removed on request, and that each request takes effect once.
 //!
-//! Every replica is given an order, as nobody outside knows who leads. So an order that was carried out can
-//! lie about where it was not heard of, and the members that it names can come back long after others have
-//! joined. Nothing that clients see tells that; the notes of the replicas do.
+//! Every replica receives each admin command. A replica that missed its execution could replay it
+//! when elected, evicting members that joined since. Clients cannot observe this, so the check
+//! reads the replicas' trace events.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,14 +14,12 @@ use crate::LABS;
 
 type Names = BTreeSet<String>;
 
-/// Members that stand in a log.
 #[derive(Clone, Debug)]
 struct Members {
-    /// When they were first seen, in microseconds.
+    /// Time first seen, in microseconds.
     at: u64,
-    /// Voters and learners, once the change to them is through.
+    /// Voters and learners of the target configuration.
     all: Names,
-    /// That change is not through yet.
     joint: bool,
 }
 
@@ -29,7 +27,7 @@ fn names(words: &str) -> Names {
     words.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Reads `from entry 5 on: n1 n2 together with n1 n3, learning: n4`.
+/// Parses `from entry 5 on: n1 n2 together with n1 n3, learning: n4`.
 fn members(at: u64, text: &str) -> Option<(u64, Members)> {
     let (index, rest) = text.strip_prefix("from entry ")?.split_once(" on: ")?;
     let (voters, learners) = rest.split_once(", learning: ").unwrap_or((rest, ""));
@@ -41,7 +39,7 @@ fn members(at: u64, text: &str) -> Option<(u64, Members)> {
     Some((index.parse().ok()?, Members { at, all, joint }))
 }
 
-/// What was asked: at these times these members, and who was to leave.
+/// The scenario's `members` and `leave` commands, with their times in microseconds.
 fn asked(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
     let (mut orders, mut leaving) = (Vec::new(), BTreeMap::new());
     for line in written_out(LABS, text).unwrap_or_default().lines() {
@@ -58,13 +56,13 @@ fn asked(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
     (orders, leaving)
 }
 
-/// The members of a store that were ever committed, by their places.
+/// Every committed membership, by log index.
 fn committed(session: &Session) -> BTreeMap<u64, Members> {
     let mut known: BTreeMap<String, BTreeMap<u64, Members>> = BTreeMap::new();
     let mut first: BTreeMap<(u64, Names, bool), u64> = BTreeMap::new();
     let mut found = BTreeMap::new();
     let mut installed = BTreeMap::new();
-    // Most events are messages and writes, whose words nobody needs here.
+    // Avoid formatting messages and disk writes, which make up most of the trace.
     let mut told = Vec::new();
     drop(session.story(|past| {
         let events = past.trace.since(0);
@@ -76,12 +74,12 @@ fn committed(session: &Session) -> BTreeMap<u64, Members> {
         let of_node = known.entry(event.place.clone()).or_default();
         let number = || event.text.split_whitespace().find_map(|word| word.parse::<u64>().ok());
         match event.kind {
-            // What was not on the disk is gone without a word.
+            // A restart drops unsynced entries without a truncation event.
             "started" => of_node.clear(),
             "installed" => {
                 installed.insert(event.place, event.at);
             }
-            // The members of a snapshot stood in a log before.
+            // A snapshot's membership has already appeared in some log.
             "members" if installed.get(&event.place) == Some(&event.at) => {}
             "members" => {
                 if let Some((index, mut members)) = members(event.at.0, &event.text) {
@@ -107,7 +105,7 @@ fn committed(session: &Session) -> BTreeMap<u64, Members> {
     found
 }
 
-/// A change of members that nobody had asked for, or that was carried out before; nothing if there is none.
+/// Describes the first removal that was never requested or that replays a completed command.
 pub(crate) fn unasked(session: &Session) -> Option<String> {
     let (orders, leaving) = asked(session.text());
     if orders.is_empty() {
@@ -116,7 +114,6 @@ pub(crate) fn unasked(session: &Session) -> Option<String> {
     wrong(&orders, &leaving, &committed(session))
 }
 
-/// The same of what was asked and of the members that were committed, by their places.
 fn wrong(
     orders: &[(u64, Names)],
     leaving: &BTreeMap<String, u64>,
@@ -149,7 +146,6 @@ fn wrong(
 mod tests {
     use super::*;
 
-    /// What was committed, each at an entry, at a time, as a replica says it.
     fn history(lines: &[(u64, &str)]) -> BTreeMap<u64, Members> {
         lines.iter().map(|(at, text)| members(*at, text).expect("members are read")).collect()
     }
@@ -164,7 +160,7 @@ mod tests {
             (24, "from entry 11 on: n1 n2 n3 n4 n5"),
         ];
         assert_eq!(wrong(&orders, &BTreeMap::new(), &history(&first)), None);
-        // The next leader finds the first order where it lay.
+        // A later leader replays the first command.
         let again = [&first[..], &[(30, "from entry 14 on: n1 n2 n3")]].concat();
         let words = wrong(&orders, &BTreeMap::new(), &history(&again));
         assert!(words.is_some_and(|words| words.contains("entry 14")));

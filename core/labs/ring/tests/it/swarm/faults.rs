@@ -1,27 +1,25 @@
-//! The weather of a ring's bad day, drawn by a seed and written out as a scenario.
+//! Generates fault schedules from a seed and renders them as scenarios.
 //!
-//! Days differ in what is promised. Where no disk is lost, nothing acknowledged is ever lost, whatever
-//! else happens to any node: with one copy, with everybody down, in the middle of a join. Where disks
-//! are lost, nothing is lost as long as they are fewer than the copies, and the other copies are whole.
-//! Where more happens than that, old keys may be lost; the cluster still comes to rest, and what is
-//! written in the calm afterwards is there.
+//! Without disk loss, acknowledged writes survive any fault, even with one replica, in a full
+//! outage or during a join. With disk loss, they survive if fewer disks than replicas are lost and
+//! the others are up to date. Beyond that, old keys may be lost, but the cluster should still
+//! recover and keep later writes.
 
 use std::fmt::Write as _;
 
 use shardlab_base::Rng;
 
-/// What a day promises.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Promise {
-    /// Disks stay; anything else may happen.
+    /// Any fault except disk loss; no data may be lost.
     DisksStay,
-    /// Fewer disks than copies are lost at once, while the others are whole.
+    /// Fewer disks than replicas are lost at once; no data may be lost.
     FewerDisks,
-    /// Anything may happen.
+    /// Any fault; data may be lost.
     Nothing,
 }
 
-/// What can befall a cluster.
+/// The last three kinds can lose data on disk.
 pub(crate) const CALAMITIES: [&str; 21] = [
     "full",
     "crash",
@@ -46,7 +44,6 @@ pub(crate) const CALAMITIES: [&str; 21] = [
     "lie",
 ];
 
-/// How keys are placed on a day, in turn.
 const STRATEGIES: [&str; 16] = [
     "ring 32 vnodes,",
     "modulo",
@@ -66,28 +63,21 @@ const STRATEGIES: [&str; 16] = [
     "rendezvous",
 ];
 
-/// When the weather ends and all is mended, in milliseconds.
 const CALM: u64 = 20_000;
 
-/// One day.
 #[derive(Debug, Clone)]
 pub(crate) struct Day {
-    /// Its seed.
     pub(crate) seed: u64,
-    /// What it promises.
     pub(crate) promise: Promise,
-    /// Copies of each key.
     pub(crate) copies: u64,
-    /// What happens on it.
     pub(crate) kinds: Vec<&'static str>,
-    /// Whole copies that fell while others were lost.
+    /// Crashes of intact replicas that coincide with a disk loss.
     pub(crate) falls: u32,
     nodes: u64,
     lines: Vec<(u64, String)>,
 }
 
 impl Day {
-    /// The day of a seed.
     #[must_use]
     pub(crate) fn of(seed: u64) -> Self {
         let mut rng = Rng::derive(seed, 0x0077_6561);
@@ -105,7 +95,7 @@ impl Day {
             Self { seed, promise, copies, kinds: Vec::new(), falls: 0, nodes, lines: Vec::new() };
         let may: &[&str] = match promise {
             Promise::DisksStay => &CALAMITIES[..18],
-            // Nobody is given up for what only slows, so that the other copies are whole.
+            // These faults get no node suspected, so the other replicas stay up to date.
             Promise::FewerDisks => &[
                 "duplicate",
                 "reorder",
@@ -137,7 +127,6 @@ impl Day {
         self.lines.push((at.min(CALM), line));
     }
 
-    /// Writes down calamity after calamity.
     fn draw(&mut self, rng: &mut Rng) {
         let all = self.nodes + 3;
         let mut there: Vec<u64> = (1..=self.nodes).collect();
@@ -212,7 +201,8 @@ impl Day {
                     wire = end + 1;
                 }
                 "slow-disk" => {
-                    // Who is given up for its disk is a copy away, which only some days bear.
+                    // A very slow disk gets its node suspected, which would exceed the bounded
+                    // loss.
                     let most = if self.promise == Promise::FewerDisks { 100 } else { 600 };
                     self.say(at, format!("disk n{node} sync {}ms", rng.between(10, most)));
                     self.say(end, format!("disk n{node} sync 1ms"));
@@ -248,7 +238,7 @@ impl Day {
                 "leave" if there.len() as u64 > self.copies + 1 && idle => {
                     self.say(at, format!("leave n{node}"));
                     there.retain(|other| *other != node);
-                    // It may fall before it has handed over what it has, and come back with it.
+                    // The node may crash before handing over its keys and return with them.
                     if kinds.contains(&"crash") && rng.chance(300_000) {
                         self.say(at + rng.below(400), format!("crash n{node}"));
                         self.say(end + 400, format!("restart n{node}"));
@@ -270,9 +260,9 @@ impl Day {
         }
     }
 
-    /// Lets fewer disks than copies go at once, and leaves time between.
+    /// Loses fewer disks than replicas at a time, with recovery time in between.
     fn lose_disks(&mut self, rng: &mut Rng) {
-        // Nodes that are down for another reason are copies away, too.
+        // Nodes that are down for other reasons would also count as missing replicas.
         self.kinds.retain(|kind| *kind != "tear");
         self.lines.retain(|(_, line)| {
             !["tear", "crash", "restart"].iter().any(|it| line.starts_with(it))
@@ -293,11 +283,11 @@ impl Day {
                     self.kinds.push(kind);
                 }
             }
-            // Another copy is whole, but falls at the same time, before it could be given up.
+            // Crash an intact replica at the same time, too late for it to be suspected first.
             let other = 1 + (first + self.copies - 1) % self.nodes;
             if rng.chance(600_000) {
                 if rng.chance(500_000) {
-                    // In the middle of its writes, of which it has heard twice.
+                    // Make the crash interrupt slow, duplicated writes.
                     self.say(at - 500, format!("disk n{other} sync {}ms", rng.between(20, 150)));
                     self.say(at - 500, String::from("duplicate 50%"));
                     self.say(at, String::from("duplicate 0%"));
@@ -311,7 +301,6 @@ impl Day {
         }
     }
 
-    /// The day as a scenario.
     #[must_use]
     pub(crate) fn text(&self) -> String {
         let Self { seed, nodes, copies, .. } = self;

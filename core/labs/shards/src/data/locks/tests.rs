@@ -1,4 +1,4 @@
-//! Locks hold calls back, end once, and go with their keys.
+//! Lock table tests.
 
 use super::*;
 use crate::copy::Mark;
@@ -11,7 +11,7 @@ fn call(client: u64, key: &str, now: u64) -> Call {
     Call { client, op: 1, what, region: None, at: Some(Stamp(now)), step: None }
 }
 
-/// A step of the pair of client 1, whose primary is "a".
+/// Runs a step of client 1's transaction, whose primary is "a".
 fn step(data: &mut Data, key: &str, step: &Step, now: u64) -> Fate {
     data.step(&call(1, key, now), step).expect("no other pair is in the way").0
 }
@@ -20,7 +20,7 @@ fn lock() -> Step {
     Step::Lock(Key::new("a"), Rc::default())
 }
 
-/// Both keys are locked, and the primary is committed as of 20.
+/// The primary is committed at 20; the secondary is still locked.
 fn half() -> Data {
     let mut data = Data::default();
     assert_eq!(step(&mut data, "a", &lock(), 10), Fate::Locked(Stamp(10)));
@@ -33,7 +33,6 @@ fn is_committed(fate: Fate) -> bool {
     matches!(fate, Fate::Committed(Stamp(20), _))
 }
 
-/// The secondary can be rolled forward there, and both keys count from the same moment.
 fn becomes_whole(mut data: Data) {
     assert!(matches!(data.apply(&call(2, "x", 40)), Done::Locked(_)));
     assert!(is_committed(step(&mut data, "a", &Step::Check, 50)));
@@ -62,7 +61,6 @@ fn a_step_that_comes_late_or_twice_changes_nothing() {
     assert_eq!((data.keys(), data.locks().len()), (0, 0));
 }
 
-/// Client 1 writes both keys once more, as its pair of that number.
 fn write_again(data: &mut Data, op: u32, unsettled: &[u32]) {
     let (now, keys) = (100 * u64::from(op), ["b", "y"]);
     for step in [Step::Lock(Key::new("b"), unsettled.into()), Step::Commit(Stamp(now + 5))] {
@@ -83,7 +81,7 @@ fn a_record_stays_while_its_pair_is_unsettled_and_no_longer() {
     becomes_whole(data.clone());
     step(&mut data, "x", &Step::Commit(Stamp(20)), 60);
     write_again(&mut data, 500, &[]);
-    // Both halves of a cut keep late steps out, and so does what they join.
+    // Late steps are still rejected after a split or merge.
     let ((left, right), mut joined) = (data.cut("m"), Data::default());
     joined.join(&right);
     for (mut data, key) in [(left, "a"), (right, "x"), (joined, "x")] {

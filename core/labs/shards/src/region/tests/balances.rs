@@ -1,4 +1,4 @@
-//! Balance: the ends of the cases of TiKV's placement driver, and of CockroachDB's simulator.
+//! Balancing cases from the TiKV PD and CockroachDB simulators.
 
 use crate::region::balance::{Region, Rules, Stay, balance};
 use alloc::vec::Vec;
@@ -8,7 +8,7 @@ type Regions = Vec<Region<u32, u32>>;
 
 const RULES: Rules = Rules { threshold: 10, least: 0 };
 
-/// Regions with three replicas on any of the stores; their owner is the first store for so many of them, which are hot.
+/// Regions with three random replicas. The first `hot` are loaded and owned by store 0.
 fn regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     let region = |id: u32| {
         let mut all: Vec<u32> = (0..stores).collect();
@@ -27,7 +27,7 @@ fn regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     (0..count).map(region).collect()
 }
 
-/// Takes one step after the other; how many only named another owner, and how many moved data.
+/// Returns the numbers of ownership transfers and data moves.
 fn settle(regions: &mut Regions, stores: u32, rules: &Rules) -> (usize, usize) {
     let all: Vec<u32> = (0..stores).collect();
     let (mut handed, mut moved) = (0, 0);
@@ -55,7 +55,7 @@ fn settle(regions: &mut Regions, stores: u32, rules: &Rules) -> (usize, usize) {
     (handed, moved)
 }
 
-/// By how many the hot regions of the stores differ: those that they own, and those of which they have a replica.
+/// Maximum difference between stores in hot owners and hot replicas.
 fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
     let hot: Vec<_> = regions.iter().filter(|it| it.id < hot).collect();
     let owned = |store: &u32| hot.iter().filter(|it| it.owner == *store).count();
@@ -106,7 +106,7 @@ fn loads_end_within_fifteen_hundredths_of_the_mean_and_stay_there() {
         let loads: Vec<u64> = (0..7).map(load).collect();
         let mean = loads.iter().sum::<u64>() / 7;
         assert!(loads.iter().all(|load| *load * 100 <= mean * 115), "seed {seed}: {loads:?}");
-        // No more went than what was too much on the first store.
+        // Only the excess moves.
         assert!(handed == 0 && moved <= 130, "{moved}");
     }
 }
@@ -116,7 +116,7 @@ fn a_hot_region_does_not_go_round() {
     let region = |id, load, owner| Region { id, load, shared: 0, owner, others: Vec::new() };
     let all = [region(1, 100, 1), region(2, 10, 2)];
     assert!(matches!(balance(&all, &[1, 2], &RULES), Err(Stay::Useless(_))));
-    // What is beside it goes, though.
+    // A cooler region on the same store does move.
     let all = [region(1, 100, 1), region(2, 10, 2), region(3, 20, 1)];
     let (step, seen) = balance(&all, &[1, 2], &RULES).expect("it helps");
     assert_eq!((step.region, step.from, step.to), (3, 1, 2));
@@ -129,13 +129,13 @@ fn a_hot_region_does_not_go_round() {
 
 #[test]
 fn a_region_that_grows_ends_as_five_on_each_store() {
-    // Its case region-split: 8 MB are written a tick, at one place, and a region of more than 128 MB is cut.
+    // PD's region-split case: 8 MB written per tick, split above 128 MB.
     let (stores, ticks) = (6, 1_000);
     let by_count = |id, owner| Region { id, load: 1, shared: 0, owner, others: Vec::new() };
     let mut all: Regions = Vec::from([by_count(0, 1)]);
     let mut sizes = Vec::from([1_u64]);
     for _ in 0..ticks {
-        // What is written lies in the first one.
+        // All writes hit the first region.
         sizes[0] += 8;
         if sizes[0] > 128 {
             let half = sizes[0] / 2;

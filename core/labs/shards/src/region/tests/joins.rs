@@ -1,4 +1,4 @@
-//! Joins: when small regions become larger ones, and when they stay apart.
+//! Merge policy tests.
 
 use crate::region::merge::{Apart, Limits, Weight, merge};
 use alloc::vec;
@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use shardlab_base::Span;
 
 const MB: u64 = 1 << 20;
-/// As in the simulator of TiKV's placement driver: regions of up to 20 MB are joined.
+/// Limits from the TiKV PD simulator.
 const LIMITS: Limits =
     Limits { bytes: 144 * MB, load: 3_000, small: 20 * MB, calm: Span::seconds(60) };
 
@@ -14,7 +14,6 @@ fn weight(bytes: u64, load: u64) -> Weight {
     Weight { bytes, load, calm: Span::seconds(600) }
 }
 
-/// Joins neighbours, two and two, as long as any may be joined.
 fn joined(mut regions: Vec<Weight>) -> Vec<Weight> {
     loop {
         let before = regions.len();
@@ -36,7 +35,7 @@ fn joined(mut regions: Vec<Weight>) -> Vec<Weight> {
 
 #[test]
 fn small_regions_end_as_a_quarter_of_their_number() {
-    // The end of its case region-merge: within 5 % of that, of regions of 10 MB each.
+    // PD's region-merge case: 10 MB regions, 5% tolerance.
     let end = joined(vec![weight(10 * MB, 0); 320]);
     assert!(end.len().abs_diff(320 / 4) <= 320 / 4 / 20, "{}", end.len());
     assert_eq!(end.iter().map(|it| it.bytes).sum::<u64>(), 3_200 * MB);

@@ -9,13 +9,11 @@ use shardlab_base::fixed::{exp2, log2};
 const KEYS: u64 = 10_000;
 const RATE: usize = 10_000;
 const THRESHOLD: u64 = 2_500;
-/// Ten ticks a second, as there.
+/// Ticks per second.
 const TICKS: usize = 10;
-/// A sample is looked at after so many seconds.
 const RECORDED: usize = 10;
 const SEED: u64 = 2;
 
-/// A region: its first key, how many operations came in this second, and its sample while it is busy.
 struct Region {
     first: u64,
     count: u64,
@@ -28,13 +26,12 @@ impl Region {
     }
 }
 
-/// Draws keys by weights of which these are the sums.
 fn draw(sums: &[u64], rng: &mut Rng) -> u64 {
     let at = rng.below(sums[sums.len() - 1]);
     sums.partition_point(|sum| *sum <= at) as u64
 }
 
-/// The first has a weight of 1, the k-th one of 1/k^1.1 if the load is skewed.
+/// Uniform, or Zipf with exponent 1.1.
 fn weights(is_skewed: bool) -> Vec<u64> {
     let weight = |rank: u64| match is_skewed {
         true => exp2(-((log2(rank) as i128 * 11 / 10) as i64)).max(1),
@@ -49,8 +46,8 @@ fn weights(is_skewed: bool) -> Vec<u64> {
         .collect()
 }
 
-/// How many regions there are after so many seconds, and in which second the last one came. A sample hears of each
-/// operation, or of each key once a tick, as there.
+/// Returns the final region count and the second of the last split. Samples each request, or each
+/// key once per tick as CockroachDB's simulator does.
 fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize) {
     let mut rng = Rng::derive(seed, 1);
     let mut regions = vec![Region::new(0)];
@@ -95,7 +92,7 @@ fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize
 
 #[test]
 fn ten_thousand_a_second_end_in_five_regions_if_even_and_in_nine_if_skewed() {
-    // There, too, the last cuts come after 34 and 97 seconds.
+    // CockroachDB's last splits occur after 34 and 97 seconds.
     assert_eq!(regions(&weights(false), SEED, 120, false), (5, 35));
     assert_eq!(regions(&weights(true), SEED, 120, false), (9, 95));
 }
@@ -116,7 +113,6 @@ fn a_sample_that_hears_of_each_operation_needs_fewer_cuts() {
     assert!((5..=6).contains(&count), "{count}");
 }
 
-/// What a sample says of operations on these keys.
 fn verdict(keys: impl Iterator<Item = u64>) -> Verdict<u64> {
     let (mut sample, mut rng) = (Sample::default(), Rng::derive(3, 3));
     for key in keys {
@@ -133,12 +129,12 @@ fn it_says_why_no_cut_helps() {
     let Verdict::Cut(key) = verdict((0..2_000).map(|_| any(100))) else { panic!() };
     assert!((38..=62).contains(&key), "{key}");
     let nowhere = |popular, one_way| Verdict::Nowhere(Nowhere { popular, one_way });
-    // Nine of ten operations are about one key in the middle.
+    // One key gets 90% of requests.
     let hot = (0..2_000).map(|_| if any(10) > 0 { 50 } else { any(100) });
     assert_eq!(verdict(hot), nowhere(true, false));
-    // Each key is newer than all others.
+    // Ascending keys.
     assert_eq!(verdict(0..2_000), nowhere(false, true));
-    // Each key is written a hundred times, and then the next one.
+    // A hot key that moves upwards.
     assert_eq!(verdict((0..4_000).map(|at| at / 2_000)), nowhere(true, true));
 }
 

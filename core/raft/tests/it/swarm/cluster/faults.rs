@@ -9,7 +9,7 @@ use super::super::replica::{Numbers, Order};
 use super::Day;
 
 impl Day {
-    /// Something happens that a cluster must bear, or an operator wants something.
+    /// Injects a fault or an admin command.
     pub(super) fn happen(&mut self) {
         let node = self.node();
         let everybody = || Side::AllBut(vec![]);
@@ -56,7 +56,7 @@ impl Day {
                 let learners: Vec<NodeId> =
                     self.some().into_iter().filter(|it| !voters.contains(it)).collect();
                 if self.rng.chance(300_000) {
-                    // Nobody may be left: that is refused.
+                    // An empty voter set is possible, and is rejected.
                     voters.retain(|it| !learners.contains(it));
                 }
                 for leader in self.leaders() {
@@ -93,7 +93,7 @@ impl Day {
             24 | 25 => self.break_off(),
             26 | 27 if self.may_lose(node) => self.fall_again(node),
             _ if self.lease && self.rng.chance(500_000) => {
-                // Leases bear clocks that differ by less than their margin.
+                // Keep drift within the lease margin.
                 let drift = self.rng.between(0, 40_000) as i32 - 20_000;
                 self.world.drift(node, drift, &mut self.out);
             }
@@ -110,8 +110,8 @@ impl Day {
         self.digest();
     }
 
-    /// A leader is no longer heard by those whom it does not need; once they have noticed, it is cut off
-    /// from one that it needs, which is told to stand at that very moment.
+    /// Partitions the leader from a minority, then from one more voter, which campaigns at that
+    /// moment.
     fn isolate(&mut self) {
         let Some(leader) = self.leaders().pop() else { return };
         let Some(replica) = self.world.machine(leader) else { return };
@@ -152,8 +152,8 @@ impl Day {
         }
     }
 
-    /// A follower falls behind until it needs a snapshot. In the middle of that its leader goes, or it
-    /// falls itself and hears a piece of before again.
+    /// Makes a follower need a snapshot. Mid-transfer, either the leader fails, or the follower
+    /// crashes and receives a duplicate chunk.
     fn break_off(&mut self) {
         let (node, Some(leader)) = (self.node(), self.leaders().pop()) else { return };
         if node == leader || self.liar == Some(node) || self.liar == Some(leader) {
@@ -194,9 +194,8 @@ impl Day {
         self.digest();
     }
 
-    /// A majority has just got what the others lack when a disk of it is damaged. It is slow, and the power
-    /// goes once more while a start writes anew what is left of it: of what is under way some is lost and
-    /// some is kept. Then one of those who lack something stands.
+    /// Corrupts a disk in a bare majority, then crashes that node again during its recovery write,
+    /// keeping an arbitrary subset of in-flight writes. A lagging node then campaigns.
     fn fall_again(&mut self, node: NodeId) {
         let Some(leader) = self.leaders().pop().filter(|leader| *leader != node) else { return };
         let Some(replica) = self.world.machine(leader) else { return };
@@ -233,7 +232,6 @@ impl Day {
         self.outcome.fell_again += 1;
     }
 
-    /// The first piece of a snapshot comes a second time, and late.
     fn double_first_piece(&mut self, leader: NodeId, node: NodeId) -> bool {
         let between = |flight: &Flight| flight.from == leader && flight.to == node;
         let mut flights: Vec<_> =
@@ -253,7 +251,6 @@ impl Day {
         true
     }
 
-    /// Everybody runs, every link and every disk is well.
     pub(super) fn mend(&mut self) {
         self.world.heal(&mut self.out);
         let well = LinkProfile::default();
